@@ -17,6 +17,7 @@ const SECTIONS = [
   'Forward proxies',
   'Proofs of requests',
   'Node protocol',
+  'Audit trail',
   'Console',
 ]
 

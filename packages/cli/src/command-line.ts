@@ -201,7 +201,8 @@ async function runOperatorCommand(
     await (profile.waitsForStart ? retryWhileStarting(ask) : ask())
   } catch (error) {
     // The next program in the pipeline, such as `head`, has closed the pipe. This is not an error.
-    if ('inParts' in call && error instanceof ClusterError && errorCodeOf(error.cause) === 'EPIPE') return exitCode
+    const mayEndEarly = 'inParts' in call || 'onlyReads' in call
+    if (mayEndEarly && error instanceof ClusterError && errorCodeOf(error.cause) === 'EPIPE') return exitCode
     sayUnsure(errorCodeOf(error))
     throw error
   }

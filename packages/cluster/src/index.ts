@@ -18,6 +18,9 @@ export {
 export type { Versioned } from '@leastwise/base/node'
 export {
   type Abortable,
+  type Actor,
+  type AuditRecord,
+  type AuditTarget,
   type CaMethods,
   CLUSTER_ERROR_CODES,
   ClusterError,
@@ -113,5 +116,5 @@ export type { DeciderJournal, Journal, JournalOptions } from '@leastwise/raftlog
 export type { Node } from '@leastwise/runner/open-node'
 export { type RunWithSecretsOptions, runWithSecrets } from '@leastwise/runner/run-with-secrets'
 export type { TunnelOptions } from '@leastwise/swarm/node'
-export { openJournal, openManager, openNode, restoreManager, verifyReceipts } from './opening.ts'
+export { openJournal, openManager, openNode, restoreManager, verifyAudit, verifyReceipts } from './opening.ts'
 export { createUnlockKey } from './unlock-key.ts'

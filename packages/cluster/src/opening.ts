@@ -141,12 +141,31 @@ export async function verifyReceipts(
   receipts: string,
   options: { readonly trustBundle: string; readonly after?: string },
 ): Promise<ReceiptsCheck> {
-  checkArgument('verifyReceipts', 'receipts', receipts, 'a string')
-  const { trustBundle, after } = validateOptions('verifyReceipts', options, {
-    after: 'a string?',
-    trustBundle: 'a string',
-  })
-  refuseUndefinedOptions('verifyReceipts', options)
-  const { verifySignedReceipts } = await import('@leastwise/manager/receipts-file')
-  return await verifySignedReceipts(receipts, trustBundle, after)
+  return await verifyHistory('receipts', receipts, options)
+}
+
+/**
+ * Verifies the audit trail that `signedAudit` returned. The check needs no manager.
+ *
+ * @param options - As for {@link verifyReceipts}.
+ * @throws ClusterError `AUDIT_ALTERED`
+ */
+export async function verifyAudit(
+  audit: string,
+  options: { readonly trustBundle: string; readonly after?: string },
+): Promise<ReceiptsCheck> {
+  return await verifyHistory('audit', audit, options)
+}
+
+async function verifyHistory(
+  kind: 'audit' | 'receipts',
+  text: string,
+  options: Parameters<typeof verifyAudit>[1],
+): Promise<ReceiptsCheck> {
+  const method = kind === 'audit' ? 'verifyAudit' : 'verifyReceipts'
+  checkArgument(method, kind, text, 'a string')
+  const { trustBundle, after } = validateOptions(method, options, { after: 'a string?', trustBundle: 'a string' })
+  refuseUndefinedOptions(method, options)
+  const { verifySignedHistory } = await import('@leastwise/manager/signed-history')
+  return await verifySignedHistory(kind, text, trustBundle, after)
 }

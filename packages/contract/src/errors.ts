@@ -23,6 +23,10 @@ export const CLUSTER_ERROR_CODES = [
   // written. Or the manager has reached its limit of open files: each local call and each local wait uses one. Remedy:
   // Check whether it took effect before you repeat it.
   'ANSWER_LOST',
+  // The file of audit records is not authentic, or does not continue the given hash. Cause: The file was changed or
+  // truncated, the cluster has replaced its root, or the manager was restored. Remedy: Export the trail again with
+  // `audit --json`, or name the old root with `--root`. After a restore, give a hash from before the backup.
+  'AUDIT_ALTERED',
   // The clock of this machine is years behind. Cause: The clock has no battery. Remedy: Set the clock, then create the
   // cluster.
   'CLOCK_WRONG',

@@ -103,6 +103,7 @@ export {
   type ReportedCopy,
   WORK_REPORT_LABEL,
 } from './nodes/work-report.ts'
+export { type AuditMethods, type AuditRange, createAuditMethods, readAudit, signAudit } from './operations/audit.ts'
 export {
   type CaMethods,
   createCaMethods,

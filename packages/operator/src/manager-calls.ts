@@ -1,8 +1,10 @@
 import type { Clock } from '@leastwise/base'
 import {
+  type AuditMethods,
   applyService,
   type CaMethods,
   checkArgument,
+  createAuditMethods,
   createCaMethods,
   createHealthMethods,
   createIdentityMethods,
@@ -42,7 +44,7 @@ import { createSecretRotateMethod } from './rotate-method.ts'
  * synchronously, with the state that the manager has read from the state log so far. For a client of a remote manager,
  * the same method returns a promise of the newest state.
  */
-export interface ManagerMethods<Where extends Place = 'here'> extends HealthMethods<Where>, KeyMethods {
+export interface ManagerMethods<Where extends Place = 'here'> extends AuditMethods, HealthMethods<Where>, KeyMethods {
   readonly secrets: SecretMethods<Where>
   readonly tasks: TaskMethods<Where>
   readonly services: ServiceMethods<Where>
@@ -79,6 +81,7 @@ export const createManagerMethods = <Where extends Place>(
   caller: OperationCaller<Where>,
   waiting: { readonly clock: Clock; readonly closed: AbortSignal },
 ): ManagerMethods<Where> => ({
+  ...createAuditMethods(caller),
   ...createHealthMethods(caller),
   ...createKeyMethods(caller),
   secrets: { ...createSecretMethods(caller), rotate: createSecretRotateMethod(caller, waiting) },

@@ -2,10 +2,7 @@ import type { SecretReport } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
-import {
-  generateSignedReceiptLines,
-  verifySignedReceipts,
-} from '../../../packages/manager/src/secrets/receipts-file.ts'
+import { generateSignedHistory, verifySignedHistory } from '../../../packages/manager/src/keys/signed-history.ts'
 import {
   buildSecretReportCommands,
   expandReportsAboutAllSecrets,
@@ -125,23 +122,34 @@ describe('an exported receipts file', async () => {
   const { clusterId, identity, nodeId: managerId } = await createNewCluster(Date.now())
   const signer = { clusterId, identity, now: Date.now() }
   const fileOf = ({ receipts }: Pick<ClusterState, 'receipts'>): string =>
-    [...generateSignedReceiptLines(receipts, signer)].map((line) => `${JSON.stringify(line)}\n`).join('')
+    [...generateSignedHistory('receipts', receipts, listStoredReceipts(receipts), signer)]
+      .map((line) => `${JSON.stringify(line)}\n`)
+      .join('')
   const full = told(running, [reportOf('held'), reportOf('taken'), reportOf('wiped')])
   const good = fileOf(full)
 
   it('verification shows which manager signed the file, and that no receipt is missing', async () => {
-    const check = await verifySignedReceipts(good, identity.trustBundle)
+    const check = await verifySignedHistory('receipts', good, identity.trustBundle)
     expect(check).toMatchObject({ clusterId, managerId, first: 1, last: 4, signedAt: signer.now })
     const fromWindows = `\uFEFF${good.replaceAll('\n', '\r\n')}\r\n`
-    expect(await verifySignedReceipts(fromWindows, identity.trustBundle)).toEqual(check)
-    expect(await verifySignedReceipts(fileOf(emptyCluster), identity.trustBundle)).toMatchObject({ first: 1, last: 0 })
+    expect(await verifySignedHistory('receipts', fromWindows, identity.trustBundle)).toEqual(check)
+    expect(await verifySignedHistory('receipts', fileOf(emptyCluster), identity.trustBundle)).toMatchObject({
+      first: 1,
+      last: 0,
+    })
   })
 
   it('verification detects a signed file that does not continue the hash chain of an earlier file', async () => {
-    const { hash } = await verifySignedReceipts(fileOf(told(running, [reportOf('held')])), identity.trustBundle)
-    expect(await verifySignedReceipts(good, identity.trustBundle, hash)).toMatchObject({ last: 4 })
+    const { hash } = await verifySignedHistory(
+      'receipts',
+      fileOf(told(running, [reportOf('held')])),
+      identity.trustBundle,
+    )
+    expect(await verifySignedHistory('receipts', good, identity.trustBundle, hash)).toMatchObject({ last: 4 })
     const other = fileOf(told(running, [reportOf('taken'), reportOf('wiped')]))
-    await expect(verifySignedReceipts(other, identity.trustBundle, hash)).rejects.toThrowCode('RECEIPTS_ALTERED')
+    await expect(verifySignedHistory('receipts', other, identity.trustBundle, hash)).rejects.toThrowCode(
+      'RECEIPTS_ALTERED',
+    )
   })
 
   it('verification fails if the file was modified, or was signed by another cluster', async () => {
@@ -162,9 +170,13 @@ describe('an exported receipts file', async () => {
       'null\n[]\n7',
     ]
     for (const text of changes)
-      await expect(verifySignedReceipts(text, identity.trustBundle), text).rejects.toThrowCode('RECEIPTS_ALTERED')
+      await expect(verifySignedHistory('receipts', text, identity.trustBundle), text).rejects.toThrowCode(
+        'RECEIPTS_ALTERED',
+      )
     const other = await createNewCluster(Date.now())
-    await expect(verifySignedReceipts(good, other.identity.trustBundle)).rejects.toThrowCode('RECEIPTS_ALTERED')
+    await expect(verifySignedHistory('receipts', good, other.identity.trustBundle)).rejects.toThrowCode(
+      'RECEIPTS_ALTERED',
+    )
   })
 
   it('dropping the oldest receipts does not change the hashes in the hash chain', async () => {
@@ -174,7 +186,7 @@ describe('an exported receipts file', async () => {
         receipt: { at: number, state: 'granted', secretId: 's', secret: 'db', version: 1 },
       }) as const
     const two = [0, 1].map(note).reduce(receiptsStatePart.evolve, receiptsStatePart.initial)
-    const { hash } = await verifySignedReceipts(fileOf({ receipts: two }), identity.trustBundle)
+    const { hash } = await verifySignedHistory('receipts', fileOf({ receipts: two }), identity.trustBundle)
     // As if all numbers up to the limit had been used.
     const full = { ...two, next: MAX_RECEIPTS + 1 }
     const later = [2, 3].map(note).reduce(receiptsStatePart.evolve, full)

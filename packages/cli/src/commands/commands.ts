@@ -1,5 +1,6 @@
 import type { OperatorCommand } from '../flags/command.ts'
 import type { CommandProfile } from '../profile.ts'
+import { auditCommand } from './audit-command.ts'
 import { backupCommands } from './backup-commands.ts'
 import { clusterCommands, statusCommand } from './cluster-commands.ts'
 import { eventCommands } from './event-commands.ts'
@@ -25,6 +26,7 @@ export const listOperatorCommands = (profile: CommandProfile): readonly Operator
   profile.isForScripts ? statusCommand : overviewCommand,
   ...clusterCommands,
   ...eventCommands,
+  auditCommand,
   ...backupCommands,
   ...tokenCommands,
   ...joinRuleCommands,

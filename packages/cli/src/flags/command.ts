@@ -27,6 +27,8 @@ export interface ParsedArguments {
  * requests to the manager.
  */
 export interface ClientSideCall {
+  /** If set, a pipe that closes early is no error. */
+  readonly onlyReads?: true
   /** @param target - Returns the manager that the command line names. Rejects if the command line names no manager. */
   readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
 }

@@ -14,15 +14,20 @@ function formatFieldIfTimeOrDuration(name: string, value: unknown): readonly [st
   return name.endsWith('Ms') ? [name.slice(0, -2), formatDuration(value)] : [name, value]
 }
 
+const EVENTS_NOT_FOR_SCRIPTS = ['call-refused', 'changed', 'node-removed']
+
 /**
- * Whether the command prints this event. `leastwise-orchestrator` omits a manager's `node-removed` and `task-ended`
- * events, because existing scripts parse the output and do not expect these events.
+ * Whether the command prints this event. `leastwise-orchestrator` omits the events above and a manager's `task-ended`,
+ * because existing scripts parse the output and do not expect these events.
  */
 export const shouldPrintEvent = (announcement: Announcement, profile: CommandProfile): boolean =>
   !profile.isForScripts ||
   // Only a manager's `task-ended` event has a `nodeId`. A worker's `task-ended` event is still printed, as in the first
   // release.
-  !(announcement.event === 'node-removed' || (announcement.event === 'task-ended' && 'nodeId' in announcement))
+  !(
+    EVENTS_NOT_FOR_SCRIPTS.includes(announcement.event) ||
+    (announcement.event === 'task-ended' && 'nodeId' in announcement)
+  )
 
 /** Formats an event as one human-readable line. `leastwise-orchestrator` prints numbers without formatting. */
 export function formatEventLine(

@@ -10,3 +10,27 @@ export type Actor =
   | { readonly kind: 'node'; readonly id: string }
   /** A manager that acted by itself. */
   | { readonly kind: 'manager' }
+
+/** Something that a change has affected. It has no secret value, no join token, and no argument of a task. */
+export interface AuditTarget {
+  /** For example `secret`, `node`, `token`, `task`, `service`, `operator`, `join-rule` or `setting`. */
+  readonly kind: string
+  readonly id?: string | undefined
+  readonly name?: string | undefined
+  /** Further facts, such as the `zone` of a node or the `version` of a secret. */
+  readonly [detail: string]: number | string | undefined
+}
+
+/** One change in the audit trail. */
+export interface AuditRecord {
+  /** Records are numbered from 1, without gaps. */
+  readonly number: number
+  /** The time of the change on the manager's clock, in epoch milliseconds. */
+  readonly at: number
+  readonly by: Actor
+  /** For example `secret/rm` or `node/join`. */
+  readonly operation: string
+  readonly targets: readonly AuditTarget[]
+  /** The number of further targets, if the record had no room for all. */
+  readonly omitted?: number
+}

@@ -1,4 +1,4 @@
-export type { Actor } from './audit.ts'
+export type { Actor, AuditRecord, AuditTarget } from './audit.ts'
 export type { BundleAnswer, CaAnswer, CrlAnswer, IssuerAnswer, RootAnswer } from './ca.ts'
 export type { ListPage } from './common.ts'
 export { CONDITION_KINDS, type Condition, conditionIdentityFieldsOf } from './condition.ts'

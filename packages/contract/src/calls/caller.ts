@@ -159,3 +159,10 @@ export async function readFirstPart<Part>(parts: AsyncIterable<Part>): Promise<P
   for await (const part of parts) return part
   throw new TypeError('the stream has ended without an answer')
 }
+
+/** Returns a streamed answer as text, with one line of JSON for each message. */
+export async function joinJsonLines(parts: AsyncIterable<unknown>): Promise<string> {
+  const lines: string[] = []
+  for await (const part of parts) lines.push(`${JSON.stringify(part)}\n`)
+  return lines.join('')
+}

@@ -1,4 +1,5 @@
 import type { AgentEvent, TaskState } from '@leastwise/swarm'
+import type { Actor, AuditTarget } from '../answers/audit.ts'
 import type { Condition } from '../answers/condition.ts'
 import type { JoinRefusalReason } from '../answers/join-rules.ts'
 
@@ -212,9 +213,40 @@ export type ManagerAnnouncement =
   /** Another manager can now read the shared log. */
   | { readonly event: 'manager-admitted'; readonly memberId: string }
   /** An operator on another machine has sent a request. */
-  | { readonly event: 'operator-call'; readonly operator: string; readonly path: string }
-  /** A caller on another machine had no valid operator identity. */
-  | { readonly event: 'operator-refused'; readonly from: string; readonly code: string }
+  | { readonly event: 'operator-call'; readonly operator: string; readonly path: string; readonly name?: string }
+  /** A caller on another machine had no valid operator identity. `operator` and `name` tell a removed operator. */
+  | {
+      readonly event: 'operator-refused'
+      readonly from: string
+      readonly code: string
+      readonly operator?: string
+      readonly name?: string
+    }
+  /**
+   * A call of an operator, of a command, or through `manager.as` was refused or has failed. `target` is the name or id
+   * that the caller gave.
+   */
+  | {
+      readonly event: 'call-refused'
+      readonly by: Actor
+      readonly path: string
+      readonly target?: string
+      readonly code: string
+    }
+  /**
+   * A node asked for a secret, and did not get it. Within 10 seconds, a manager reports each refusal only once, and at
+   * most 16 refusals for each node.
+   */
+  | { readonly event: 'secret-refused'; readonly nodeId: string; readonly secret?: string; readonly code: string }
+  /** The audit trail has a new record. Each running manager emits this event once. */
+  | {
+      readonly event: 'changed'
+      readonly number: number
+      readonly by: Actor
+      readonly operation: string
+      readonly targets: readonly AuditTarget[]
+      readonly omitted?: number
+    }
 
 /**
  * Converts the type of an agent's event to the type of the event that the node emits. The field `type` becomes `event`.

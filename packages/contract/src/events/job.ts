@@ -5,6 +5,8 @@ import type { AnnounceManagerEvent } from './events.ts'
 export type JobName =
   /** Removes temporary nodes that were away for too long. */
   | 'absent-nodes'
+  /** Records a call that changes nothing in the log, such as a backup. The record is not tried again. */
+  | 'audit'
   /** Renews this manager's own certificate. */
   | 'certificate-renewal'
   /** Tracks the conditions that `leastwise status` shows. */

@@ -1,6 +1,6 @@
 import type { SecretVersion } from '@leastwise/secrets'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
-import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
+import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
 import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt } from '../secrets/receipt.ts'
 import type { RotateSecret, RotationEnd } from '../secrets/rotation-stage.ts'
@@ -189,11 +189,7 @@ export const createSecretMethods = <Where extends Place>({
   inspect: (secret) =>
     read(inspectSecret, { secret, versions: true }, (answer) => ({ ...answer, versions: answer.versions ?? [] })),
   receipts: (...filter) => list(listReceipts, ...filter),
-  signedReceipts: async () => {
-    const lines: string[] = []
-    for await (const line of follow(signReceipts, {})) lines.push(`${JSON.stringify(line)}\n`)
-    return lines.join('')
-  },
+  signedReceipts: async () => await joinJsonLines(follow(signReceipts, {})),
   explain: (secret) => read(explainSecret, { secret }),
   remove: async (secret) => {
     await call(removeSecret, { secret })

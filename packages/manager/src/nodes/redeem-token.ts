@@ -24,6 +24,7 @@ import {
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { ManagerComponents } from '../ports/components.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import { buildSetLabelsCommand, labelsOf } from '../state/parts/labels.ts'
 import type { JoinRefusalReporter, RefusedJoin } from './join-refusals.ts'
 import { checkEvictionListHasRoom } from './temporary/departure.ts'
@@ -113,6 +114,7 @@ async function admitNode(
         },
       },
       buildSetLabelsCommand('nodes', nodeId, labelsOf(state.labels, 'tokens', granted?.id ?? '')),
+      buildAuditCommand({ kind: 'node', id: nodeId }, 'node/join', at),
     ]
   })
   await issuing.issueOrRetry(nodeId, request)

@@ -1,3 +1,4 @@
+import { createAuditHandlers } from './audit-operations.ts'
 import { createBackupHandlers } from './backup-operations.ts'
 import { createCaHandlers } from './ca-operations.ts'
 import { createDispatcher, type OperationDispatcher } from './dispatch.ts'
@@ -28,6 +29,7 @@ import { createTokenHandlers } from './token-operations.ts'
  */
 const HANDLER_FACTORIES: readonly ((context: OperationContext, signal: AbortSignal) => readonly OperationHandler[])[] =
   [
+    createAuditHandlers,
     createBackupHandlers,
     createCaHandlers,
     createHealthHandlers,
@@ -55,4 +57,5 @@ export const createOperations = (context: OperationContext, signal: AbortSignal)
   createDispatcher(
     HANDLER_FACTORIES.flatMap((handlersOf) => handlersOf(context, signal)),
     context.store.upToDate,
+    context.events.announce,
   )

@@ -18,6 +18,7 @@ export function createBackupHandlers({
   store,
   nodeId,
   now,
+  recordCall,
 }: OperationContext): readonly OperationHandler[] {
   return [
     defineHandler(writeBackup, async ({ file }) => {
@@ -27,6 +28,7 @@ export function createBackupHandlers({
           'NOT_LOCKED',
           'a backup is encrypted with the unlock key, and there is none yet; run autolock on first',
         )
+      await recordCall({ kind: 'backup', name: file })
       // Removed secret values are first erased from the log, so that the backup does not contain a value that was just
       // removed.
       await eraser.flush()

@@ -15,16 +15,22 @@ export interface Caller {
   readonly judge?: (state: ClusterState, commands: readonly ClusterCommand[]) => void
 }
 
+/** Whether the caller is the program that has opened the manager, and acts for no user. */
+export const isOwnProgram = ({ by }: Caller): boolean => by.kind === 'program' && by.name === undefined
+
 /** An operation that is running. */
 export interface Call {
   readonly caller: Caller
   readonly operation: Pick<AnyOperation, 'path'>
 }
 
-const calls = new AsyncLocalStorage<Call>()
+const calls = new AsyncLocalStorage<Call | undefined>()
 
 /** Runs a step of an operation. A store from {@link withCallerChecks} knows the call during that step. */
 export const runInCall = <Answer>(call: Call, step: () => Answer): Answer => calls.run(call, step)
+
+/** Starts work that outlives the running call, and must not act in its name. */
+export const outsideCall = <Answer>(work: () => Answer): Answer => calls.run(undefined, work)
 
 /** Returns the running call. Never use it inside the plan of a commit, which may run in the context of another call. */
 export const currentCall = (): Call | undefined => calls.getStore()

@@ -1,5 +1,6 @@
 import { joinSignals } from '@leastwise/base'
 import {
+  type AnnounceManagerEvent,
   type AnyOperation,
   decodeRequest,
   isStreamedAnswer,
@@ -13,6 +14,7 @@ import {
 } from '@leastwise/contract'
 import { type Call, type Caller, runInCall } from './caller-check.ts'
 import type { OperationHandler } from './handler.ts'
+import { describeRefusedCall } from './refused-call.ts'
 
 /** Finds the responder for the path of a caller's request. */
 export type FindResponder = (path: string, caller: Caller) => RequestResponder | undefined
@@ -50,16 +52,31 @@ const streamInCall = (call: Call, answer: StreamedAnswer): StreamedAnswer =>
  * Routes requests and method calls to their handlers.
  *
  * @param upToDate - Reads the log to its end, so that an operator sees every change that any manager has acknowledged.
+ * @param announce - Gets an event for each refused call.
  */
 export function createDispatcher(
   handlers: readonly OperationHandler[],
   upToDate: () => Promise<void>,
+  announce?: AnnounceManagerEvent,
 ): OperationDispatcher {
   const byPath = new Map(handlers.map((handler) => [handler.operation.path, handler]))
   const handlerOf = ({ path }: AnyOperation): OperationHandler => {
     const handler = byPath.get(path)
     if (handler === undefined) throw new TypeError(`the operation ${path} has no handler`)
     return handler
+  }
+  /** Reports a refusal, and returns its error. */
+  const refused = (caller: Caller, operation: AnyOperation, input: object, error: unknown): unknown => {
+    const event = describeRefusedCall(caller, operation, input, error)
+    if (event !== null) announce?.(event)
+    return error
+  }
+  const decode = (caller: Caller, operation: AnyOperation, request: Parameters<RequestResponder>[0]): object => {
+    try {
+      return decodeRequest(operation as OperationDefinition<object, unknown>, request)
+    } catch (error) {
+      throw refused(caller, operation, {}, error)
+    }
   }
   const run = async (caller: Caller, handler: OperationHandler, input: object): Promise<unknown> => {
     const { operation, catchUp = upToDate } = handler
@@ -69,6 +86,8 @@ export function createDispatcher(
       caller.admit?.(operation, input)
       const answer = await runInCall(call, () => handler.run(input as never))
       return isStreamedAnswer(answer) ? streamInCall(call, answer) : answer
+    } catch (error) {
+      throw refused(caller, operation, input, error)
     } finally {
       wipeSecretFields(operation, input)
     }
@@ -79,8 +98,12 @@ export function createDispatcher(
     operation: Pick<OperationDefinition<never, Answer>, 'answer'> & AnyOperation,
     input: object,
   ): Answer => {
-    caller.admit?.(operation, input)
-    return handlerOf(operation).run(input as never) as Answer
+    try {
+      caller.admit?.(operation, input)
+      return handlerOf(operation).run(input as never) as Answer
+    } catch (error) {
+      throw refused(caller, operation, input, error)
+    }
   }
   return {
     find: (path, caller) => {
@@ -88,11 +111,7 @@ export function createDispatcher(
       if (handler === undefined) return undefined
       return async (request) => {
         try {
-          return await run(
-            caller,
-            handler,
-            decodeRequest(handler.operation as OperationDefinition<object, unknown>, request),
-          )
+          return await run(caller, handler, decode(caller, handler.operation, request))
         } finally {
           request.bytes.fill(0)
         }

@@ -34,6 +34,7 @@ export function createAutolockHandlers({
   intermediate,
   identity,
   recheck,
+  recordCall,
 }: OperationContext): readonly OperationHandler[] {
   const lock = async (given: string | undefined, check: () => void): Promise<AutolockAnswer> => {
     const { wrapper, unlockKey } = prepareUnlockKey(given)
@@ -50,6 +51,7 @@ export function createAutolockHandlers({
         await renew()
         const stays = await endFormer()
         recheck()
+        await recordCall({ kind: 'node', id: nodeId })
         return { autolock: true, unlockKey, ...(stays === null ? {} : { oldKeyStays: stays }) }
       }
       // This record comes before the lock, so that a crash in between cannot lose the warning.
@@ -64,6 +66,7 @@ export function createAutolockHandlers({
       // Nothing may throw from here on, because the caller would then never get the new unlock key.
       oldKeyStays = (await endFormer()) ?? oldKeyStays
       recheck()
+      await recordCall({ kind: 'node', id: nodeId })
       // Tests the unlock key in its text form, as the operator will type it at the next start.
       const typed = createWrapperFromUnlockKeyInput(new TextEncoder().encode(unlockKey))
       await keys.checkOpens(typed).finally(typed.forget)
@@ -99,7 +102,10 @@ export function createAutolockHandlers({
       stopAutolock,
       async () =>
         await identity.change(async () => {
-          if (keys.locked()) await engine.unlock()
+          if (keys.locked()) {
+            await engine.unlock()
+            await recordCall({ kind: 'node', id: nodeId })
+          }
           return { autolock: false }
         }),
     ),

@@ -108,6 +108,7 @@ export function createNodeHandlers(context: OperationContext): readonly Operatio
       if (id === self) {
         const unpinned = pinnedKeyReplacedFieldOf(keys)
         await identity.renew('new')
+        await context.recordCall({ kind: 'node', id })
         return { id, ...unpinned }
       }
       await store.commit((state) => [
@@ -115,10 +116,11 @@ export function createNodeHandlers(context: OperationContext): readonly Operatio
       ])
       return { id }
     }),
-    defineHandler(pinManagerKey, async () => ({
-      id: self,
-      key: await identity.change(async () => await pinKey(keys)),
-    })),
+    defineHandler(pinManagerKey, async () => {
+      const key = await identity.change(async () => await pinKey(keys))
+      await context.recordCall({ kind: 'node', id: self })
+      return { id: self, key }
+    }),
     defineHandler(evictNode, async ({ id }) => await removeNodeAndDisconnect(context, id)),
     defineHandler(readEvictions, () => {
       const { membership, evictions } = store.state()

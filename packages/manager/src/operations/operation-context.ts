@@ -5,6 +5,7 @@ import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-reconciler.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { RecordCall } from './record-calls.ts'
 
 /** The dependencies of the operations of an unlocked manager. */
 export interface OperationContext extends Omit<ManagerComponents, 'announce' | 'presence'> {
@@ -23,7 +24,8 @@ export interface OperationContext extends Omit<ManagerComponents, 'announce' | '
   readonly believeClock: () => void
   /** Returns true after a write to the log has failed. */
   readonly isReadOnly: () => boolean
-  readonly events: Pick<EventStream<ManagerAnnouncement>, 'counts'>
+  readonly events: Pick<EventStream<ManagerAnnouncement>, 'announce' | 'counts'>
+  readonly recordCall: RecordCall
   /** The directory with signed metadata that this manager serves, if it has one. */
   readonly trustPublic?: string | undefined
   /** The address at which nodes reach this manager. */

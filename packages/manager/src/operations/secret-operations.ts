@@ -24,12 +24,12 @@ import {
   listSecrets as secretsIn,
   secretVersions,
 } from '@leastwise/secrets'
+import { generateSignedHistory } from '../keys/signed-history.ts'
 import { buildGrantSecretCommands, buildRevokeSecretCommands, findGrantTarget } from '../secrets/change-grants.ts'
 import { checkSealing } from '../secrets/check-sealing.ts'
 import { createSecretOrReuseIdentical } from '../secrets/create-secret.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { importEnvFile } from '../secrets/import-secrets.ts'
-import { generateSignedReceiptLines } from '../secrets/receipts-file.ts'
 import { listVersionHolders } from '../secrets/secret-holders.ts'
 import { checkNotFromSource } from '../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
@@ -182,7 +182,12 @@ export function createSecretHandlers(context: OperationContext): readonly Operat
     defineHandler(signReceipts, () => {
       const state = store.state()
       const { clusterId } = requireFoundedAuthority(state)
-      return () => generateSignedReceiptLines(state.receipts, { clusterId, identity: keys.identity(), now: now() })
+      return () =>
+        generateSignedHistory('receipts', state.receipts, listStoredReceipts(state.receipts), {
+          clusterId,
+          identity: keys.identity(),
+          now: now(),
+        })
     }),
     defineHandler(removeSecret, async ({ secret: given }) => {
       let id = ''

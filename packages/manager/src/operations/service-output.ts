@@ -13,8 +13,9 @@ const PER_TASK_ERROR_CODES: ReadonlySet<string | null> = new Set([
 ])
 
 export const createServiceOutputHandlers = (context: OperationContext): readonly OperationHandler[] => [
-  defineHandler(readServiceOutput, ({ name }) => {
+  defineHandler(readServiceOutput, async ({ name }) => {
     const { endedTasks, tasks } = toServiceDetails(context, requireService(context.store.state(), name))
+    await context.recordCall({ kind: 'service', name })
     return async function* (signal) {
       for (const { id: taskId } of [...endedTasks, ...tasks])
         try {

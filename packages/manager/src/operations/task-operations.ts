@@ -138,8 +138,9 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
         endedAt,
       }
     }),
-    defineHandler(readTaskOutput, ({ id: given, follow = false }) => {
+    defineHandler(readTaskOutput, async ({ id: given, follow = false }) => {
       const { id } = findTaskByPrefix(store.state().tasks, given)
+      await context.recordCall({ kind: 'task', id })
       return (signal: AbortSignal) => readTaskLines({ store, logs }, id, { follow, signal })
     }),
     defineHandler(removeTask, async ({ id: given }) => {

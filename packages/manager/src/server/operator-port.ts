@@ -11,7 +11,7 @@ export interface OperatorPortOptions {
   /** Returns the id of a connection's operator. Throws if the caller is not an active operator. */
   readonly identify: (socket: Socket) => string
   /** Called once for each connection that is refused. */
-  readonly onRefused: (address: string, code: string) => void
+  readonly onRefused: (address: string, code: string, socket: Socket) => void
   readonly onRequest: (operatorId: string, request: IncomingMessage, response: ServerResponse) => void
   readonly times?: typeof OPERATOR_TIMEOUTS
 }
@@ -69,7 +69,7 @@ export function createOperatorPort(
     // and read the refusal.
     socket.removeAllListeners('data').on('data', () => undefined)
     const face = toPublicError(error)
-    onRefused(socket.remoteAddress ?? '', face.code)
+    onRefused(socket.remoteAddress ?? '', face.code, socket)
     return JSON.stringify({ error: face })
   }
 

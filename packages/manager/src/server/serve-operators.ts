@@ -97,14 +97,27 @@ export function createOperatorEndpoint(
         }
       }
     }
+  const nameOf = (operatorId: string): { readonly name?: string } => {
+    const known = operatorWithId(store.state().operators, operatorId)
+    return known === null ? {} : { name: known.name }
+  }
+  /** Names a refused caller only if its certificate is authentic, so that nobody can put the blame on an operator. */
+  const identifyRefused = (socket: unknown): { readonly operator?: string; readonly name?: string } => {
+    try {
+      const { operatorId } = operatorOf(socket as TLSSocket, trust())
+      return { operator: operatorId, ...nameOf(operatorId) }
+    } catch {
+      return {}
+    }
+  }
   const server = createOperatorPort(operatorServerOptions(tls.identity), {
     identify: (socket) => operatorBehind(socket).operatorId,
-    onRefused: (from, code) => {
-      announce({ event: 'operator-refused', from, code })
+    onRefused: (from, code, socket) => {
+      announce({ event: 'operator-refused', from, code, ...identifyRefused(socket) })
     },
     onRequest: (operator, request, response) => {
       const [path = ''] = (request.url ?? '').split('?')
-      announce({ event: 'operator-call', operator, path: path.slice(1) })
+      announce({ event: 'operator-call', operator, path: path.slice(1), ...nameOf(operator) })
       const findJudged = (asked: string): RequestResponder | undefined => {
         const respond = find(asked, callerOf(operatorBehind(request.socket)))
         return respond === undefined ? undefined : judgedAgain(request.socket, asked, respond)

@@ -23,6 +23,7 @@ import { createRecoveryPort } from '../nodes/recovering.ts'
 import { createDepartureHandlers, recordNodeReconnected } from '../nodes/temporary/departure.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import { answerSecretRequest, listNamesGrantedToNode, prepareStaleNodeReaderCleanup } from '../secrets/node-readers.ts'
+import { createSecretRefusalReporter } from '../secrets/report-refusals.ts'
 import { buildSecretReportCommands, expandReportsAboutAllSecrets } from '../secrets/take-reports.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
@@ -131,6 +132,7 @@ export function createSwarmManager(
   options: SwarmManagerOptions,
 ): SwarmManager & Required<Pick<SwarmManager, 'secretReports'>> {
   const { store, issuing, managers, presence, now, announce } = options
+  const reportRefusals = createSecretRefusalReporter(options)
   const commonNews = createCommonSessionFieldsCache(managers)
   const issueIdentity = createIdentityIssuer(options)
   const rival = async (nodeId: string): Promise<void> => {
@@ -240,8 +242,11 @@ export function createSwarmManager(
         )
     },
 
-    secretRequests: async ({ nodeId }, request) =>
-      await answerSecretRequest(options, nodeId, { ...presence.abilitiesOf(nodeId), ...request }),
+    secretRequests: async ({ nodeId }, request) => {
+      const codes = await answerSecretRequest(options, nodeId, { ...presence.abilitiesOf(nodeId), ...request })
+      reportRefusals(nodeId, request.names, codes)
+      return codes
+    },
 
     grantedSecrets: async ({ nodeId }, prefix) => await listNamesGrantedToNode(options, nodeId, prefix),
 

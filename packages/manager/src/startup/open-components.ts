@@ -12,7 +12,9 @@ import { loadLastSeenRecords } from '../nodes/last-seen.ts'
 import type { ExternalRootKeyAccess, RootSigner } from '../ports/root-signer.ts'
 import type { ManagerSettings } from '../settings/manager-settings.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
+import { announceChanges } from '../state/audit/announce-changes.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import { createPresenceTracker } from '../state/presence-tracker.ts'
 import type { UnlockedManager } from '../stores/disk/unlock-manager.ts'
 import { configureJwtIssuer } from '../tasks/identities/change-task-keys.ts'
@@ -52,6 +54,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     },
   })
   announceRemovalsAndTaskEnds(store, announce)
+  announceChanges(store, announce)
   let held = { by: keys.identity(), validity: certificateValidityOf(keys.identity()) }
   const certificate = () => {
     const by = keys.identity()
@@ -71,7 +74,10 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   if (known !== undefined && (await engine.replicas?.hasOlderReplica()) !== true)
     await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
   if (trustDomain !== null)
-    await store.commit(() => [{ part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } }])
+    await store.commit(() => [
+      { part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } },
+      buildAuditCommand({ kind: 'manager' }, 'cluster/update', now()),
+    ])
   if (settings.issuer !== undefined) await configureJwtIssuer({ store, engine, now }, settings.issuer)
   checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })
   const signer: RootSigner | null =

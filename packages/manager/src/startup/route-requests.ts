@@ -8,6 +8,7 @@ import {
   unlockManager,
 } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
+import { outsideCall } from '../operations/caller-check.ts'
 import { createDispatcher, type FindResponder } from '../operations/dispatch.ts'
 import { defineHandler } from '../operations/handler.ts'
 import { toStatusAnswer } from '../operations/health-operations.ts'
@@ -61,13 +62,18 @@ export function createOperatorRequestRouter({
         unlocking = unlocking
           .catch(() => undefined)
           .then(async () => {
-            if (serving() === null) await open(unlockKey)
+            if (serving() !== null) return
+            await outsideCall(async () => {
+              await open(unlockKey)
+            })
+            await serving()?.recordCall({ kind: 'node', id: status().nodeId })
           })
         await unlocking
         return status()
       }),
     ],
     () => Promise.resolve(),
+    events.announce,
   )
   const refuse: RequestResponder = () => {
     if (isStarting()) throw new ClusterError('STARTING', 'the manager is starting; try again in a moment')

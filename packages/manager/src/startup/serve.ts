@@ -7,6 +7,7 @@ import { withCallerChecks } from '../operations/caller-check.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
 import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'
 import { createLogHealth } from '../operations/health/log-health.ts'
+import { createCallRecorder, withAuditRecords } from '../operations/record-calls.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
 import { listenOnAddress } from '../server/listen.ts'
@@ -85,7 +86,8 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     conditions,
     sources,
     reconciler,
-    store: withCallerChecks(store),
+    store: withCallerChecks(withAuditRecords(store, now)),
+    recordCall: createCallRecorder(store, clock, announce),
     believeClock: clock.believe,
     logs:
       engine.replicas?.outputThrough(listening.logs, presence) ??
@@ -107,6 +109,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     address,
     isReadOnly,
     operations,
+    recordCall: context.recordCall,
     store,
     clock,
     services: services.tls,

@@ -2,6 +2,7 @@ import type { Clock } from '@leastwise/base'
 import type { Address, EventStream, ManagerAnnouncement } from '@leastwise/contract'
 import type { ServiceTls } from '@leastwise/peer'
 import type { OperationDispatcher } from '../operations/dispatch.ts'
+import type { RecordCall } from '../operations/record-calls.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
 import type { ClusterStore } from '../state/store.ts'
 
@@ -15,6 +16,7 @@ export interface ServingManager {
    */
   readonly isReadOnly: () => boolean
   readonly operations: OperationDispatcher
+  readonly recordCall: RecordCall
   readonly store: ClusterStore
   /** The clock for every wait that the application can observe. */
   readonly clock: Clock

@@ -1,4 +1,5 @@
 import { absencesStatePart } from './parts/absences.ts'
+import { auditStatePart } from './parts/audit-trail.ts'
 import { drainsStatePart } from './parts/drains.ts'
 import { grantsStatePart } from './parts/grants.ts'
 import { appStatesStatePart } from './parts/host-state.ts'
@@ -58,4 +59,5 @@ export const STATE_PARTS = {
   publication: publicationStatePart,
   restoreChecks: restoreChecksStatePart,
   identityGrants: identityGrantsStatePart,
+  audit: auditStatePart,
 } as const

@@ -3,6 +3,7 @@ import { ClusterError } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import { inspectSecret, SecretsError, secretCatalogue } from '@leastwise/secrets'
 import { STATE_PARTS } from './all-parts.ts'
+import { addTargets } from './audit/add-targets.ts'
 import type {
   ClusterCommand,
   ClusterEvent,
@@ -18,6 +19,7 @@ import { decideMembershipCommand, decideOperatorCommand } from './decide-members
 import { requiredGenerationOf } from './event-kinds.ts'
 import { minNextVersionOf } from './last-restore.ts'
 import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
+import { AUDIT_GENERATION } from './parts/audit-trail.ts'
 import { withoutDrainedNode } from './parts/drains.ts'
 import { indexEntriesOf } from './parts/grant-book.ts'
 import { withRemovedNode } from './parts/identity/identity-grants.ts'
@@ -245,10 +247,16 @@ export function decideCluster(state: ClusterState, commands: readonly ClusterCom
     }
     return newEvents
   }
-  for (const command of commands) {
-    const newEvents = apply(command)
-    for (const receipt of buildReceiptCommands(current, newEvents)) apply(receipt)
-  }
+  let unrecorded = { from: 0, before: state }
+  for (const command of commands)
+    if (command.part !== 'audit') {
+      const newEvents = apply(command)
+      for (const receipt of buildReceiptCommands(current, newEvents)) apply(receipt)
+    } else if (findManagerWithOlderGeneration(current, AUDIT_GENERATION) === null) {
+      const { from, before } = unrecorded
+      apply({ part: 'audit', command: addTargets(command.command, events.slice(from), { before, after: current }) })
+      unrecorded = { from: events.length, before: current }
+    }
   checkStoredSize(state.storedBytes, current.storedBytes)
   checkManagersCanReadEvents(current, events)
   return events

@@ -23,6 +23,7 @@ import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildEvictionCommands } from '../../state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
 import { startRootRotation } from './start-rotation.ts'
@@ -165,13 +166,14 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
     if (nodes.findLast(({ nodeId }) => nodeId === self)?.rootId !== goal) await identity.renew()
     const due = evictionsDue(authority, members(store.state()), now())
     for (let at = 0; at < due.length; at += NODES_PER_LOG_ENTRY)
-      await order((state) =>
-        due.slice(at, at + NODES_PER_LOG_ENTRY).flatMap((nodeId) =>
+      await order((state) => [
+        ...due.slice(at, at + NODES_PER_LOG_ENTRY).flatMap((nodeId) =>
           buildEvictionCommands(state, nodeId, 'did not come over to the new root in time', now(), {
             isLogShared: engine.kind === 'etcd',
           }),
         ),
-      )
+        buildAuditCommand({ kind: 'manager' }, 'node/rm', now()),
+      ])
     if (due.length > 0) recheck()
     await askNext()
     if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return

@@ -5,6 +5,7 @@ import { inspectSecret } from '@leastwise/secrets'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildStoreGrantCommands } from '../../state/grant-commands.ts'
 import { planGrantsOfSuccessor } from '../../state/kept-grants.ts'
+import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import {
   countJoinRuleNodes,
   type JoinRule,
@@ -161,11 +162,15 @@ export function planJoinByRule(
     nodeId,
     commands: [
       ...removals,
+      buildAuditCommand({ kind: 'manager' }, 'node/rm', admission.now),
       { part: 'membership', command: { type: 'admit', ...admission, ...terms } },
       buildSetLabelsCommand('nodes', nodeId, rule.labels),
       { part: 'joinRules', command: { type: 'add-node', node } },
       buildMarkJwtUsedCommand(node, rule, jwt),
       ...planGrants(state, request, node),
+      buildAuditCommand({ kind: 'node', id: nodeId }, 'node/join', admission.now, [
+        { kind: 'node', id: nodeId, pod: jwt.pod },
+      ]),
     ],
   }
 }

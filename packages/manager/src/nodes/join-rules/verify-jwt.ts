@@ -15,6 +15,8 @@ export interface VerifiedJwt {
    */
   readonly instance: string
   readonly isPod: boolean
+  /** The name of the pod, for the audit trail. */
+  readonly pod?: string
   readonly issuedAt: number
 }
 
@@ -69,14 +71,19 @@ function identifyJoinInstance(
   jwt: string,
   payload: JWTPayload,
   subject: string,
-): Pick<VerifiedJwt, 'instance' | 'isPod'> {
+): Pick<VerifiedJwt, 'instance' | 'isPod' | 'pod'> {
   const isPod = readClaim(payload, 'kubernetes.io') !== undefined || subject.startsWith('system:serviceaccount:')
   const given = isPod ? podUidOf(payload) : payload.jti
   const hasId = typeof given === 'string' && given !== ''
   if (isPod && !hasId) throw new JoinRefusal('instance-missing', 'the JWT is not bound to a pod')
   const id = hasId ? given : jwt.split('.', 2)
   const named = JSON.stringify([payload.iss, isPod, id])
-  return { isPod, instance: createHash('sha256').update(named).digest('base64url') }
+  const pod = readClaim(readClaim(readClaim(payload, 'kubernetes.io'), 'pod'), 'name')
+  return {
+    isPod,
+    ...(typeof pod === 'string' ? { pod } : {}),
+    instance: createHash('sha256').update(named).digest('base64url'),
+  }
 }
 
 /**

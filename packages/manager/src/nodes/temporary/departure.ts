@@ -5,6 +5,7 @@ import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildEvictionCommands } from '../../state/eviction-commands.ts'
 import { buildKeepGrantsCommands } from '../../state/kept-grants.ts'
 import { absenceOf } from '../../state/parts/absences.ts'
+import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import type { ClusterStore } from '../../state/store.ts'
 
 /**
@@ -66,7 +67,10 @@ export const createDepartureHandlers = ({
       // The node may have been promoted since its call was authorized.
       if (nodeOf(state.membership, nodeId)?.role === 'manager')
         throw new SwarmError('CALLER_ROLE', 'a manager cannot leave; remove it through another manager')
-      return buildNodeRemovalCommands(state, nodeId, 'left the cluster', now())
+      return [
+        ...buildNodeRemovalCommands(state, nodeId, 'left the cluster', now()),
+        buildAuditCommand({ kind: 'node', id: nodeId }, 'node/leave', now()),
+      ]
     })
   },
   stop: async (nodeId) => {

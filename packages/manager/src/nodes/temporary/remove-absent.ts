@@ -1,6 +1,7 @@
 import { type Job, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import type { ManagerComponents } from '../../ports/components.ts'
+import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import { watchMembers } from '../watch-members.ts'
 import { type AbsenceChanges, type AbsenceCounters, createAbsenceCounters } from './away-counts.ts'
 import { AUTOMATIC_REMOVAL_REASONS, buildNodeRemovalCommands, recordNodeReconnected } from './departure.ts'
@@ -37,11 +38,12 @@ async function commitAbsenceChanges(
   for (const nodeId of returned) recordNodeReconnected(store, nodeId)
   // A commit may have to wait for the log. So each commit checks again whether its nodes are still disconnected.
   for (const batch of inBatches(due, REMOVALS_PER_LOG_ENTRY))
-    await store.commit((state) =>
-      batch
+    await store.commit((state) => [
+      ...batch
         .filter((nodeId) => presence.isCurrent() && isStillAway(nodeId))
         .flatMap((nodeId) => buildNodeRemovalCommands(state, nodeId, AUTOMATIC_REMOVAL_REASONS.away, clock.now())),
-    )
+      buildAuditCommand({ kind: 'manager' }, 'node/rm', clock.now()),
+    ])
   for (const batch of inBatches(toSave, ABSENCES_PER_LOG_ENTRY))
     await store.commit(({ membership }) => {
       const absences = batch.filter(({ nodeId }) => isStillAway(nodeId) && nodeOf(membership, nodeId) !== null)

@@ -6,6 +6,7 @@ import { selfSignedRoot, type TrustDomain } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import { listGrantPeriods } from '../../state/parts/identity/identity-grants.ts'
 import type { NewTaskKeySet, TaskKeyRing, TaskKeysCommand } from '../../state/parts/identity/task-keys.ts'
 import { listIdentityUses } from '../../state/parts/task-list.ts'
@@ -149,7 +150,10 @@ export async function rotateTaskKeyRing(
 /** Stores the issuer URL and creates the signing keys, so that OIDC discovery works before the first task starts. */
 export async function configureJwtIssuer(parts: TaskKeyDependencies, issuer: string): Promise<void> {
   requireTrustDomain(parts.store.state())
-  await parts.store.commit(() => [{ part: 'taskKeys', command: { type: 'set-issuer', issuer } }])
+  await parts.store.commit(() => [
+    { part: 'taskKeys', command: { type: 'set-issuer', issuer } },
+    buildAuditCommand({ kind: 'manager' }, 'cluster/update', parts.now()),
+  ])
   // Only the first keys are created here. Withdrawn keys are replaced by a background job.
   if (parts.store.state().taskKeys.sequence === 0 && parts.engine.isPrivate(parts.store.state().membership))
     await ensureTaskKeys(parts)

@@ -1,0 +1,53 @@
+import type { AuditRecord } from '../answers/audit.ts'
+import { type Abortable, joinJsonLines, type OperationCaller, type Place } from '../calls/caller.ts'
+import type { NoFields, StreamOperation } from '../calls/operation.ts'
+import type { ReceiptsFileHeader, ReceiptsFileSignature } from '../secrets/receipt.ts'
+
+/** Selects records of the audit trail. The default is every record that is kept. */
+export interface AuditRange {
+  /** Skips the records up to this number. A collector gives the last number that it has stored. */
+  readonly after?: number
+  /** Skips all but this many of the newest records. */
+  readonly last?: number
+  /** Goes on with each new record. */
+  readonly follow?: boolean
+}
+
+export const readAudit: StreamOperation<AuditRange, AuditRecord> = {
+  path: 'audit/ls',
+  form: 'stream',
+  needs: 'read',
+  method: 'audit',
+  fields: {
+    // The command reads `--after` itself, because it is a hash together with `--verify`.
+    after: { kind: 'integer', optional: true },
+    last: { kind: 'integer', optional: true, flag: '--last N', help: 'only the newest N records' },
+    follow: { kind: 'boolean', optional: true, flag: '--follow', help: 'go on with each new record' },
+  },
+}
+
+export const signAudit: StreamOperation<NoFields, AuditRecord | ReceiptsFileHeader | ReceiptsFileSignature> = {
+  path: 'audit/export',
+  form: 'stream',
+  needs: 'read',
+  method: 'signedAudit',
+  fields: {},
+}
+
+/** The methods that read the audit trail. */
+export interface AuditMethods {
+  /**
+   * Yields the records of who changed what, the oldest first. A gap in their numbers means that the missing records are
+   * no longer kept.
+   *
+   * @throws ClusterError `NOT_FOUND` if `after` is above the newest number, for example after a restore.
+   */
+  readonly audit: (options?: Abortable & AuditRange) => AsyncGenerator<AuditRecord, void, void>
+  /** Returns the audit trail as lines of JSON that this manager has signed. `verifyAudit` checks them. */
+  readonly signedAudit: () => Promise<string>
+}
+
+export const createAuditMethods = ({ follow }: Pick<OperationCaller<Place>, 'follow'>): AuditMethods => ({
+  audit: (options) => follow(readAudit, {}, options),
+  signedAudit: async () => await joinJsonLines(follow(signAudit, {})),
+})

@@ -1,0 +1,29 @@
+import type { AuditTarget } from '@leastwise/contract'
+import type { ClusterEvent } from '../cluster-state.ts'
+import type { AuditCommand } from '../parts/audit-trail.ts'
+import { type StatesAround, targetOf } from './targets.ts'
+
+// Limit (Audit trail): targets of one record | $ | `omitted` counts the others
+const MAX_TARGETS = 1000
+// Limit (Audit trail): one detail of a target | $ characters | it is cut, and ends with `...`
+const MAX_DETAIL_CHARS = 1024
+
+const shorten = (value: number | string): number | string =>
+  typeof value === 'string' && value.length > MAX_DETAIL_CHARS ? `${value.slice(0, MAX_DETAIL_CHARS)}...` : value
+
+/** Adds what the events have changed to the targets of the command. All details of one item go into one target. */
+export function addTargets(command: AuditCommand, events: readonly ClusterEvent[], states: StatesAround): AuditCommand {
+  const byItem = new Map<string, Record<string, number | string> & { readonly kind: string }>()
+  const add = (target: AuditTarget | null): void => {
+    if (target === null) return
+    const item = `${target.kind} ${target.id ?? target.name ?? ''}`
+    const merged = byItem.get(item) ?? { kind: target.kind }
+    for (const [name, value] of Object.entries(target)) if (value !== undefined) merged[name] = shorten(value)
+    byItem.set(item, merged)
+  }
+  command.targets.forEach(add)
+  for (const event of events) if (event.part !== 'tokens-kept') add(targetOf(event, states))
+  const targets = [...byItem.values()]
+  if (targets.length <= MAX_TARGETS) return { ...command, targets }
+  return { ...command, targets: targets.slice(0, MAX_TARGETS), omitted: targets.length - MAX_TARGETS }
+}

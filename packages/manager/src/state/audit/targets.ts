@@ -1,0 +1,121 @@
+import type { AuditTarget } from '@leastwise/contract'
+import { operatorWithId } from '@leastwise/identity'
+import { inspectSecret } from '@leastwise/secrets'
+import type { EventsByPart, StatePartEvent, StatePartName, StatesByPart } from '../cluster-state.ts'
+
+/** The states around a change. A removed item is only in the first, and a new item only in the second. */
+export interface StatesAround {
+  readonly before: StatesByPart
+  readonly after: StatesByPart
+}
+
+/** Returns null for an event that only cleans up, or only follows from another event of its commit. */
+type TargetOf<Part extends StatePartName> = (event: EventsByPart[Part], states: StatesAround) => AuditTarget | null
+
+const formatPairs = (pairs: Readonly<Record<string, string>>): string =>
+  Object.entries(pairs)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(',')
+
+const formatNames = (items: readonly { readonly name: string }[]): string | undefined =>
+  items.length === 0 ? undefined : [...new Set(items.map(({ name }) => name))].join(',')
+
+const secret = (id: string, { before, after }: StatesAround): AuditTarget => ({
+  kind: 'secret',
+  id,
+  name: (inspectSecret(after.secrets, id) ?? inspectSecret(before.secrets, id))?.name,
+})
+const node = ({ nodeId }: { readonly nodeId: string }): AuditTarget => ({ kind: 'node', id: nodeId })
+const setting = (name: string, value: number | string | null): AuditTarget => ({
+  kind: 'setting',
+  name,
+  value: value ?? undefined,
+})
+const none = (): null => null
+
+/** What the events of each state part change. Name each field: an event also has values and keys. */
+const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
+  secrets: (event, states) => {
+    if (event.type === 'secret-created')
+      return {
+        kind: 'secret',
+        id: event.id,
+        name: event.name,
+        zones: event.zones?.join(','),
+        services: event.services?.join(','),
+      }
+    if (!('id' in event)) return null
+    return { ...secret(event.id, states), version: 'valueVersion' in event ? event.valueVersion : undefined }
+  },
+  sealed: (event, states) => secret(event.secretId, states),
+  grants: (event, states) =>
+    event.type === 'secret-granted' || event.type === 'secret-revoked'
+      ? { ...secret(event.secretId, states), zone: event.to?.zone, node: event.to?.nodeId }
+      : null,
+  tasks: (event) => {
+    if (event.type === 'history-set') return setting('taskHistory', event.limit)
+    if (event.type !== 'task-created') return 'id' in event ? { kind: 'task', id: event.id } : null
+    const { id, nodeId, service, image, handler, secrets } = event.task
+    return { kind: 'task', id, node: nodeId, service, image, handler, secrets: formatNames(secrets) }
+  },
+  services: (event) => ({ kind: 'service', name: 'service' in event ? event.service.name : event.name }),
+  volumes: (event) => ({ kind: 'volume', name: event.service, node: event.nodeId }),
+  tokens: (event) => {
+    if (event.type === 'token-minted') return { kind: 'token', id: event.id, role: event.role, zone: event.zone }
+    if (event.type === 'tokens-retired') return { kind: 'tokens', name: event.role }
+    return event.type === 'token-revoked' ? { kind: 'token', id: event.id } : null
+  },
+  joinRules: (event) => {
+    if (event.type === 'join-rule-removed') return { kind: 'join-rule', name: event.name }
+    if (event.type === 'rule-node-joined')
+      return { ...node(event.node), rule: event.node.rule, subject: event.node.subject }
+    if (event.type !== 'join-rule-set') return null
+    const { name, zone, issuer, claims } = event.rule
+    return { kind: 'join-rule', name, zone, issuer, claims: formatPairs(claims) }
+  },
+  membership: (event) => {
+    if (event.type === 'node-admitted')
+      return { ...node(event), role: event.role, zone: event.zone, token: event.tokenId }
+    if (event.type === 'role-changed') return { ...node(event), role: event.role }
+    if (event.type === 'node-evicted') return { ...node(event), reason: event.reason }
+    return 'nodeId' in event ? node(event) : null
+  },
+  labels: ({ of, id, labels }) => ({ kind: of === 'nodes' ? 'node' : 'token', id, labels: formatPairs(labels) }),
+  drains: node,
+  recoveries: (event) =>
+    event.type === 'recovery-grace-set' ? setting('recoveryGraceMs', event.graceMs) : node(event),
+  operators: (event, { after }) => {
+    if (!('operatorId' in event)) return null
+    const { operatorId: id } = event
+    return {
+      kind: 'operator',
+      id,
+      name: operatorWithId(after.operators, id)?.name,
+      serial: 'serial' in event ? event.serial : undefined,
+    }
+  },
+  authority: (event) =>
+    event.type === 'lifetime-set' ? setting('nodeCertificateLifetimeMs', event.lifetimeMs) : { kind: 'root' },
+  issuers: (event) => ('managerId' in event ? { kind: 'intermediate', id: event.managerId } : null),
+  spiffe: (event) => setting('trustDomain', event.trustDomain),
+  taskKeys: (event) => (event.type === 'issuer-set' ? setting('issuer', event.issuer) : { kind: 'task-keys' }),
+  identityGrants: (event) => {
+    const grant = 'grant' in event ? event.grant : event
+    return 'zone' in grant ? { kind: 'identity', name: grant.service, zone: grant.zone } : null
+  },
+  networkKeys: () => ({ kind: 'network-keys' }),
+  publication: () => ({ kind: 'publication' }),
+  host: ({ name }) => ({ kind: 'state', name }),
+  absences: none,
+  audit: none,
+  evictions: none,
+  managers: none,
+  receipts: none,
+  replicas: none,
+  restoreChecks: none,
+}
+
+export const targetOf = <Part extends StatePartName>(
+  { part, event }: StatePartEvent<Part>,
+  states: StatesAround,
+): AuditTarget | null => TARGETS[part](event, states)

@@ -1,0 +1,128 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib'
+import { type Actor, type AuditRecord, type AuditTarget, INITIAL_CHAIN_HASH, nextChainHash } from '@leastwise/contract'
+import type { StatePart } from '../state-part.ts'
+
+/**
+ * Consecutive records that are compressed together. Each snapshot has the whole trail, and a manager writes one
+ * whenever it erases a secret. So a full trail must be small, and must need no encoding.
+ */
+interface AuditPage {
+  readonly count: number
+  /** The length of the records' JSON. */
+  readonly chars: number
+  /** The value of the hash chain after the last record. */
+  readonly hash: string
+  /** The lines of JSON, compressed with DEFLATE, in Base64. */
+  readonly deflated: string
+}
+
+/** The record of who changed what. */
+export interface AuditTrail {
+  /** The numbers of the oldest kept record and of the next record. */
+  readonly first: number
+  readonly next: number
+  /** The value of the hash chain before the oldest kept record. */
+  readonly before: string
+  readonly pages: readonly AuditPage[]
+  /** The JSON of each record after the last page. */
+  readonly lines: readonly string[]
+}
+
+export type AuditCommand = Omit<AuditRecord, 'number'> & { readonly type: 'record' }
+
+export type AuditEvent =
+  | { readonly type: 'change-recorded'; readonly record: Omit<AuditRecord, 'number'> }
+  | { readonly type: 'audit-kept'; readonly trail: AuditTrail }
+
+export const AUDIT_GENERATION = 5
+
+// Limit (Audit trail): records that are kept | $ | the oldest 250 are forgotten
+export const MAX_AUDIT_RECORDS = 100_000
+// Limit (Audit trail): JSON of all kept records | $ characters | the oldest 250 are forgotten
+const MAX_AUDIT_CHARS = 64_000_000
+const RECORDS_PER_PAGE = 250
+/** UTF-8 has at most this many bytes for one unit of a string's length. */
+const MAX_BYTES_PER_CHAR = 3
+
+/**
+ * Returns the command that records what the commands before it have changed, back to the previous such command of the
+ * commit. Without a change and without `targets`, there is no record.
+ *
+ * @param targets - What the events of those commands do not tell.
+ */
+export const buildAuditCommand = (
+  by: Actor,
+  operation: string,
+  at: number,
+  targets: readonly AuditTarget[] = [],
+): { readonly part: 'audit'; readonly command: AuditCommand } => ({
+  part: 'audit',
+  command: { type: 'record', at, by, operation, targets },
+})
+
+/** Moves the lines into a new page, and drops the oldest pages that exceed a limit. */
+function closePage({ first, next, before, pages: closed, lines }: AuditTrail): AuditTrail {
+  const text = lines.join('\n')
+  const hash = lines.reduce(nextChainHash, closed.at(-1)?.hash ?? before)
+  const deflated = deflateRawSync(text, { level: 1 }).toString('base64')
+  const pages = [...closed, { count: lines.length, chars: text.length, hash, deflated }]
+  let trail: AuditTrail = { first, next, before, pages, lines: [] }
+  let chars = pages.reduce((sum, page) => sum + page.chars, 0)
+  for (const page of closed) {
+    if (next - trail.first <= MAX_AUDIT_RECORDS && chars <= MAX_AUDIT_CHARS) break
+    trail = { ...trail, first: trail.first + page.count, before: page.hash, pages: trail.pages.slice(1) }
+    chars -= page.chars
+  }
+  return trail
+}
+
+const readPage = ({ deflated, chars }: AuditPage): readonly string[] =>
+  inflateRawSync(Buffer.from(deflated, 'base64'), { maxOutputLength: chars * MAX_BYTES_PER_CHAR })
+    .toString()
+    .split('\n')
+
+/** Yields the kept records whose number is above `after`, the oldest first. */
+export function* listAuditRecords(
+  { first, next, pages, lines }: AuditTrail,
+  after = 0,
+): Generator<AuditRecord, void, void> {
+  const parse = (all: readonly string[], start: number): readonly AuditRecord[] =>
+    all.slice(Math.max(0, after + 1 - start)).map((line) => JSON.parse(line) as AuditRecord)
+  let start = first
+  for (const page of pages) {
+    if (start + page.count > after + 1) yield* parse(readPage(page), start)
+    start += page.count
+  }
+  yield* parse(lines, next - lines.length)
+}
+
+export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
+  initial: { first: 1, next: 1, before: INITIAL_CHAIN_HASH, pages: [], lines: [] },
+
+  decide: (_trail, { type: _, ...record }) =>
+    record.targets.length === 0 ? [] : [{ type: 'change-recorded', record }],
+
+  evolve(trail, event) {
+    if (event.type === 'audit-kept') return event.trail
+    const lines = [...trail.lines, JSON.stringify({ number: trail.next, ...event.record })]
+    const longer = { ...trail, next: trail.next + 1, lines }
+    return lines.length < RECORDS_PER_PAGE ? longer : closePage(longer)
+  },
+
+  history: (trail) => (trail.next === 1 ? [] : [{ type: 'audit-kept', trail }]),
+
+  readers: { none: 'Records hold no part of a value.' },
+
+  incidents: {
+    breakIn: { unaffected: 'Records give no right. A hash from an earlier export reveals changes.' },
+    restore: (_trail, { now }) => [
+      { commands: [buildAuditCommand({ kind: 'manager' }, 'restore', now, [{ kind: 'cluster' }]).command] },
+    ],
+    retirement: { unaffected: 'Records hold no part of a value.' },
+  },
+
+  kinds: {
+    'change-recorded': { effect: 'gives', generation: AUDIT_GENERATION },
+    'audit-kept': { effect: 'snapshot-only' },
+  },
+}
