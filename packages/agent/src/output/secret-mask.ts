@@ -1,5 +1,6 @@
 import { MAX_TASK_MESSAGE_CHARS, truncateTaskMessage } from '@leastwise/contract'
 import type { Secret } from '@leastwise/secrets'
+import { type HeldValues, NO_HELD_VALUES } from './held-values.ts'
 
 /** Masks secrets in a stream, even when a secret is split across chunks. */
 export interface SecretMask {
@@ -92,10 +93,34 @@ function createSecretFinder(secret: Secret): (bytes: Buffer, found: OnSecretFoun
 }
 
 /**
+ * Returns a function that searches a stream of chunks for whole values. Nothing depends on a partial match, because a
+ * task could then guess the value of another task byte by byte. So the part of a value in an earlier chunk is shown.
+ */
+function createWholeValueFinder({ list, minBytes }: HeldValues): (fresh: Buffer, found: OnSecretFound) => void {
+  let earlier: Uint8Array = EMPTY_BUFFER
+  return (fresh, found) => {
+    const bytes = Buffer.concat([earlier, fresh])
+    for (const value of list()) {
+      const [from, to] = findTrimmedRange(value)
+      const length = to - from
+      if (from < 0 || length < minBytes || length > bytes.length) continue
+      value.expose((whole) => {
+        const word = whole.subarray(from, to)
+        const first = Math.max(0, earlier.length - length + 1)
+        for (let at = bytes.indexOf(word, first); at >= 0; at = bytes.indexOf(word, at + length))
+          found(at - earlier.length, at - earlier.length + length)
+      })
+    }
+    earlier = new Uint8Array(bytes.subarray(-MAX_SEARCHED_PREFIX_BYTES))
+  }
+}
+
+/**
  * Creates a mask for one output stream. The array `secrets` may change later. A secret must not be wiped while it is in
  * that array.
  */
-export function createSecretMask(secrets: readonly Secret[]): SecretMask {
+export function createSecretMask(secrets: readonly Secret[], ofNode: HeldValues = NO_HELD_VALUES): SecretMask {
+  const findValuesOfNode = createWholeValueFinder(ofNode)
   const finders = new WeakMap<Secret, ReturnType<typeof createSecretFinder>>()
   const finderFor = (secret: Secret): ReturnType<typeof createSecretFinder> => {
     const finder = finders.get(secret) ?? createSecretFinder(secret)
@@ -119,6 +144,9 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
       else ranges.push([before + from, before + to])
     }
     const fresh = bytes.subarray(before)
+    findValuesOfNode(fresh, (from, to) => {
+      found(Math.max(from, -before), to)
+    })
     const waiting = secrets.reduce((most, secret) => Math.max(most, finderFor(secret)(fresh, found)), 0)
     const end = bytes.length - (isLast ? 0 : waiting)
     const shown: Uint8Array[] = []
@@ -141,7 +169,10 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
   }
 
   return {
-    next: (printed) => (secrets.length === 0 && held.length === 0 ? printed : next(printed)),
+    next: (printed) => {
+      const [anyOfNode] = ofNode.list()
+      return secrets.length === 0 && held.length === 0 && anyOfNode === undefined ? printed : next(printed)
+    },
     end: () => next(EMPTY_BUFFER, true),
   }
 }
@@ -153,9 +184,9 @@ export function createSecretMask(secrets: readonly Secret[]): SecretMask {
 const MAX_SCANNED_MESSAGE_CHARS = 1024 * 1024
 
 /** Masks a result or an error, and then cuts it to the length that the manager keeps. */
-export function maskMessage(secrets: readonly Secret[], message: string): string {
+export function maskMessage(secrets: readonly Secret[], message: string, ofNode?: HeldValues): string {
   if (message === '') return message
-  const mask = createSecretMask(secrets)
+  const mask = createSecretMask(secrets, ofNode)
   const shown = mask.next(Buffer.from(message.slice(0, MAX_SCANNED_MESSAGE_CHARS)))
   // If the message was truncated, the bytes that the mask still buffers are dropped. Those bytes may be the start of a
   // secret.

@@ -2,6 +2,7 @@ import { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Secret } from '@leastwise/secrets'
+import type { HeldValues } from './held-values.ts'
 import type { OutputWriter } from './output-store.ts'
 import { createSecretMask, isMaskedInResults, maskMessage } from './secret-mask.ts'
 
@@ -36,23 +37,26 @@ function lengthOfCompleteUtf8Prefix(bytes: Uint8Array): number {
   return at + size > bytes.length ? at : bytes.length
 }
 
-/**
- * Masks a task's secrets in its output, and stores the result.
- *
- * @param secrets - Read for each chunk, since the list can change.
- * @param echo - Receives the masked output as it arrives. If this stream is not read, the task blocks, but the worker
- * does not.
- */
+interface TaskOutputOptions {
+  /** The task's own values. Read for each chunk, since the list can change. */
+  readonly secrets: readonly Secret[]
+  /** These are not masked in a successful result. Programs parse that result, and a granted setting may be part of it. */
+  readonly ofNode: Readonly<Record<'error' | 'output', HeldValues>>
+  /** Receives the masked output as it arrives. If this stream is not read, the task blocks, but the worker does not. */
+  readonly echo: Writable | null
+}
+
+/** Masks secrets in a task's output, and stores the result. */
 export function createTaskOutputForwarder(
   writer: OutputWriter,
-  { secrets, echo }: { readonly secrets: readonly Secret[]; readonly echo: Writable | null },
+  { secrets, ofNode, echo }: TaskOutputOptions,
 ): TaskOutputForwarder {
   /** The open output streams. Each stream maps to a function that flushes the stream's buffered bytes. */
   const streams = new Map<Readable, () => void>()
   const taken: Promise<void>[] = []
   let isOver = false
   const copy = async (name: 'stderr' | 'stdout', from: Readable): Promise<void> => {
-    const mask = createSecretMask(secrets)
+    const mask = createSecretMask(secrets, ofNode.output)
     let line: Uint8Array = new Uint8Array()
     const keep = (shown: Uint8Array): void => {
       const bytes = Buffer.concat([line, shown])
@@ -94,7 +98,10 @@ export function createTaskOutputForwarder(
       if (stdout !== null) taken.push(copy('stdout', stdout))
       if (stderr !== null) taken.push(copy('stderr', stderr))
     },
-    mask: (message, kind) => maskMessage(kind === 'error' ? secrets : secrets.filter(isMaskedInResults), message),
+    mask: (message, kind) =>
+      kind === 'error'
+        ? maskMessage(secrets, message, ofNode.error)
+        : maskMessage(secrets.filter(isMaskedInResults), message),
     end: async () => {
       if (taken.length > 0)
         await Promise.race([Promise.all(taken), pause(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })])

@@ -44,6 +44,7 @@ export interface GrantedSecretStore {
   readonly find: (name: string) => GrantedValue | null
   readonly hasVersion: (id: string, version: number) => boolean
   readonly names: () => readonly string[]
+  readonly list: () => Iterable<Secret>
   /** Wipes all values, and accepts no more. */
   readonly close: () => void
 }
@@ -216,6 +217,9 @@ export function createGrantedSecretStore({
         : { ...set, changes: set.changes.filter((change) => !isGrantedSecretChange(change)) }
     },
     hasVersion,
+    *list() {
+      for (const { values } of byId.values()) for (const { value } of values.values()) yield value
+    },
     names: () => [...byName.keys()],
     find: (name) => {
       const base = stripRotationSuffix(name)

@@ -41,6 +41,8 @@ export interface NodeSecretReader {
   readonly labels: Readonly<Record<string, string>>
   /** Returns the names of the secrets that are in memory. */
   readonly names: GrantedSecretStore['names']
+  /** Returns the values that are in memory. */
+  readonly values: GrantedSecretStore['list']
   /**
    * Wraps the task executor's `Worker`. The wrapper passes on all assignments, except the secret values that the node's
    * own program reads.
@@ -218,6 +220,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     },
     labels: { [NODE_READER_LABEL]: readerId },
     names: values.names,
+    values: values.list,
     wrap: (worker) => {
       reports = worker.secretReports
       return {

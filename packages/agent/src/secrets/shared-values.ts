@@ -6,6 +6,7 @@ export interface SecretValuePool {
   readonly share: (secretId: string, value: Secret) => Secret
   /** Releases a shared value. The value is wiped when no task uses it any more. */
   readonly release: (shared: Secret) => void
+  readonly list: () => Iterable<Secret>
 }
 
 function createSecretValuePool(): SecretValuePool {
@@ -16,6 +17,7 @@ function createSecretValuePool(): SecretValuePool {
   const valuesOf = new Map<string, Set<Secret>>()
   const usesOf = new Map<Secret, { readonly secretId: string; count: number }>()
   return {
+    list: () => usesOf.keys(),
     share: (secretId, value) => {
       const values = valuesOf.get(secretId) ?? new Set()
       const shared = [...values].findLast((one) => one.equals(value)) ?? value

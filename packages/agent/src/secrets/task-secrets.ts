@@ -9,7 +9,7 @@ import {
 } from '@leastwise/secrets'
 import type { DeliveryMount } from './delivery-place.ts'
 import { createMaskedValueStore } from './printable-values.ts'
-import { secretValuePoolOf } from './shared-values.ts'
+import { type SecretValuePool, secretValuePoolOf } from './shared-values.ts'
 import {
   createTaskFileRenderer,
   type RefusedVersion,
@@ -61,6 +61,8 @@ export interface TaskSecrets {
 
 interface TaskSecretsOptions {
   readonly mount: DeliveryMount
+  /** The values of all tasks of the worker. Default: those of the tasks on `mount`. */
+  readonly shared?: SecretValuePool
   /** The delivery plan, with a file for each secret and for each template. */
   readonly plan: DeliveryPlan
   readonly templates: ReadonlyMap<string, Template>
@@ -121,7 +123,7 @@ async function withholdNewValuesIfCheckFails(
  */
 export async function openTaskSecrets(options: TaskSecretsOptions): Promise<TaskSecrets> {
   const { mount, plan, templates, variables, reader, signal } = options
-  const shared = secretValuePoolOf(mount)
+  const shared = options.shared ?? secretValuePoolOf(mount)
   const contents = createTaskFileRenderer(plan, templates)
   const printable = createMaskedValueStore({
     shared,

@@ -1,4 +1,5 @@
 import { systemClock } from '@leastwise/base/node'
+import type { Secret } from '@leastwise/secrets'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { Member } from '../joining/join-node.ts'
@@ -22,7 +23,10 @@ export async function openExecutor(
   { announce, clock = systemClock, echo, handlers, maxTasks }: NodeSettings,
   { history, policy, reader, storage }: Member,
   { nodeId, certificateChain }: NodeCredentials,
-  identityFeed: IdentityFeed,
+  {
+    identityFeed,
+    grantedValues,
+  }: { readonly identityFeed: IdentityFeed; readonly grantedValues: () => Iterable<Secret> },
 ): Promise<OpenExecutor> {
   const { path } = storage
   const zone = zoneOfNode(certificateChain)
@@ -38,6 +42,8 @@ export async function openExecutor(
     ...(admission === null ? {} : { admission }),
     dataDirectory: path,
     launchSealed,
+    grantedValues,
+    hasReaderKey: launchSealed !== undefined,
     zone,
     history,
     identityFeed,

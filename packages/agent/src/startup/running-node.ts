@@ -43,12 +43,13 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
   let { credentials } = member
   const origins = parseOrigins('openNode', settings.origin)
   const identities = createIdentityFeed(clock, announce)
-  let executor = await openExecutor(settings, member, credentials, identities)
+  const openSealed = policy === null ? undefined : reader?.openGrants(policy)
+  const secretReader = createNodeSecretReader({ clock, announce, openSealed })
+  const forTasks = { identityFeed: identities, grantedValues: secretReader.values }
+  let executor = await openExecutor(settings, member, credentials, forTasks)
   const obstacle = executor.programs?.findObstacle() ?? null
   if (obstacle !== null) announce({ event: 'programs-unavailable', ...obstacle })
   const labels = createAbilityLabels(settings, member.trustRefreshes, () => executor.programs)
-  const openSealed = policy === null ? undefined : reader?.openGrants(policy)
-  const secretReader = createNodeSecretReader({ clock, announce, openSealed })
   const time = createManagerSyncedClock(clock, life, acceptStaleEvictions)
   const lastUse = member.storage.lastProofUse
   const own = createNodeTls(credentials, { evictions, acceptStaleEvictions, announce, policy, time, origins, lastUse })
@@ -81,7 +82,7 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
     },
     takeIdentity: async (next) => {
       adopt(next)
-      executor = await openExecutor(settings, member, next, identities)
+      executor = await openExecutor(settings, member, next, forTasks)
     },
     close: async (end) => {
       const reason = end === 'evicted' ? evictedError(settings) : nodeClosedError()

@@ -9,15 +9,17 @@ import {
   SECRET_SIGNAL_LABEL,
   SPEC_LABEL,
 } from '@leastwise/contract'
-import { filesOf, type SecretReader } from '@leastwise/secrets'
+import { filesOf, type Secret, type SecretReader } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import { hasIdentity } from '../identities/identity-files.ts'
+import { selectHeldValues } from '../output/held-values.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskOutputForwarder, type TaskOutputForwarder } from '../output/task-output.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import type { RestoreFiles } from '../secrets/restore-files.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
+import { secretValuePoolOf } from '../secrets/shared-values.ts'
 import { openTaskSecrets } from '../secrets/task-secrets.ts'
 import type { AdmittedTask } from '../trust/admission.ts'
 import { agentStartsNoProgramError } from './functions-only.ts'
@@ -38,6 +40,9 @@ export interface LaunchOptions {
   readonly announce: AnnounceNodeEvent
   readonly reporter: SecretReporter
   readonly clock: Clock
+  /** Returns the values that the node's own program reads. */
+  readonly grantedValues?: () => Iterable<Secret>
+  readonly hasReaderKey?: boolean
 }
 
 /** The inputs and callbacks for starting one task. */
@@ -95,6 +100,11 @@ function refuseUnsupportedFields({ container }: Task): void {
     )
 }
 
+function* listValuesOfNode({ grantedValues, mount }: LaunchOptions): Generator<Secret> {
+  yield* grantedValues?.() ?? []
+  yield* secretValuePoolOf(mount).list()
+}
+
 /**
  * Delivers the secrets of a task, and starts it.
  *
@@ -107,7 +117,7 @@ export async function deliverAndStart(
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { reader, programs, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal } = inputs
-  const { announce, reporter, clock } = options
+  const { announce, reporter, clock, hasReaderKey = false } = options
   const { mount } = programs ?? options
   refuseUnsupportedFields(task)
   const specText = container.labels[SPEC_LABEL]
@@ -120,6 +130,7 @@ export async function deliverAndStart(
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const secrets = await openTaskSecrets({
     mount,
+    shared: secretValuePoolOf(options.mount),
     plan: files,
     // Signed templates stay strict. A value that `dotenv` misreads could set further variables, which nobody has signed.
     templates:
@@ -157,6 +168,7 @@ export async function deliverAndStart(
   const begin = async (): Promise<TaskOutputForwarder> => {
     const printer = createTaskOutputForwarder(openOutput(), {
       secrets: secrets.printable,
+      ofNode: selectHeldValues(() => listValuesOfNode(options), { isFunction: handler !== undefined, hasReaderKey }),
       echo: handler === undefined ? options.echo : null,
     })
     const end = async (): Promise<void> => {

@@ -67,8 +67,8 @@ export interface HandledTask<Spec = unknown> extends AgentTask<Spec> {
 export interface TaskResult {
   readonly exitCode?: number | null
   /**
-   * A message for the manager, which keeps the first 512 characters. The task's secrets are masked. With the exit code
-   * 0, only secrets of 8 bytes or more are masked.
+   * A message for the manager, which keeps the first 512 characters. The node's secrets are masked. With the exit code
+   * 0, only the task's own secrets of 8 bytes or more are masked.
    */
   readonly message?: string
 }

@@ -1,0 +1,27 @@
+import type { Secret } from '@leastwise/secrets'
+
+/** The values that a node holds for its own program and for all its tasks. */
+export interface HeldValues {
+  readonly list: () => Iterable<Secret>
+  /** A shorter value is not masked. */
+  readonly minBytes: number
+}
+
+export const NO_HELD_VALUES: HeldValues = { list: () => [], minBytes: 1 }
+
+// A short value occurs by chance. A task could also print all short texts, and see which of them is masked.
+// Limit (Secrets and tasks): bytes of a value that is masked in a task that does not have it | at least $ | it is shown
+const MIN_BYTES = 8
+// Limit (Secrets and tasks): bytes of such a value in the error of a function | at least $ | it is shown
+const MIN_BYTES_IN_ERRORS_OF_FUNCTIONS = 4
+// Limit (Secrets and tasks): bytes of such a value on a node with a reader key | at least $ | it is shown
+const MIN_BYTES_WITH_READER_KEY = 16
+
+/** Chooses the values of a node that are masked in the output and in the error of a task. */
+export function selectHeldValues(
+  list: HeldValues['list'],
+  { isFunction, hasReaderKey }: { readonly isFunction: boolean; readonly hasReaderKey: boolean },
+): Readonly<Record<'error' | 'output', HeldValues>> {
+  const output = { list, minBytes: hasReaderKey ? MIN_BYTES_WITH_READER_KEY : MIN_BYTES }
+  return { output, error: isFunction && !hasReaderKey ? { list, minBytes: MIN_BYTES_IN_ERRORS_OF_FUNCTIONS } : output }
+}

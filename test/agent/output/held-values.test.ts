@@ -1,0 +1,69 @@
+import { once } from 'node:events'
+import { Secret } from '@leastwise/secrets'
+import { describe, expect, it } from 'vitest'
+import { selectHeldValues } from '../../../packages/agent/src/output/held-values.ts'
+import { createSecretMask, maskMessage } from '../../../packages/agent/src/output/secret-mask.ts'
+import { openAgentBed } from '../../cluster/support/agent-bed.ts'
+
+const URL = 'postgres://shop:plum-and-pepper@db.example/shop'
+const secretsOf = (...texts: readonly string[]) => texts.map((text) => Secret.copyOf(Buffer.from(text)))
+const held = (texts: readonly string[], task = { isFunction: false, hasReaderKey: false }) =>
+  selectHeldValues(() => secretsOf(...texts), task)
+
+describe('masking of the values that a node holds beside those of a task', () => {
+  it("a function's error shows no granted value and no value of another task, and its successful result is unchanged", async () => {
+    const { bed, manager, join } = await openAgentBed()
+    const agent = await join('agent', { zone: 'api' })
+    await manager.secrets.import(`URL=${URL}\nPIN=otter\nSIZE=50`, { grant: { zone: 'api' } })
+    await manager.secrets.create({ name: 'other', value: 'correct horse' })
+    const text = async () => `${Object.values(await agent.secrets.env()).join(' ')} correct horse`
+    agent.run('wait', async (_task, { signal }) => void (await once(signal, 'abort')))
+    agent.run('throw', async () => {
+      throw new Error(await text())
+    })
+    agent.run('return', async ({ spec }) => ({ exitCode: Number(spec), message: await text() }))
+    await bed.advance(1000)
+    await manager.tasks.create({ handler: 'wait', secrets: { other: 'other' } })
+    await bed.advance(1000)
+    const run = async (handler: string, spec = 0) =>
+      (await manager.tasks.ended((await manager.tasks.create({ handler, spec })).id)).message
+    expect(await run('throw')).toBe('the handler failed: *** 50 *** ***')
+    expect(await run('return', 1)).toBe('*** 50 *** ***')
+    expect(await run('return', 0)).toBe(await text())
+  })
+
+  it("masks a whole value that contains one of the task's own values", () => {
+    expect(maskMessage(secretsOf('shop'), `at ${URL}, as shop`, held([`${URL}\n`]).error)).toBe('at ***, as ***')
+  })
+
+  it('a task cannot tell a right beginning of a value from a wrong one', () => {
+    for (const value of [URL, URL.repeat(200).concat('!')]) {
+      const guess = Buffer.from(value.slice(0, -1))
+      expect(createSecretMask([], held([value]).output).next(guess)).toEqual(guess)
+    }
+  })
+
+  it('masks the rest of a value that is split across chunks', () => {
+    for (let at = 0; at < URL.length; at += 1) {
+      const mask = createSecretMask([], held([URL]).output)
+      const shown = [`<${URL.slice(0, at)}`, `${URL.slice(at)}>`, 'end'].map((chunk) => mask.next(Buffer.from(chunk)))
+      expect(String(Buffer.concat([...shown, mask.end()]))).toBe(`<${URL.slice(0, at)}***>end`)
+    }
+  })
+
+  it.each([
+    ['output', true, false, 8],
+    ['error', false, false, 8],
+    ['error', true, false, 4],
+    ['error', true, true, 16],
+    ['output', false, true, 16],
+  ] as const)(
+    'in the %s (function: %s, reader key: %s) a value needs %i bytes',
+    (place, isFunction, hasReaderKey, bytes) => {
+      const values = ['a'.repeat(bytes - 1), 'b'.repeat(bytes)]
+      expect(maskMessage([], values.join(' '), held(values, { isFunction, hasReaderKey })[place])).toBe(
+        `${values[0]} ***`,
+      )
+    },
+  )
+})
