@@ -41,7 +41,7 @@ export function createSecretAccessHandlers(context: OperationContext): readonly 
       const steps = change
         ? await recoverFromCompromise(context, nodeId)
         : listCompromiseRecoverySteps(store.state(), nodeId, { locked: keys.locked(), now: now() })
-      return { id: nodeId, steps }
+      return { id: nodeId, steps: steps.filter((step) => step.kind !== 'source' || !sources.isLeased(step.id)) }
     }),
   ]
 }

@@ -43,6 +43,8 @@ const STEP_RANKS: Readonly<Record<RadiusStep['kind'], number>> = {
   verifier: 13,
   'reader-key': 14,
   secret: 15,
+  source: 16,
+  'removed-secret': 17,
 }
 
 /** Sorts steps with the most urgent first. */

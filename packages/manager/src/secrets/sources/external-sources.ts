@@ -17,6 +17,8 @@ export type SourcesByName = Readonly<Record<string, SecretSource>>
 export interface ExternalSources extends ValueFetcher, Pick<SourceRestrictions, 'copiesOf' | 'reachFor'> {
   /** Returns the secrets that currently cannot be updated from their source, sorted by name. */
   readonly stale: () => readonly StaleSecret[]
+  /** Whether the values of a path are leased. The manager revokes a lease when it removes the secret. */
+  readonly isLeased: (from: string) => boolean
   /** Keeps secrets in sync with their sources until the manager stops. */
   readonly follow: () => Promise<void>
 }
@@ -70,6 +72,7 @@ export function createExternalSources(
     ...createValueFetcher(options),
     copiesOf: shared.limits.copiesOf,
     reachFor: shared.limits.reachFor,
+    isLeased: (from) => clientOf(from)?.kind === 'leasing',
     stale: shared.staleness.list,
     follow: async () => {
       await followSources(options, signal)

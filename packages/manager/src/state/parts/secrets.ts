@@ -1,4 +1,3 @@
-import { type Membership, nodeOf } from '@leastwise/identity'
 import {
   catalogueHistory,
   inspectSecret,
@@ -14,9 +13,7 @@ import {
 } from '@leastwise/secrets'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
-import { findGrantForNode } from './grant-book.ts'
-import { isSealedSecret, type SealedSecretIds } from './sealed-secrets.ts'
-import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposure.ts'
+import { listSecretSteps, type SecretNeighbours } from './secret-steps.ts'
 import { describeSecretUses } from './secret-uses.ts'
 import { SOURCE_PATH_LABEL } from './source-labels.ts'
 import { findTask } from './task-records.ts'
@@ -81,7 +78,7 @@ export const secretsStatePart: StatePart<
   SecretCatalogueState,
   SecretCatalogueCommand,
   SecretCatalogueEvent,
-  SecretDeliveries & { readonly membership: Membership; readonly sealed: SealedSecretIds }
+  SecretNeighbours
 > = {
   ...secretCatalogue,
   history: catalogueHistory,
@@ -96,19 +93,7 @@ export const secretsStatePart: StatePart<
       yield { kind: 'source', id: from, why: 'the value comes from there; check who has access to the source' }
   },
   incidents: {
-    *breakIn(secrets, { cluster, nodeId, isManager }) {
-      const reached = findSecretsExposedToNode(cluster, nodeId)
-      const node = nodeOf(cluster.membership, nodeId)
-      for (const { id, name } of listSecrets(secrets)) {
-        if (isSealedSecret(cluster, id)) continue
-        const isGranted = node !== null && findGrantForNode(cluster.grants, id, node) !== null
-        const why =
-          reached.get(id) ??
-          (isGranted ? 'a thief of its key can ask for it' : undefined) ??
-          (isManager ? 'a manager can read every secret' : undefined)
-        if (why !== undefined) yield { step: { kind: 'secret', id: name, why, command: ['secret', 'update', name] } }
-      }
-    },
+    breakIn: (_secrets, breakIn) => listSecretSteps(breakIn).map((step) => ({ step })),
     // The next version of each secret skips the lost numbers: see `minNextVersionOf`.
     *restore(secrets) {
       if (listSecrets(secrets).length > 0)

@@ -1,3 +1,4 @@
+import { type Membership, nodeOf } from '@leastwise/identity'
 import { listTokens, type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens'
 import { describeReachOfNewWorker } from '../reach.ts'
 import type { StatePart } from '../state-part.ts'
@@ -22,7 +23,12 @@ const listLiveTokens = (registry: TokenRegistry, now: number) =>
   listTokens(registry, now).filter(({ state }) => state === 'live')
 
 /** The hashes of join tokens, and their uses. */
-export const tokensStatePart: StatePart<TokenRegistry, RetireTokensCommand | TokenCommand, TokenEvent> = {
+export const tokensStatePart: StatePart<
+  TokenRegistry,
+  RetireTokensCommand | TokenCommand,
+  TokenEvent,
+  { readonly membership: Membership }
+> = {
   ...tokenRegistry,
   decide: (registry, command) =>
     command.type === 'retire' ? decideTokenRetirement(registry, command) : tokenRegistry.decide(registry, command),
@@ -36,16 +42,19 @@ export const tokensStatePart: StatePart<TokenRegistry, RetireTokensCommand | Tok
     }
   },
   incidents: {
-    breakIn: (registry, { isManager, now }) =>
-      (isManager ? listLiveTokens(registry, now) : []).map(({ id, role }) => ({
-        commands: [{ type: 'revoke', id, now }],
-        step: {
-          kind: 'token',
-          id: id,
-          why: `the manager may have made it, to let in a ${role}`,
-          command: ['token', 'revoke', id],
-        },
-      })),
+    *breakIn(registry, { cluster, nodeId, isManager, now }) {
+      for (const { id, role } of listLiveTokens(registry, now)) {
+        const step = (why: string) => ({ kind: 'token', id, why, command: ['token', 'revoke', id] }) as const
+        if (isManager)
+          yield {
+            commands: [{ type: 'revoke', id, now }],
+            step: step(`the manager may have made it, to let in a ${role}`),
+          }
+        // Other machines may need this token, so the operator decides.
+        else if (id === nodeOf(cluster.membership, nodeId)?.tokenId)
+          yield { step: step('the node joined with it; a copy on the machine lets a thief join again') }
+      }
+    },
     *restore(registry, { now }) {
       if (listLiveTokens(registry, now).length > 0)
         yield {

@@ -218,17 +218,22 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
   },
 
   incidents: {
-    // The manager may also have replaced the keys of a rule that looks unchanged. So every rule is removed.
-    breakIn: ({ rules }, { isManager }) =>
-      (isManager ? [...valuesOfMap(rules)] : []).map(({ name, issuer }) => ({
-        commands: [{ type: 'remove', name }],
-        step: {
-          kind: 'join-rule',
-          id: name,
-          why: `the manager may have made or changed it, to let in workers by JWTs of ${issuer}`,
-          command: ['join-rule', 'rm', name],
-        },
-      })),
+    *breakIn(state, { nodeId, isManager }) {
+      const joined = joinRuleNodeOf(state, nodeId)
+      for (const { name, issuer } of valuesOfMap(state.rules)) {
+        const step = (why: string, ...words: readonly string[]) =>
+          ({ kind: 'join-rule', id: name, why, command: ['join-rule', ...words] }) as const
+        // The manager may also have replaced the keys of a rule that looks unchanged. So every rule is removed.
+        if (isManager)
+          yield {
+            commands: [{ type: 'remove', name }],
+            step: step(`the manager may have made or changed it, to let in workers by JWTs of ${issuer}`, 'rm', name),
+          }
+        // The removal of its node bans a pod.
+        else if (joined?.rule === name && !joined.isPod)
+          yield { step: step(`a thief can join again with a new JWT; end the machine's access to ${issuer}`, 'ls') }
+      }
+    },
     *restore({ rules }) {
       if (rules.size > 0)
         yield {
