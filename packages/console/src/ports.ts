@@ -4,6 +4,7 @@
 export type Labels = Readonly<Record<string, string>>
 
 export interface Condition {
+  readonly from?: string
   readonly kind: string
   readonly since: number
   readonly secret?: string

@@ -143,6 +143,11 @@ describe('the file of last-seen records', () => {
     expect(decryptLastSeenRecords(bytes, KEY)).toEqual(SIGHTINGS)
   })
 
+  it('reads the mark of an agent without functions, which release 0.5 wrote', () => {
+    const bytes = readFileSync(join(import.meta.dirname, '../../vectors/cluster/sightings-v1-0.5'))
+    expect(decryptLastSeenRecords(bytes, KEY)).toEqual([{ nodeId: 'a', host: 'cron', heardAt: 1, takesNoTasks: true }])
+  })
+
   it('saving creates the file with mode 0600, even if a crash left a temporary file', async () => {
     const directory = tempDir()
     const path = join(directory, 'sightings')

@@ -41,6 +41,14 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
       return 'The keys for tasks were on a disk before autolock was on. A copy of that disk can log in as any task. Replace them: leastwise oidc rotate --all'
     case 'certificates-ending':
       return `${formatCountWithNoun(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
+    case 'nodes-lost':
+      return `${formatCountWithNoun(count, 'worker')} with running tasks cannot be reached: ${names}. Start each again. If its machine is gone: leastwise node rm NODE`
+    case 'secrets-ending':
+      return `${formatCountWithNoun(count, 'secret')} will expire, and the first value ${ends}: ${names}. Give each a new value.`
+    case 'tokens-ending':
+      return `${formatCountWithNoun(count, 'join token')} in use will expire, and the first ${ends}: ${names}. Give new machines a new token, then: leastwise token revoke ID`
+    case 'storage-low':
+      return 'Secrets and tasks will soon fill the log, and new ones are then refused. Remove some, or keep fewer ended tasks. See: leastwise cluster settings'
     case 'join-rules-open':
       return `${formatCountWithNoun(count, 'join rule')} also ${count === 1 ? 'admits' : 'admit'} GitHub jobs that a stranger can start, such as by pull_request_target: ${names}. To refuse those jobs, repeat: leastwise join-rule create. A rule that names a workflow or an environment also needs --claim event_name=EVENT`
     case 'nodes-waiting':
@@ -49,6 +57,9 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
       return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back. A sealed secret also needs --trust DIR --zone ZONE`
     case 'secrets-unused':
       return `${formatCountWithNoun(count, 'secret')} without a task that uses ${count === 1 ? 'it' : 'them'}: ${names}`
+    default:
+      // A manager of a later release may report further kinds.
+      return `${String(kind)}: ${names}`
   }
 }
 

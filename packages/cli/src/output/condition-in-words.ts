@@ -6,7 +6,7 @@ export const describeUnreachableLog = (why: string): string =>
 
 /** Describes a health condition in one line: what is affected, the effect, and the remedy. */
 export function describeHealthCondition(condition: Condition, { instant }: Pick<OutputStyle, 'instant'>): string {
-  const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason } = condition
+  const { kind, secret = '-', version = '-', taskId = '-', nodeId = '-', zone, code, reason, from } = condition
   const why = [code, reason].filter((part) => part !== undefined && part !== '').join(': ') || '-'
   const since = instant(condition.since)
   switch (kind) {
@@ -23,11 +23,11 @@ export function describeHealthCondition(condition: Condition, { instant }: Pick<
     case 'secret-stale':
       return `The secret ${secret} has not followed its source since ${since} (${why}). Tasks keep its last value.`
     case 'secret-expired':
-      return `The value of the secret ${secret} expired at ${since}. Running tasks still have it. Give it a new value.`
+      return `The value of the secret ${secret} expired at ${since}. Running tasks still have it. ${from === undefined ? 'Give it a new value' : `Check its source ${from}`}.`
     case 'task-held-back':
       return `Task ${taskId} on node ${nodeId} is held back from version ${version} of the secret ${secret} (${why}). It keeps the value that it has.`
     case 'node-held-back':
-      return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored. It keeps that value until you run: leastwise secret update ${secret}`
+      return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored. It keeps that value until you ${from === undefined ? `run: leastwise secret update ${secret}` : `change it at ${from}`}`
     case 'sealed-value-refused':
       return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}. It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again`
     case 'trust-expiring': {

@@ -28,12 +28,15 @@ export function describeConditionKinds(context: ProblemContext, condition: Condi
   const { secret = '-', service = '-', taskId = '-', nodeId = '-', rule = '-', version, zone } = condition
   const { role = 'timestamp', expiresAt = context.now } = condition
   const [theSecret, theNode] = [itemLink(context, 'secrets', secret), namedNodeLink(context, nodeId)]
-  const updateSecret = [
-    'Give the secret a new value.',
-    condition.sealed === true
-      ? command`secret seal ${secret} --trust DIR --zone ZONE < FILE`
-      : command`secret update ${secret} < FILE`,
-  ]
+  const updateSecret =
+    condition.from !== undefined
+      ? [`The new value must come from ${condition.from}.`, command`secret inspect ${secret}`]
+      : [
+          'Give the secret a new value.',
+          condition.sealed === true
+            ? command`secret seal ${secret} --trust DIR --zone ZONE < FILE`
+            : command`secret update ${secret} < FILE`,
+        ]
   return {
     'log-unreachable': [
       'The log cannot be reached. Tasks go on, but nothing can be changed.',
@@ -120,6 +123,22 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
     'certificates-ending': [
       html`${formatCount(count, 'node')} did not renew in time: ${nodes}. First expiry: ${when}.`,
       ['Start each node, or remove it if its machine is gone.', command`node rm ${first}`],
+    ],
+    'nodes-lost': [
+      html`${formatCount(count, 'worker')} with running tasks cannot be reached: ${nodes}`,
+      ['Start each worker, or remove it if its machine is gone.', command`node rm ${first}`],
+    ],
+    'secrets-ending': [
+      html`${formatCount(count, 'secret')} will expire: ${secrets}. First expiry: ${when}.`,
+      ['Give each a new value. A sealed secret needs secret seal instead.', command`secret update ${first} < FILE`],
+    ],
+    'tokens-ending': [
+      html`${formatCount(count, 'join token')} in use will expire: ${listed(some)}. First expiry: ${when}.`,
+      ['Give new machines a new token. Then revoke the old one.', command`token revoke ${first}`],
+    ],
+    'storage-low': [
+      'Secrets and tasks will soon fill the log. New ones are then refused.',
+      ['Remove some, or keep fewer ended tasks.', command`cluster settings`],
     ],
     'root-ending': [html`The root certificate is near its end: ${when}.`, ['Replace the root.', command`root rotate`]],
     'root-exposed': [

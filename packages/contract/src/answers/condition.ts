@@ -11,7 +11,7 @@
  *   every 2 seconds. It ends when the engine answers, or the worker disconnects.
  * - `zone-not-ready` begins when a zone has workers, and none is ready. Without `zone`: workers have no zone, and no
  *   worker at all is ready. A worker has 10 seconds to connect after its join and after the start of the manager. It
- *   ends when a worker is ready, or the last one is removed.
+ *   ends when a worker is ready, or the last one is removed. An absent agent without functions does not count.
  * - `renewal-refused` begins when this manager refuses the JWT with which a node of a join rule wants to renew its
  *   certificate. It ends when each such node of the rule has renewed, or was removed.
  * - `node-held-back` begins when a node that reads a secret by `node.secrets` holds a newer version than the manager
@@ -65,6 +65,8 @@ export interface Condition {
   readonly secret?: string
   /** Present with `secret-expired` if the secret is sealed. */
   readonly sealed?: true
+  /** Present with `secret-expired` and `node-held-back` if the value comes from a source, as `SOURCE:PATH`. */
+  readonly from?: string
   readonly version?: number
   /** The name of the join rule. */
   readonly rule?: string

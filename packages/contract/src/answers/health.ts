@@ -34,21 +34,26 @@ export interface Warning {
     | 'join-rules-open'
     | 'log-unreachable'
     | 'nodes-duplicated'
+    | 'nodes-lost'
     | 'nodes-waiting'
     | 'root-ending'
     | 'root-exposed'
+    | 'secrets-ending'
     | 'secrets-rotating'
     | 'secrets-unused'
     | 'signing-delayed'
+    | 'storage-low'
     | 'task-keys-exposed'
+    | 'tokens-ending'
   /** The number of affected nodes, secrets or requests. */
   readonly count: number
   /**
-   * Examples of the affected items: node ids, or names of secrets or join rules. For `log-unreachable` and
-   * `signing-delayed`, the list holds the error code instead. For `root-exposed`, it holds `root` or `intermediate`.
+   * Examples of the affected items: their ids for nodes and join tokens, and otherwise their names. For
+   * `log-unreachable` and `signing-delayed`, the list holds the error code instead. For `root-exposed`, it holds
+   * `root` or `intermediate`.
    */
   readonly some: readonly string[]
-  /** The time at which the first of the affected certificates expires. */
+  /** The time at which the first of the affected items expires. */
   readonly at?: number
 }
 

@@ -76,10 +76,12 @@ export function encryptLastSeenRecords(
 const arrayOrEmpty = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
 function parseLastSeenRecord(value: unknown): readonly NodeLastSeen[] {
-  const { nodeId, host, heardAt } = Object(value) as Readonly<Record<string, unknown>>
+  const { nodeId, host, heardAt, takesNoTasks } = Object(value) as Readonly<Record<string, unknown>>
   const isHost = host === null || typeof host === 'string'
   const isTime = heardAt === null || (typeof heardAt === 'number' && Math.abs(heardAt) <= MAX_TIMESTAMP)
-  return typeof nodeId === 'string' && isHost && isTime ? [{ nodeId, host, heardAt }] : []
+  return typeof nodeId === 'string' && isHost && isTime
+    ? [{ nodeId, host, heardAt, ...(takesNoTasks === true ? { takesNoTasks } : {}) }]
+    : []
 }
 
 /**

@@ -57,9 +57,9 @@ export async function loadLastSeenRecords(options: LastSeenOptions): Promise<Las
   const collect = (): readonly NodeLastSeen[] => {
     const at = now()
     return listNodes(store.state().membership).flatMap(({ nodeId }) => {
-      const { host, heardAt: before } = presence.seen(nodeId)
+      const { host, heardAt: before, ...kind } = presence.seen(nodeId)
       const heardAt = presence.get(nodeId) === 'ready' ? at : before
-      return nodeId === self || (host === null && heardAt === null) ? [] : [{ nodeId, host, heardAt }]
+      return nodeId === self || (host === null && heardAt === null) ? [] : [{ nodeId, host, heardAt, ...kind }]
     })
   }
   const write = async (): Promise<void> => {

@@ -11,7 +11,10 @@ import type { RecordCall } from './record-calls.ts'
 export interface OperationContext extends Omit<ManagerComponents, 'announce' | 'presence'> {
   /** The settings of the external CA; null when the log has the root key. */
   readonly externalCa: ExternalCaSettings | null
-  readonly presence: Pick<PresenceTracker, 'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'untilChange' | 'versionOf'>
+  readonly presence: Pick<
+    PresenceTracker,
+    'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'startedAt' | 'untilChange' | 'versionOf'
+  >
   /** The sources of secret values that are stored outside the cluster. */
   readonly sources: ExternalSources
   readonly reconciler: ServiceReconciler

@@ -14,6 +14,8 @@ export interface LastNodeContact {
   readonly host: string | null
   /** The time of the last contact with the node; null while the node is connected. */
   readonly heardAt: number | null
+  /** Present if the node was an agent without functions in its last session. */
+  readonly takesNoTasks?: true
 }
 
 /** Another manager's report of the nodes that are connected to it. */
@@ -28,6 +30,8 @@ export interface PresenceReport {
 
 /** Tracks where nodes are connected: to this manager, or to another manager that reports its connected nodes. */
 export interface PresenceTracker {
+  /** When this manager began to observe connections. */
+  readonly startedAt: number
   /** Returns the node's connection state; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
   readonly seen: (nodeId: string) => LastNodeContact
@@ -106,6 +110,7 @@ export function createPresenceTracker(
   const lastHeard = new Map<string, number>()
   /** For each other manager, the host names of its nodes. */
   const others = new Map<string, ReadonlyMap<string, string>>()
+  const takingNoTasks = new Set<string>()
   const versions = new Map<string, string>()
   const sighted = createTrigger()
   const changedHere = createNotifier()
@@ -137,12 +142,18 @@ export function createPresenceTracker(
   }
   const get = (nodeId: string): NodePresence | undefined =>
     own.get(nodeId) === 'ready' || managerOf(nodeId) !== null ? 'ready' : own.get(nodeId)
-  const recall = (nodeId: string, { host, heardAt }: LastNodeContact): void => {
+  const noteKind = (nodeId: string, { isAgent, handlers }: NodeAbilities): void => {
+    if (isAgent === true && (handlers ?? []).length === 0 && isMember(nodeId)) takingNoTasks.add(nodeId)
+    else takingNoTasks.delete(nodeId)
+  }
+  const recall = (nodeId: string, { host, heardAt, takesNoTasks }: LastNodeContact): void => {
     if (!isMember(nodeId)) return
+    if (takesNoTasks === true) takingNoTasks.add(nodeId)
     if (host !== null) hosts.set(nodeId, host)
     if (heardAt !== null) lastHeard.set(nodeId, heardAt)
   }
   return {
+    startedAt: now(),
     managerOf,
     isReporting: (managerId) => others.has(managerId),
     recall,
@@ -158,6 +169,7 @@ export function createPresenceTracker(
       const known = abilities.get(nodeId)
       if (!isMember(nodeId) || (known !== undefined && formatAbilities(known) === formatAbilities(given))) return
       abilities.set(nodeId, given)
+      noteKind(nodeId, given)
       tell()
       notify(nodeId)
     },
@@ -174,6 +186,7 @@ export function createPresenceTracker(
     seen: (nodeId) => ({
       host: (own.get(nodeId) === 'ready' ? null : hostElsewhere(nodeId)) ?? hosts.get(nodeId) ?? null,
       heardAt: get(nodeId) === 'ready' ? null : (lastHeard.get(nodeId) ?? null),
+      ...(takingNoTasks.has(nodeId) ? { takesNoTasks: true } : {}),
     }),
     named: (nodeId, given) => {
       if (!isMember(nodeId)) return
@@ -191,6 +204,7 @@ export function createPresenceTracker(
     },
     forget: (nodeId) => {
       hosts.delete(nodeId)
+      takingNoTasks.delete(nodeId)
       abilities.delete(nodeId)
       lastHeard.delete(nodeId)
       if (own.delete(nodeId)) tell()
@@ -219,6 +233,7 @@ export function createPresenceTracker(
       sighted.request()
       changedAnywhere.notify()
       const abilitiesNow = abilitiesElsewhere.get(managerId)
+      for (const [id, reported] of abilitiesNow ?? []) if (own.get(id) !== 'ready') noteKind(id, reported)
       for (const id of new Set([...(nodesBefore?.keys() ?? []), ...nodes.keys()]))
         if (
           nodesBefore?.has(id) !== nodes.has(id) ||

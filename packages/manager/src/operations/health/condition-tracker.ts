@@ -110,7 +110,7 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
     standing = current
     for (const [key, one] of before)
       if (!current.has(key)) announce({ event: 'condition-ended', ...conditionIdentityFieldsOf(one) })
-    for (const [key, { since: _, ...one }] of current)
+    for (const [key, { since: _, from: _from, ...one }] of current)
       if (!before.has(key)) announce({ event: 'condition-began', ...one })
     return [...current.values()]
   }

@@ -19,12 +19,17 @@ import { isSealedSecret } from '../../state/parts/sealed-secrets.ts'
 import { nodeStateOf } from '../node-answer.ts'
 
 /** How long a worker may take to connect after it has joined, or after this manager has started. */
-const CONNECT_GRACE_MS = 10_000
+export const CONNECT_GRACE_MS = 10_000
 
 const secretIdAndNameOf = ({ secrets }: ClusterState, secretId: string): Pick<Condition, 'secret' | 'secretId'> => ({
   secretId,
   secret: inspectSecret(secrets, secretId)?.name ?? '',
 })
+
+function sourceOf({ secrets }: ClusterState, secretId: string): Pick<Condition, 'from'> {
+  const from = toExternalSecret(inspectSecret(secrets, secretId))?.from
+  return from === undefined ? {} : { from }
+}
 
 /**
  * Returns a health condition for each zone without a ready worker. The condition's start time is in the future while a
@@ -44,6 +49,8 @@ export function findZonesNotReady(
       ready.add(zone)
       continue
     }
+    // An agent without functions may run only now and then. Its absence keeps no task from running.
+    if (parts.presence.seen(nodeId).takesNoTasks === true) continue
     const since =
       state === 'unknown'
         ? Math.max(startedAt, admittedAt) + CONNECT_GRACE_MS
@@ -68,7 +75,14 @@ export const listStaleSecretConditions = (state: ClusterState, stale: readonly S
       { kind: 'secret-stale', ...secretIdAndNameOf(state, secretId), code, reason: cause, since },
       ...(endsAt === undefined
         ? []
-        : [{ kind: 'secret-expired', ...secretIdAndNameOf(state, secretId), since: endsAt } as const]),
+        : [
+            {
+              kind: 'secret-expired',
+              ...secretIdAndNameOf(state, secretId),
+              ...sourceOf(state, secretId),
+              since: endsAt,
+            } as const,
+          ]),
     ]
   })
 
@@ -120,6 +134,7 @@ export function listHeldBackNodeConditions(state: ClusterState, ids?: readonly s
       .map(
         ({ nodeId }): Condition => ({
           kind: 'node-held-back',
+          ...sourceOf(state, secretId),
           ...secretIdAndNameOf(state, secretId),
           version,
           nodeId,

@@ -1,23 +1,33 @@
 import { valuesOfMap } from '@leastwise/base'
-import { CONDITION_KINDS, type Condition, type NodeAnswer } from '@leastwise/contract'
+import {
+  CONDITION_KINDS,
+  type Condition,
+  conditionIdentityFieldsOf,
+  type NodeAnswer,
+  type Warning,
+} from '@leastwise/contract'
 import { listNodes } from '@leastwise/identity'
-import type { TaskState } from '@leastwise/swarm'
 import { certificateValidityOf } from '../../keys/identity-views.ts'
 import { currentRootCertificate } from '../../state/founded-cluster.ts'
+import { TASK_STATES } from '../../state/parts/task-list.ts'
 import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
 import { nodeStateOf } from '../node-answer.ts'
 import type { OperationContext } from '../operation-context.ts'
 import { buildRootRotationStatus } from '../root-operations.ts'
+import { listLiveWarnings, listSecretExpiries, listStateWarnings } from './warnings.ts'
+import { NO_EVENTS, NO_WARNINGS } from './zero-counts.ts'
 
 interface MetricSample {
   readonly value: number
-  readonly labels?: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string | undefined>>
 }
 
 const escapeLabelValue = (word: string): string => word.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
 
 const formatSample = (name: string, { value, labels = {} }: MetricSample): string => {
-  const pairs = Object.entries(labels).map(([label, word]) => `${label}="${escapeLabelValue(word)}"`)
+  const pairs = Object.entries(labels).flatMap(([label, word]) =>
+    word === undefined ? [] : `${label}="${escapeLabelValue(word)}"`,
+  )
   return `${name}${pairs.length === 0 ? '' : `{${pairs.join(',')}}`} ${value}\n`
 }
 
@@ -47,18 +57,10 @@ function formatConditionMetrics(conditions: readonly Condition[]): string {
     value: conditions.filter((one) => one.kind === kind).length,
     labels: { kind },
   }))
-  const each = conditions.map(({ kind, nodeId, rule, secret, service, taskId, zone, since }) => ({
-    value: since / 1000,
-    labels: {
-      kind,
-      ...((kind === 'trust-stale' || kind === 'sealed-value-refused') && nodeId !== undefined ? { node: nodeId } : {}),
-      ...(rule === undefined ? {} : { rule }),
-      ...(secret === undefined ? {} : { secret }),
-      ...(service === undefined ? {} : { service }),
-      ...(taskId === undefined ? {} : { task: taskId }),
-      ...(zone === undefined ? {} : { zone }),
-    },
-  }))
+  const each = conditions.map((condition) => {
+    const { kind, nodeId: node, rule, secret, service, taskId: task, zone } = conditionIdentityFieldsOf(condition)
+    return { value: condition.since / 1000, labels: { kind, node, rule, secret, service, task, zone } }
+  })
   return [
     formatMetric(
       'gauge',
@@ -70,22 +72,54 @@ function formatConditionMetrics(conditions: readonly Condition[]): string {
   ].join('')
 }
 
+/** Adds counts to the zeros of all kinds. So a series exists before its first count, as `increase()` requires. */
+function countByKind(
+  label: string,
+  zeros: Readonly<Record<string, number>>,
+  counts: readonly (readonly [kind: string, count: number])[],
+): readonly MetricSample[] {
+  const sums = new Map(Object.entries(zeros))
+  for (const [kind, count] of counts) sums.set(kind, (sums.get(kind) ?? 0) + count)
+  return [...sums].map(([kind, value]) => ({ value, labels: { [label]: kind } }))
+}
+
+function formatWarningMetrics(warnings: readonly Warning[]): string {
+  const counts = countByKind(
+    'kind',
+    NO_WARNINGS,
+    warnings.map(({ kind, count }) => [kind, count]),
+  )
+  const ends = warnings.flatMap(({ kind, at }) => (at === undefined ? [] : { value: at / 1000, labels: { kind } }))
+  return [
+    formatMetric('gauge', 'warnings', 'How many items each warning of status is about.', counts),
+    formatMetric('gauge', 'warning_expiry_timestamp_seconds', 'When the first item of a warning expires.', ends),
+  ].join('')
+}
+
 /** Returns the metrics of this manager, and the cluster's metrics according to this manager's state. */
 export function formatMetrics(context: OperationContext): string {
   const { store, keys, engine, events, isReadOnly } = context
   const [state, now] = [store.state(), context.now()]
   const nodes = { manager: zeroCountsByNodeState(), worker: zeroCountsByNodeState() }
+  const [members, conditions] = [listNodes(state.membership), context.conditions.list()]
   const ends: number[] = []
-  for (const { nodeId, role, notAfter } of listNodes(state.membership)) {
+  for (const { nodeId, role, notAfter } of members) {
     nodes[role][nodeStateOf(context, nodeId)] += 1
     if (notAfter !== null) ends.push(notAfter)
   }
-  const tasks = new Map<TaskState, number>()
+  const tasks = new Map(TASK_STATES.map((name) => [name, 0]))
   for (const task of valuesOfMap(state.tasks.byId)) tasks.set(task.state, (tasks.get(task.state) ?? 0) + 1)
   const valid = ends.filter((end) => end > now)
   const { phase, remaining } = buildRootRotationStatus(context)
   return [
-    formatConditionMetrics(context.conditions.list()),
+    formatConditionMetrics(conditions),
+    formatWarningMetrics([...listLiveWarnings(context, conditions), ...listStateWarnings(context, members, now)]),
+    formatMetric(
+      'gauge',
+      'secret_expiry_timestamp_seconds',
+      'When the current value of a secret expires.',
+      listSecretExpiries(state).map(({ name, until }) => ({ value: until / 1000, labels: { secret: name } })),
+    ),
     formatMetric(
       'gauge',
       'nodes',
@@ -133,6 +167,16 @@ export function formatMetrics(context: OperationContext): string {
       'manager_read_only',
       '1 after a write has failed, until the manager is started again.',
       isReadOnly() ? 1 : 0,
+    ),
+    formatMetric(
+      'counter',
+      'events_by_kind_total',
+      'Events of this manager by kind. Each series starts at 0.',
+      countByKind(
+        'event',
+        NO_EVENTS,
+        events.counts().map(({ event, count }) => [event, count]),
+      ),
     ),
     formatMetric(
       'counter',

@@ -1,0 +1,171 @@
+import { lookUpEntry, valuesOfMap } from '@leastwise/base'
+import { type Condition, JOIN_RULE_CERTIFICATE_LIFETIME_MS, type Warning } from '@leastwise/contract'
+import { listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
+import { changedSecrets, inspectSecret, listSecrets, secretCatalogue, secretVersions } from '@leastwise/secrets'
+import { listTokens } from '@leastwise/tokens'
+import { hasDuplicatedIdentity } from '../../nodes/duplicated-identity.ts'
+import { admitsJobsOfStrangers } from '../../nodes/join-rules/github-events.ts'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { isSecretRotating } from '../../state/parts/secret-steps.ts'
+import { countActiveTasksOnNode, hasTaskEnded, hasTaskStarted, tasksOnNode } from '../../state/parts/task-list.ts'
+import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
+import { listUnlockedKeyWarnings } from '../../state/unlocked-keys.ts'
+import type { OperationContext } from '../operation-context.ts'
+import { CONNECT_GRACE_MS } from './find-conditions.ts'
+
+/**
+ * A certificate's renewal is overdue when less than this fraction of its lifetime is left. Nodes normally renew before
+ * four fifths of the lifetime have passed.
+ */
+const LIFETIME_FRACTION_LEFT_WHEN_OVERDUE = 0.2
+/**
+ * A warning is given when the root's remaining validity is less than this many lifetimes of a node certificate. A
+ * certificate cannot be valid longer than its root, so new certificates will soon get shorter lifetimes.
+ */
+const ROOT_EXPIRY_WARNING_NODE_LIFETIMES = 2
+const MAX_ITEMS_LISTED_PER_WARNING = 3
+const DAY_MS = 86_400_000
+const LONGEST_NOTICE_MS = 14 * DAY_MS
+const STORAGE_WARNING_FRACTION = 0.8
+
+/** Returns one warning about these items, or none if there are no items. */
+function createWarningIfAny(kind: Warning['kind'], all: readonly string[], at?: number): readonly Warning[] {
+  if (all.length === 0) return []
+  return [
+    { kind, count: all.length, some: all.slice(0, MAX_ITEMS_LISTED_PER_WARNING), ...(at === undefined ? {} : { at }) },
+  ]
+}
+
+/**
+ * Returns the names of the secrets that are not in use. A secret counts as used as long as one of its tasks is in the
+ * task history, even if the task has ended. So the secret of a nightly job is not reported as unused.
+ */
+function findUnusedSecrets({ secrets, tasks, grants, services }: ClusterState): readonly string[] {
+  const used = new Set<string>()
+  for (const task of valuesOfMap(tasks.byId)) for (const { secretId } of task.secrets) used.add(secretId)
+  return listSecrets(secrets).flatMap(({ id, name }) =>
+    used.has(id) || (lookUpEntry(grants.grants, id) ?? lookUpEntry(services.bySecret, id)) !== null ? [] : [name],
+  )
+}
+
+/** Something that only an operator can renew. */
+interface Expiry {
+  readonly name: string
+  readonly from: number
+  readonly until: number
+}
+
+/** Returns a warning about the items that are in the last part of their lifetime. */
+function warnOfExpiries(kind: Warning['kind'], all: readonly Expiry[], now: number): readonly Warning[] {
+  const noticeMs = ({ from, until }: Expiry): number =>
+    Math.min(LONGEST_NOTICE_MS, (until - from) * LIFETIME_FRACTION_LEFT_WHEN_OVERDUE)
+  const near = all
+    .filter((one) => one.until > now && one.until - now <= noticeMs(one))
+    .sort((a, b) => a.until - b.until)
+  return createWarningIfAny(
+    kind,
+    near.map(({ name }) => name),
+    near[0]?.until,
+  )
+}
+
+/** Lists the current values that have an expiry time. Only an update sets one. */
+export const listSecretExpiries = ({ secrets }: ClusterState): readonly Expiry[] =>
+  changedSecrets(secretCatalogue.initial, secrets).flatMap((id) => {
+    const current = secretVersions(secrets, id).find(({ state }) => state === 'current')
+    if (current?.expiresAt === undefined) return []
+    return { name: inspectSecret(secrets, id)?.name ?? '', from: current.createdAt, until: current.expiresAt }
+  })
+
+/** Lists the join tokens with which machines have joined, and further machines still can. */
+const listTokenExpiries = ({ tokens }: ClusterState, now: number): readonly Expiry[] =>
+  listTokens(tokens, now)
+    .flatMap(({ id, state, uses, createdAt, expiresAt }) =>
+      state === 'live' && uses > 0 && expiresAt !== null ? { name: id, from: createdAt, until: expiresAt } : [],
+    )
+    // A token for a day or less is meant to expire.
+    .filter(({ from, until }) => until - from > DAY_MS)
+
+/** Whether a node is out of reach, and has not reported the end of a task that it has started. */
+function isLostWithTasks({ presence, store }: OperationContext, nodeId: string, now: number): boolean {
+  const { tasks } = store.state()
+  if (countActiveTasksOnNode(tasks, nodeId) === 0 || presence.get(nodeId) === 'ready' || !presence.isCurrent())
+    return false
+  if (now < Math.max(presence.startedAt, presence.seen(nodeId).heardAt ?? 0) + CONNECT_GRACE_MS) return false
+  return [...valuesOfMap(tasksOnNode(tasks, nodeId))].some((task) => hasTaskStarted(task) && !hasTaskEnded(task))
+}
+
+/** Lists the warnings that follow from the cluster's state. `status` and the metrics both show them. */
+export function listStateWarnings(
+  context: OperationContext,
+  nodes: readonly NodeRecord[],
+  now: number,
+): readonly Warning[] {
+  const state = context.store.state()
+  const { lifetimeMs } = requireFoundedAuthority(state)
+  const root = currentRootCertificate(state)
+  const renewalLifetimeOf = ({ nodeId, removeAfterMs }: NodeRecord): number | null => {
+    if (removeAfterMs === undefined) return lifetimeMs
+    // Temporary nodes are expected to disappear. But a connected node of a join rule is late if it gets no valid JWT.
+    const isWatched = joinRuleNodeOf(state.joinRules, nodeId) !== null && context.presence.get(nodeId) === 'ready'
+    return isWatched ? Math.min(lifetimeMs, JOIN_RULE_CERTIFICATE_LIFETIME_MS) : null
+  }
+  const ending = nodes
+    .flatMap((node) => {
+      const [{ nodeId, notAfter }, ms] = [node, renewalLifetimeOf(node)]
+      const isLate = ms !== null && notAfter !== null && notAfter < now + ms * LIFETIME_FRACTION_LEFT_WHEN_OVERDUE
+      return isLate ? [{ nodeId, notAfter }] : []
+    })
+    .sort((a, b) => a.notAfter - b.notAfter)
+  const undecided = listRecoveryClaims(state.recoveries).filter(({ approvedUntil }) => approvedUntil === null)
+  const [duplicated, late] = [true, false].map((wanted) =>
+    undecided.flatMap(({ nodeId }) => (hasDuplicatedIdentity(state, nodeId) === wanted ? [nodeId] : [])),
+  )
+  return [
+    ...createWarningIfAny('nodes-duplicated', duplicated ?? []),
+    ...listUnlockedKeyWarnings(state),
+    ...(root.notAfter < now + lifetimeMs * ROOT_EXPIRY_WARNING_NODE_LIFETIMES
+      ? createWarningIfAny('root-ending', [''], root.notAfter)
+      : []),
+    ...createWarningIfAny(
+      'certificates-ending',
+      ending.map(({ nodeId }) => nodeId),
+      ending[0]?.notAfter,
+    ),
+    ...createWarningIfAny(
+      'nodes-lost',
+      nodes.flatMap(({ nodeId }) => (isLostWithTasks(context, nodeId, now) ? nodeId : [])),
+    ),
+    ...warnOfExpiries('secrets-ending', listSecretExpiries(state), now),
+    ...warnOfExpiries('tokens-ending', listTokenExpiries(state, now), now),
+    ...(state.storedBytes < MAX_STORED_BYTES * STORAGE_WARNING_FRACTION
+      ? []
+      : [{ kind: 'storage-low', count: 1, some: [] } as const]),
+    ...createWarningIfAny(
+      'join-rules-open',
+      [...valuesOfMap(state.joinRules.rules)].filter(admitsJobsOfStrangers).map(({ name }) => name),
+    ),
+    ...createWarningIfAny('nodes-waiting', late ?? []),
+    ...createWarningIfAny(
+      'secrets-rotating',
+      listSecrets(state.secrets).flatMap(({ id, name }) => (isSecretRotating(state.secrets, id) ? [name] : [])),
+    ),
+    ...createWarningIfAny('secrets-unused', findUnusedSecrets(state)),
+  ]
+}
+
+/**
+ * Lists the warnings about the systems that this manager needs. An unreachable log is also a condition, but the command
+ * of release 0.2 shows only warnings.
+ */
+export function listLiveWarnings({ issuing }: OperationContext, conditions: readonly Condition[]): readonly Warning[] {
+  const log = conditions
+    .filter(({ kind }) => kind === 'log-unreachable')
+    .map(({ code, reason }) => code ?? reason ?? '')
+  const { requests: count, code } = issuing.putOff()
+  const signing: readonly Warning[] =
+    count === 0 ? [] : [{ kind: 'signing-delayed', count, some: code === null ? [] : [code] }]
+  return [...createWarningIfAny('log-unreachable', log), ...signing]
+}
