@@ -198,10 +198,18 @@ export function dispatcherService(
 
   const answerFor = createHeartbeatAnswerCache()
   const missesClockStep = createClockStepNotice(clock)
+  const tellTime = () => ({
+    ...(manager.timeTicket === undefined ? {} : { timeTicket: manager.timeTicket() }),
+    timeMs: BigInt(Math.floor(clock.now())),
+  })
 
   return {
     session,
     heartbeat: async ({ sessionId, wantsTime, description }, context) => {
+      if (sessionId === '' && wantsTime === true) {
+        requireCaller(context)
+        return tellTime()
+      }
       const live = sessionOf(context, sessionId)
       const period = sessions.beat(live.nodeId, live.sessionId, clock.now())
       if (live.rival?.(clock.now()) === 'certain') await manager.rival?.(live.nodeId)
@@ -211,9 +219,7 @@ export function dispatcherService(
       if (isCutOff && ofOlderNodes.has(live)) throw cutOffError()
       const answer = isCutOff ? { ...answerFor(period), isCutOff } : answerFor(period)
       if (missesClockStep(live, wantsTime === true)) await clock.sleep(CLOCK_STEP_NOTICE_DELAY_MS, context)
-      if (wantsTime !== true) return answer
-      const ticket = manager.timeTicket === undefined ? {} : { timeTicket: manager.timeTicket() }
-      return { ...answer, ...ticket, timeMs: BigInt(Math.floor(clock.now())) }
+      return wantsTime === true ? { ...answer, ...tellTime() } : answer
     },
     updateTaskStatus: async (request, context) => {
       const { nodeId, sessionId } = sessionOf(context, request.sessionId)

@@ -25,6 +25,7 @@ import {
 } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
 import { createSessionNoticeHandler, type SessionNoticeHandler } from './agent-notices.ts'
+import { askManagerTime } from './ask-time.ts'
 import type { ManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
@@ -137,6 +138,11 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
             await notices.take(notice)
           },
           signal,
+        }).catch(async (error: unknown) => {
+          // Earlier runs of the program have used up the sessions. Its proofs need only the time.
+          if (lastSessionId === '' && errorCodeOf(error) === 'REGISTRATION_LIMIT')
+            await askManagerTime(links.calls(), options, signal)
+          throw error
         })
       },
       due: move.due,
