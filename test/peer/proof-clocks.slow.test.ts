@@ -59,11 +59,11 @@ const get = async ({ http }: Agent, origin: string): Promise<string> => await (a
 
 /** Makes proofs without a ticket, as release 0.4 and the command `proof` do. */
 async function openPlainSigner({ root, origin, clock }: AgentFleet, name: string) {
-  const sign = await createProofSigner((await loadCredentials(await openKeyFile(join(root, name, 'node.key'))))!)
+  const sign = createProofSigner((await loadCredentials(await openKeyFile(join(root, name, 'node.key'))))!)
   return async (): Promise<() => Request> => {
     const target = parseRequestUrl('test', origin)
-    const dpop = await sign({ method: 'GET', target, bodyDigest: undefined, now: clock.now() })
-    return () => new Request(origin, { headers: { dpop } })
+    const dpop = sign({ method: 'GET', target, bodyDigest: undefined, now: clock.now() })
+    return await Promise.resolve(() => new Request(origin, { headers: { dpop } }))
   }
 }
 

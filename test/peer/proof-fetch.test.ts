@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTcpServer, type Socket } from 'node:net'
@@ -74,6 +75,23 @@ describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (r
     expect(seen).toEqual(['proven PUT /jobs a/b done'])
   })
 
+  it('treats an undefined dispatcher as none', async () => {
+    const { origin, fetch } = await startServer()
+    expect((await fetch(origin, { dispatcher: undefined } as RequestInit)).status).toBe(200)
+  })
+
+  it('checks the strongest digest of `integrity`, in the last response of a redirect', async () => {
+    const { origin, fetch } = await startServer(({ url }, response) =>
+      url === '/' ? response.writeHead(302, { location: '/update' }).end() : response.end('update'),
+    )
+    const digest = (name: string, content: string) => `${name}-${createHash(name).update(content).digest('base64')}`
+    const download = async (...digests: string[]) =>
+      await (await fetch(new Request(origin, { integrity: digests.join(' ') }), { redirect: 'follow' })).text()
+    expect(await download(digest('sha512', 'other'), digest('sha512', 'update'))).toBe('update')
+    await expect(download(digest('sha256', 'update'), digest('sha384', 'other'))).rejects.toThrow('fetch failed')
+    await expect(fetch(`${origin}/update`, { integrity: digest('sha256', 'other') })).rejects.toThrow('fetch failed')
+  })
+
   it('makes no proof for a redirect to another origin, and ends a loop', async () => {
     const [{ origin, seen, fetch }, other] = [await startServer(), await startServer()]
     expect((await fetch(`${origin}/307?${other.origin}/jobs`, { redirect: 'follow' })).status).toBe(307)
@@ -139,6 +157,41 @@ describe('http.fetch with a forward proxy that fails', () => {
     stop.abort()
     await expect(response).rejects.toMatchObject({ name: 'AbortError' })
     await once(socket, 'close')
+  })
+})
+
+describe('http.fetch sends what the global fetch sends', () => {
+  const form = new FormData()
+  form.append('a"b\n', 'é\nline')
+  form.append('file', new Blob(['one'], { type: 'text/csv' }), 'é"\n.csv')
+  form.append('blob', new Blob(['two']))
+  const bodies = {
+    text: () => 'é\ud800',
+    bytes: () => Buffer.from('bytes'),
+    'a view': () => new DataView(Uint8Array.of(65, 66, 67).buffer, 1),
+    parameters: () => new URLSearchParams({ a: 'b c' }),
+    'a blob': () => new Blob(['blob'], { type: 'a/b' }),
+    'a form': () => form,
+    'a stream': () => new Blob(['a'.repeat(1_048_576)]).stream(),
+  }
+
+  it.each(Object.entries(bodies))('for %s, in init and in a Request', async (_, body) => {
+    const { origin, seen, fetch } = await startServer()
+    const init = () => ({ method: 'POST', body: body(), duplex: 'half' })
+    await globalThis.fetch(origin, init())
+    await fetch(origin, init())
+    await fetch(new Request(origin, init()))
+    const [plain = '', ...proven] = seen.map((line) => line.replace(/-+formdata[\w-]+/g, 'BOUNDARY'))
+    expect(proven).toEqual(Array(2).fill(plain.replace('PROOF_MISSING', 'proven')))
+  })
+
+  it('for the cache mode and the referrer of a Request', async () => {
+    const { origin, fetch } = await startServer(({ headers }, response) =>
+      response.end(`${headers['cache-control']} ${headers.referer}`),
+    )
+    const request = new Request(origin, { cache: 'no-store', referrer: `${origin}/page` })
+    expect(await (await fetch(request)).text()).toBe(`no-cache ${origin}/page`)
+    expect(request.headers.has('dpop')).toBe(false)
   })
 })
 

@@ -9,7 +9,7 @@ import {
   toCanonicalPath,
   toCanonicalQuery,
 } from '../../packages/peer/src/proofs/proof-url.ts'
-import { checkProofTarget } from '../../packages/peer/src/proofs/request-verifier.ts'
+import { checkProofTarget } from '../../packages/peer/src/proofs/request-match.ts'
 
 const ORIGIN = 'https://app.example'
 

@@ -23,6 +23,7 @@ export { HTTP_METHOD_PATTERN, parseHttpUrl, parseOrigins, parseRequestUrl } from
 export { createSigningHttpClient } from './proofs/proving-client.ts'
 export { createRequestVerifier, type InternalRequestVerifier } from './proofs/request-verifier.ts'
 export { isTimeTicket } from './proofs/time-tickets.ts'
+export { createGetterDefiner } from './shared-getter.ts'
 export { serveIdentityEndpoint } from './tls/service.ts'
 export {
   type CreateConnectionVerifier,

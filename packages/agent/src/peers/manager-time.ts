@@ -5,15 +5,21 @@ import { type HeldTicket, isTimeTicket, type SignerClock } from '@leastwise/peer
 
 /** How long a node that has just started waits for the manager's time. */
 const MANAGER_TIME_TIMEOUT_MS = 5000
+// Limit (Proofs of requests): wait of the first `http.fetch` for a silent manager's time | $ | the node's clock is used
+const FIRST_FETCH_TIMEOUT_MS = 1000
+/** After this many failed attempts to reach a manager, a node that has just started signs by its own clock. */
+const MAX_AWAITED_ATTEMPTS = 3
 /** How long a running node waits for the next reading. It comes with the next heartbeat. */
 const NEXT_READING_TIMEOUT_MS = 6000
 /** Responses make a node wait for a reading at most this often, because their header `Date` may always be wrong. */
 const DOUBT_SPACING_MS = 30_000
 
 /** A node's estimate of the manager's time. The node's own clock may be wrong, and may be set at any time. */
-export interface ManagerSyncedClock extends Clock, Required<Pick<SignerClock, 'settled' | 'ticket'>> {
+export interface ManagerSyncedClock extends Clock, Required<Pick<SignerClock, 'readyToSign' | 'settled' | 'ticket'>> {
   /** Records a measurement of the manager's clock. Null means that the manager does not report its time. */
   readonly measure: (skew: ClockSkew | null) => void
+  /** Records a failed attempt to reach a manager. */
+  readonly noteFailure: () => void
   /** Records a time ticket of the manager, which has just arrived. */
   readonly takeTicket: (ticket: string) => void
   /** Whether a proof was made or checked since the last measurement. */
@@ -44,6 +50,10 @@ export function createManagerSyncedClock(
   let waiting: Promise<void> | null = null
   let isInUse = false
   let doubtedAt = -Infinity
+  let failureCount = 0
+  const unreachable = createNotifier()
+  /** The waits of signers for the first measurement, by `isBlind`. */
+  const firstWaits = new Map<boolean, Promise<void>>()
 
   const doubt = (): void => {
     if (!isAwaited) waiting = null
@@ -74,12 +84,32 @@ export function createManagerSyncedClock(
     }
     if (isAwaited) await (waiting ??= wait())
   }
+  const waitForFirstReading = async (timeoutMs: number): Promise<void> => {
+    using deadline = createDeadline(life, timeoutMs, clock)
+    await Promise.race([settled(), unreachable.wait(deadline.signal)])
+  }
+  const readyToSign: ManagerSyncedClock['readyToSign'] = (isBlind) => {
+    isInUse = true
+    followStep()
+    if (!isAwaited) return null
+    if (held !== null) return settled()
+    if (failureCount >= MAX_AWAITED_ATTEMPTS) return null
+    const first =
+      firstWaits.get(isBlind) ?? waitForFirstReading(isBlind ? MANAGER_TIME_TIMEOUT_MS : FIRST_FETCH_TIMEOUT_MS)
+    firstWaits.set(isBlind, first)
+    return first
+  }
 
   return {
     now,
     ...(clock.monotonic === undefined ? {} : { monotonic: clock.monotonic }),
     sleep: clock.sleep,
     settled,
+    readyToSign,
+    noteFailure: () => {
+      failureCount += 1
+      if (failureCount === MAX_AWAITED_ATTEMPTS) unreachable.notify()
+    },
     ticket: () => ticket,
     takeTicket: (given) => {
       if (isTimeTicket(given)) ticket = { ticket: given, arrivedAt: readMonotonic(clock) }

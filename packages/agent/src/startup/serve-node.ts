@@ -110,6 +110,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
     if (announcement !== null) announce(announcement)
     if (token.isNeeded) return true
     if (event.type !== 'disconnected') return false
+    node.time.noteFailure()
     if (event.code === 'MANAGER_UNTRUSTED') reportToken?.()
     return event.code === 'MANAGER_REFUSED' && (await rejoiner?.isLost(node.credentials())) === true
   }

@@ -67,8 +67,8 @@ export async function printProof(
   const bodyFile = readStringOption(given, 'body')
   const withoutFile = method === 'GET' || method === 'HEAD' ? EMPTY_CONTENT_DIGEST : undefined
   const bodyDigest = bodyFile === undefined ? withoutFile : await hashBody(bodyFile, stdin)
-  const sign = await createProofSigner(await readNodeIdentity(directory))
-  const proof = await sign({ method, target: parseRequestUrl('proof', url), bodyDigest, now: systemClock.now() })
+  const sign = createProofSigner(await readNodeIdentity(directory))
+  const proof = sign({ method, target: parseRequestUrl('proof', url), bodyDigest, now: systemClock.now() })
   await printAndFlush(
     given.options['json'] === true ? toTerminalSafeJson({ [PROOF_HEADER]: proof }) : `DPoP: ${proof}`,
     stdout,

@@ -1,8 +1,11 @@
-import { encodeSequence, encodeUnsigned } from '../der/writer.ts'
+import { INTEGER, SEQUENCE } from '../der/tags.ts'
+import { elementLength, writeHeader } from '../der/writer.ts'
 
-function magnitude(scalar: Uint8Array): Uint8Array {
-  const first = scalar.findIndex((byte) => byte !== 0)
-  return first < 0 ? scalar.subarray(scalar.length) : scalar.subarray(first)
+/** Finds the bytes of a number without its leading zeros, and the length of its DER INTEGER. */
+function measureScalar(raw: Uint8Array, from: number, end: number) {
+  let start = from
+  while (start < end && raw[start] === 0) start += 1
+  return { start, end, length: end - start + ((raw[start] ?? 0) >>> 7) }
 }
 
 /**
@@ -10,8 +13,17 @@ function magnitude(scalar: Uint8Array): Uint8Array {
  * section 2.2.3). Returns `null` if a half is zero, which no valid signature has.
  */
 export function encodeEcdsaSignature(raw: Uint8Array): Uint8Array<ArrayBuffer> | null {
-  const half = raw.length / 2
-  const r = magnitude(raw.subarray(0, half))
-  const s = magnitude(raw.subarray(half))
-  return r.length === 0 || s.length === 0 ? null : encodeSequence(encodeUnsigned(r), encodeUnsigned(s))
+  const half = raw.length >>> 1
+  const r = measureScalar(raw, 0, half)
+  const s = measureScalar(raw, half, raw.length)
+  if (r.start === r.end || s.start === s.end) return null
+  // Each checked request needs this conversion, so it allocates only the result.
+  const total = elementLength(r.length) + elementLength(s.length)
+  const der = new Uint8Array(elementLength(total))
+  let at = writeHeader(der, 0, SEQUENCE, total)
+  for (const { start, end, length } of [r, s]) {
+    at = writeHeader(der, at, INTEGER, length) + length
+    for (let index = start; index < end; index += 1) der[at - end + index] = raw[index] ?? 0
+  }
+  return der
 }

@@ -4,6 +4,7 @@ import { type Membership, nodeOf } from '@leastwise/identity'
 import {
   type CreateConnectionVerifier,
   createConnectionTrustCheck,
+  createGetterDefiner,
   createServiceTls,
   createSigningHttpClient,
   type InternalServiceTls,
@@ -28,6 +29,8 @@ export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' |
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
+const defineLabels = createGetterDefiner('labels')
+
 /**
  * Gives a peer the property `labels`, which follows changes. After the node's removal, the property has the labels that
  * the node had at first. The property is enumerable only if there are labels, so that other peers compare as before.
@@ -36,7 +39,7 @@ function addLabels<Found extends Peer>({ state }: ClusterStore, peer: Found): Fo
   const read = () => labelsOf(state().labels, 'nodes', peer.nodeId)
   const first = read()
   const get = () => (nodeOf(state().membership, peer.nodeId) === null ? first : read())
-  return Object.defineProperty(peer, 'labels', { get, enumerable: first !== NO_LABELS })
+  return defineLabels(peer, get, first !== NO_LABELS)
 }
 
 export function createManagerTls(first: ManagerIdentity, options: ManagerProofVerifierOptions): ManagerTls {

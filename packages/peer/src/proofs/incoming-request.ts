@@ -16,6 +16,7 @@ export interface IncomingRequest {
   readonly proof: string | null
   /** The IP address of the connection; empty if it is not known. */
   readonly address: string
+  readonly hasBody: boolean
   /** Returns the whole body without consuming it. Later code can still read the body from the request. */
   readonly peekBody: (maxBytes: number) => Promise<Uint8Array>
   /** Sets a header of the response, if the server has made a response and has not sent it. */
@@ -126,6 +127,7 @@ function fromNodeJsRequest(request: NodeJsRequest): IncomingRequest {
     pathAndQuery: typeof original === 'string' ? original : (request.url ?? ''),
     proof: proof === undefined ? null : String(proof),
     address: (request.socket as Socket | null)?.remoteAddress ?? '',
+    hasBody: hasBody(request),
     peekBody: async (maxBytes) => await peekStreamBody(request, maxBytes),
     setResponseHeader: (name, value) => {
       const response = responseOf(request)
@@ -153,6 +155,7 @@ export function toIncomingRequest(request: FetchOrNodeJsRequest): IncomingReques
     pathAndQuery: pathname + search,
     proof: request.headers.get(PROOF_HEADER),
     address: '',
+    hasBody: request.body !== null,
     peekBody: async (maxBytes) => await peekFetchBody(request, maxBytes),
   }
 }

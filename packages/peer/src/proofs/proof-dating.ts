@@ -21,6 +21,12 @@ export interface SignerClock extends Pick<Clock, 'monotonic' | 'now'> {
    * @param isDoubted - A server seems to have another time, so the manager is asked again.
    */
   readonly settled?: (isDoubted?: boolean) => Promise<void>
+  /**
+   * Returns a promise if a proof should wait for a better `now`.
+   *
+   * @param isBlind - True if no response will come back, so a wrong time cannot be corrected.
+   */
+  readonly readyToSign?: (isBlind: boolean) => Promise<void> | null
 }
 
 /** The time of one proof, by each clock that the signer knows. */

@@ -1,4 +1,4 @@
-import { createPrivateKey, createPublicKey, hash, randomUUID, verify } from 'node:crypto'
+import { createPrivateKey, createPublicKey, hash, randomUUID, sign, verify } from 'node:crypto'
 import { ClusterError } from '@leastwise/contract'
 import { type Certificate, encodeEcdsaSignature, parseCertificate, parseCertificateChain } from '@leastwise/identity'
 import { normalizeEncoding, type ProofTarget, toCanonicalQuery } from './proof-url.ts'
@@ -61,11 +61,6 @@ export const EMPTY_CONTENT_DIGEST = hash('sha256', '', 'base64url')
 export const hashContent = (content: Uint8Array | string): string =>
   content.length === 0 ? EMPTY_CONTENT_DIGEST : hash('sha256', content, 'base64url')
 
-const importJose = async () => await import('jose')
-let joseImport: ReturnType<typeof importJose> | null = null
-/** The promise is cached, because each `import()` would resolve the module name again. */
-const loadJose = async () => await (joseImport ??= importJose())
-
 const malformedProofError = (problem: string): ClusterError =>
   new ClusterError('PROOF_MALFORMED', `the proof ${problem}; send the header of http.headers once, and unchanged`)
 
@@ -73,6 +68,10 @@ function checkProofSize(proof: string): void {
   if (proof.length > MAX_PROOF_CHARS)
     throw new ClusterError('PROOF_TOO_LARGE', `the proof has over ${MAX_PROOF_CHARS} characters; use a shorter path`)
 }
+
+const scratch = Buffer.alloc(MAX_PROOF_CHARS)
+/** Returns the bytes of a text that has passed `checkProofSize`. The next call overwrites them. */
+const toScratchBytes = (text: string): Buffer => scratch.subarray(0, scratch.write(text, 'latin1'))
 
 function toPublicJwk({ publicKey }: Certificate) {
   // The uncompressed point of a P-256 key is the last 65 bytes of its DER.
@@ -93,21 +92,37 @@ export interface RequestToSign {
   readonly id?: string
 }
 
-export type SignProof = (request: RequestToSign) => Promise<string>
+export type SignProof = (request: RequestToSign) => string
+
+const encodePart = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
+
+/**
+ * Converts a P-256 signature of Node.js from DER to the two halves that a JWT has. With the option `dsaEncoding`, signing
+ * takes almost three times as long on Node.js 24.
+ */
+function toJwtSignature(der: Buffer): string {
+  const halves = Buffer.allocUnsafe(64).fill(0)
+  for (let at = 2, halfEnd = 32; halfEnd <= 64; halfEnd += 32) {
+    const length = der.readUInt8(at + 1)
+    const kept = Math.min(length, 32)
+    at += 2 + length
+    der.copy(halves, halfEnd - kept, at - kept, at)
+  }
+  return halves.toString('base64url')
+}
 
 /** Returns a function that makes proofs with one key and certificate. */
-export async function createProofSigner(identity: {
+export function createProofSigner(identity: {
   readonly privateKey: Uint8Array
   readonly certificateChain: string
-}): Promise<SignProof> {
-  const { CompactSign } = await loadJose()
+}): SignProof {
   const key = createPrivateKey({ key: Buffer.from(identity.privateKey), format: 'der', type: 'pkcs8' })
   const chain = parseCertificateChain(identity.certificateChain)
   const [leaf] = chain
   if (leaf?.keyType !== 'p256') throw malformedProofError('needs a P-256 key')
   const x5c = chain.map(({ der }) => Buffer.from(der).toString('base64'))
-  const header = { typ: PROOF_JWT_TYPE, alg: PROOF_ALGORITHM, jwk: toPublicJwk(leaf), x5c }
-  return async ({ method, target, bodyDigest, now, tickets = [], id = randomUUID() }) => {
+  const header = encodePart({ typ: PROOF_JWT_TYPE, alg: PROOF_ALGORITHM, jwk: toPublicJwk(leaf), x5c })
+  return ({ method, target, bodyDigest, now, tickets = [], id = randomUUID() }) => {
     const claims: ProofClaims = {
       jti: id,
       htm: method,
@@ -118,11 +133,9 @@ export async function createProofSigner(identity: {
       bsh: bodyDigest,
       tks: tickets.length === 0 ? undefined : tickets,
     }
-    // The bytes are copied because `jose` requires a `Uint8Array` of its own JavaScript realm. Under Jest, the encoders
-    // of Node.js return arrays of another realm.
-    const proof = await new CompactSign(new Uint8Array(Buffer.from(JSON.stringify(claims))))
-      .setProtectedHeader(header)
-      .sign(key)
+    const signed = `${header}.${encodePart(claims)}`
+    checkProofSize(signed)
+    const proof = `${signed}.${toJwtSignature(sign('sha256', toScratchBytes(signed), key))}`
     checkProofSize(proof)
     return proof
   }
@@ -139,13 +152,19 @@ export function readProofJwtHeader(proof: string): string {
   return proof.slice(0, dot)
 }
 
-/** Runs a decoder of `jose`. It accepts only base64url of UTF-8 of a JSON object. */
-function decodeWith(decode: (proof: string) => object, proof: string): Readonly<Record<string, unknown>> {
+const UTF8 = new TextDecoder('utf-8', { fatal: true })
+
+/** Decodes a part of a JWT that has only characters of base64url. It accepts only UTF-8 of a JSON object. */
+function decodePart(part: string): Readonly<Record<string, unknown>> {
+  let value: unknown
   try {
-    return decode(proof) as Readonly<Record<string, unknown>>
+    value = JSON.parse(UTF8.decode(Buffer.from(part, 'base64url')))
   } catch {
-    throw malformedProofError('is not JSON')
+    value = null
   }
+  if (part.length % 4 === 1 || typeof value !== 'object' || value === null || Array.isArray(value))
+    throw malformedProofError('is not JSON')
+  return value as Readonly<Record<string, unknown>>
 }
 
 const isCertificateList = (value: unknown): value is readonly string[] =>
@@ -155,9 +174,9 @@ const isCertificateList = (value: unknown): value is readonly string[] =>
  * Returns the certificate chain from the JWT header of a proof. The chain is not verified yet. A header with any further
  * field is refused, so `crit` and `b64` cannot change the meaning of a proof.
  */
-export async function parseProofChain(proof: string): Promise<readonly [Certificate, ...Certificate[]]> {
+export function parseProofChain(proof: string): readonly [Certificate, ...Certificate[]] {
   if (!JWT_HEADER_PATTERN.test(proof)) throw malformedProofError('is not one signed JWT')
-  const { typ, alg, jwk, x5c, ...others } = decodeWith((await loadJose()).decodeProtectedHeader, proof)
+  const { typ, alg, jwk, x5c, ...others } = decodePart(proof.slice(0, proof.indexOf('.')))
   if (typ !== PROOF_JWT_TYPE || alg !== PROOF_ALGORITHM || !isCertificateList(x5c) || Object.keys(others).length > 0)
     throw malformedProofError('has another type, algorithm or header')
   // The bytes are copied, so that a cached certificate does not keep Node's buffer pool in memory.
@@ -193,15 +212,14 @@ export type VerifyProof = (proof: string) => ProofClaims
  * Node.js checks the signature. `compactVerify` of `jose` would decode the certificates in the header for each proof,
  * and wait for the thread pool.
  */
-export async function createProofVerifier(leaf: Certificate): Promise<VerifyProof> {
-  const { decodeJwt } = await loadJose()
+export function createProofVerifier(leaf: Certificate): VerifyProof {
   const key = createPublicKey({ key: toPublicJwk(leaf), format: 'jwk' })
   return (proof) => {
     const dot = proof.lastIndexOf('.')
     // The signature is passed as DER. With the option `dsaEncoding`, the check takes almost twice as long on Node.js 24.
     const signature = encodeEcdsaSignature(Buffer.from(proof.slice(dot + 1), 'base64url'))
-    if (signature === null || !verify('sha256', Buffer.from(proof.slice(0, dot), 'latin1'), key, signature))
+    if (signature === null || !verify('sha256', toScratchBytes(proof.slice(0, dot)), key, signature))
       throw new ClusterError('PROOF_FORGED', 'the key of the certificate has not signed this proof; make a new proof')
-    return toClaims(decodeWith(decodeJwt, proof))
+    return toClaims(decodePart(proof.slice(proof.indexOf('.') + 1, dot)))
   }
 }

@@ -103,7 +103,7 @@ export interface RequestVerifier {
  */
 export interface NodeHttp extends RequestVerifier {
   /**
-   * Like the global `fetch`, with a proof of the method, the URL and the body. It reads the whole body before it sends.
+   * Like the global `fetch`, with a proof of the method, the URL and the body. It hashes the whole body before it sends.
    * It uses `HTTPS_PROXY` and `NO_PROXY`, unless `init` has a `dispatcher`.
    *
    * If the server refuses the proof only because of its time, the request is repeated once, dated by the server's clock.

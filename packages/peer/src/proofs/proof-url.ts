@@ -1,5 +1,6 @@
-/** The two parts of a URL that a proof covers. */
+/** The parts of a URL that a proof covers. */
 export interface ProofTarget {
+  readonly origin: string
   /** The URL without its query, in the form of {@link normalizeEncoding}. */
   readonly resource: string
   /** The query without its question mark. */
@@ -32,9 +33,9 @@ export function splitTarget(pathAndQuery: string): { readonly path: string; read
     : { path: pathAndQuery.slice(0, mark), query: pathAndQuery.slice(mark + 1) }
 }
 
-function parseProofTarget(base: string, pathAndQuery: string): ProofTarget {
+function parseProofTarget(origin: string, pathAndQuery: string): ProofTarget {
   const { path, query } = splitTarget(pathAndQuery)
-  return { resource: base + normalizeEncoding(path), query }
+  return { origin, resource: origin + normalizeEncoding(path), query }
 }
 
 /**
@@ -63,6 +64,7 @@ const toCanonicalParameter = (text: string): string =>
  * `URLSearchParams` is not used, because it decodes all bytes that are not UTF-8 to the same character.
  */
 export function toCanonicalQuery(query: string): string {
+  if (query === '') return query
   const pairsByName = Object.create(null) as Record<string, string[]>
   for (const pair of query.split('&')) {
     if (pair === '') continue
@@ -78,8 +80,8 @@ export function toCanonicalQuery(query: string): string {
  * because a WebSocket begins with an HTTP request.
  */
 export function parseHttpUrl(given: URL | string): URL | null {
-  const text = String(given).replace(/^ws(s?):/i, 'http$1:')
-  const url = URL.canParse(text) ? new URL(text) : null
+  const isParsed = given instanceof URL && given.protocol.startsWith('http')
+  const url = isParsed ? given : URL.parse(String(given).replace(/^ws(s?):/i, 'http$1:'))
   return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null
 }
 

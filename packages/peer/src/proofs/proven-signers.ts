@@ -43,7 +43,7 @@ export interface ProofSignerAcceptanceRules {
 /** Verifies the signers of request proofs, and caches their certificate chains. */
 export interface VerifiedSignerCache {
   /** Verifies the chain and the signature of a proof. */
-  readonly verify: (proof: string) => Promise<{ readonly signer: VerifiedSigner; readonly claims: ProofClaims }>
+  readonly verify: (proof: string) => { readonly signer: VerifiedSigner; readonly claims: ProofClaims }
   /** Returns a signal that aborts when the signer's certificate is no longer authorized. */
   readonly signalOf: (signer: VerifiedSigner) => AbortSignal
   /** Aborts the signal of each certificate that is no longer authorized. */
@@ -66,8 +66,8 @@ export function createVerifiedSignerCache(rules: ProofSignerAcceptanceRules, clo
     return roots === trusted && from <= now && now <= to
   }
 
-  const identify = async (proof: string, roots: RootCertificates): Promise<VerifiedSigner> => {
-    const chain = await parseProofChain(proof)
+  const identify = (proof: string, roots: RootCertificates): VerifiedSigner => {
+    const chain = parseProofChain(proof)
     const peer = rules.identify(chain, roots)
     const now = clock.now()
     // Only certificates that are valid now limit the period `from` to `to`. An expired root or cross-signed root was
@@ -75,7 +75,7 @@ export function createVerifiedSignerCache(rules: ProofSignerAcceptanceRules, clo
     const valid = [...chain, ...roots].filter(({ notBefore, notAfter }) => notBefore <= now && now <= notAfter)
     const from = Math.max(peer.notBefore, ...valid.map(({ notBefore }) => notBefore))
     const to = Math.min(peer.notAfter, ...valid.map(({ notAfter }) => notAfter))
-    return { peer, chain, roots, from, to, verifyProof: await createProofVerifier(chain[0]) }
+    return { peer, chain, roots, from, to, verifyProof: createProofVerifier(chain[0]) }
   }
 
   const watch = (name: string, first: VerifiedSigner): AbortSignal => {
@@ -109,11 +109,11 @@ export function createVerifiedSignerCache(rules: ProofSignerAcceptanceRules, clo
   }
 
   return {
-    verify: async (proof) => {
+    verify: (proof) => {
       const header = readProofJwtHeader(proof)
       const roots = rules.roots.present()
       const known = cache.get(header)
-      const signer = known !== undefined && isCurrent(known, roots) ? known : await identify(proof, roots)
+      const signer = known !== undefined && isCurrent(known, roots) ? known : identify(proof, roots)
       const claims = signer.verifyProof(proof)
       // A chain is cached only after the proof's signature was verified. Certificates are public, so anyone can send a
       // valid chain.

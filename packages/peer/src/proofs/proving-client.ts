@@ -1,11 +1,17 @@
 import { randomUUID } from 'node:crypto'
-import { awaitUnlessAborted } from '@leastwise/base'
 import { validateOptions } from '@leastwise/contract'
+import {
+  type OutgoingRequest,
+  readFetchArguments,
+  sendWithProof,
+  toRedirectedRequest,
+  unlessAborted,
+} from './outgoing-request.ts'
 import { createProofDating, type ProofDate, type SentProof, type SignerClock } from './proof-dating.ts'
-import { createProofSigner, hashContent, PROOF_HEADER, type SignProof } from './proof-format.ts'
+import { createProofSigner, EMPTY_CONTENT_DIGEST, hashContent, PROOF_HEADER, type SignProof } from './proof-format.ts'
 import type { NodeHttp } from './proof-types.ts'
 import { HTTP_METHOD_PATTERN, parseRequestUrl } from './proof-url.ts'
-import { fetchWithProxy } from './proxied-fetch.ts'
+import { checkIntegrity } from './response-integrity.ts'
 
 type SigningIdentity = Parameters<typeof createProofSigner>[0]
 
@@ -22,103 +28,79 @@ export interface SigningHttpClientOptions {
 
 // Limit (Proofs of requests): redirects that `http.fetch` follows | $ | `TypeError`, as in `fetch`
 const MAX_REDIRECTS = 20
-const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
-const BODY_HEADERS = ['content-encoding', 'content-language', 'content-length', 'content-location', 'content-type']
-
-interface OutgoingRequest {
-  readonly url: string
-  readonly method: string
-  readonly headers: Headers
-  readonly body: Uint8Array<ArrayBuffer> | null
-}
-
-/**
- * Returns the request that follows a redirect, by the rules of `fetch`. Returns null unless the response is a redirect
- * within the origin. A server could otherwise obtain a proof for another server.
- */
-function toRedirectedRequest(sent: OutgoingRequest, { status, headers: answered }: Response): OutgoingRequest | null {
-  const location = REDIRECT_STATUSES.has(status) ? answered.get('location') : null
-  // `Headers` decodes bytes as Latin-1, but servers send a location in UTF-8.
-  const target = location === null ? null : URL.parse(Buffer.from(location, 'latin1').toString(), sent.url)
-  if (target?.origin !== new URL(sent.url).origin) return null
-  const becomesGet = status === 303 ? sent.method !== 'HEAD' : status < 303 && sent.method === 'POST'
-  if (!becomesGet) return { ...sent, url: target.href }
-  const headers = new Headers(sent.headers)
-  for (const name of BODY_HEADERS) headers.delete(name)
-  return { url: target.href, method: 'GET', headers, body: null }
-}
 
 export function createSigningHttpClient(options: SigningHttpClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
   const { identity, clock, beforeSigning } = options
-  const signers = new WeakMap<SigningIdentity, Promise<SignProof>>()
+  const signers = new WeakMap<SigningIdentity, SignProof>()
   const dating = createProofDating(clock)
 
   /** Checks a request, and returns a function that makes its proof. All proofs of that function have one id. */
-  const prepare = async (call: string, { method, url, body }: Parameters<NodeHttp['headers']>[0]) => {
+  const prepare = async (
+    call: 'http.fetch' | 'http.headers',
+    method: string,
+    url: URL | string,
+    bodyDigest: string | undefined,
+  ) => {
     if (!HTTP_METHOD_PATTERN.test(method)) throw new TypeError(`${call}: method has to be an HTTP method, such as GET`)
     const target = parseRequestUrl(call, url)
-    await clock.settled?.()
+    await clock.readyToSign?.(call === 'http.headers')
     await beforeSigning?.()
     const own = identity()
-    const signer = signers.get(own) ?? createProofSigner(own)
-    signers.set(own, signer)
-    const sign = await signer
-    const [id, bodyDigest] = [randomUUID(), body === undefined ? undefined : hashContent(body)]
+    const sign = signers.get(own) ?? createProofSigner(own)
+    signers.set(own, sign)
+    const id = randomUUID()
     return {
-      origin: new URL(target.resource).origin,
-      prove: async (date: ProofDate) => await sign({ method: method.toUpperCase(), target, bodyDigest, id, ...date }),
+      origin: target.origin,
+      prove: ({ now, tickets }: ProofDate) =>
+        sign({ method: method.toUpperCase(), target, bodyDigest, id, now, tickets }),
     }
+  }
+
+  /** Sends a request, and repeats it if its proof is refused because of the time. */
+  const send = async (request: OutgoingRequest): Promise<Response> => {
+    const { method, url, body, signal } = request
+    const digest = body?.digest ?? EMPTY_CONTENT_DIGEST
+    const { origin, prove } = await unlessAborted(prepare('http.fetch', method, url, digest), signal)
+    let date = dating.date(origin, false)
+    let response = await sendWithProof(request, prove(date))
+    // Each further proof has the id and the instant of the first, so no verifier accepts two of them.
+    for (const refusedBy: string[] = []; dating.learn(origin, response); ) {
+      const sent: SentProof = { ...date, isUpload: digest !== EMPTY_CONTENT_DIGEST, refusedBy }
+      const again = await unlessAborted(dating.redate(origin, sent, response), signal)
+      if (again === null) break
+      await response.body?.cancel().catch(() => undefined)
+      date = again
+      response = await sendWithProof(request, prove(date))
+    }
+    return response
   }
 
   return {
     headers: async (request) => {
       validateOptions('http.headers', request, { method: 'a string', url: 'anything', body: 'a string or bytes?' })
-      const { origin, prove } = await prepare('http.headers', request)
-      return { [PROOF_HEADER]: await prove(dating.date(origin, true)) }
+      const { method, url, body } = request
+      const { origin, prove } = await prepare(
+        'http.headers',
+        method,
+        url,
+        body === undefined ? body : hashContent(body),
+      )
+      return { [PROOF_HEADER]: prove(dating.date(origin, true)) }
     },
-    fetch: async (input, init = {}) => {
-      // `Request` is used because it encodes every kind of body and sets the matching content type.
-      const request = new Request(input, init)
-      // The caller's signal is used directly. `request.signal` would stop following it when `request` is
-      // garbage-collected.
-      const signal = init.signal ?? (input instanceof Request ? input.signal : null)
-      const unlessAborted = async <T>(work: Promise<T>): Promise<T> =>
-        await (signal === null ? work : awaitUnlessAborted(work, signal))
-      const body = request.body === null ? null : new Uint8Array(await unlessAborted(request.arrayBuffer()))
-      const redirect = request.redirect === 'error' ? 'error' : 'manual'
-      let sent: OutgoingRequest = {
-        url: request.url,
-        method: request.method.toUpperCase(),
-        headers: request.headers,
-        body,
-      }
+    fetch: async (input, init) => {
+      let request = await readFetchArguments(input, init ?? {})
       for (let redirects = 0; ; redirects += 1) {
-        const { url, ...parts } = sent
-        const { origin, prove } = await unlessAborted(
-          prepare('http.fetch', { url, method: parts.method, body: parts.body ?? '' }),
-        )
-        const send = async (date: ProofDate): Promise<Response> => {
-          parts.headers.set(PROOF_HEADER, await prove(date))
-          return await fetchWithProxy(url, { ...init, ...parts, redirect, signal })
-        }
-        let date: SentProof = { ...dating.date(origin, false), isUpload: (parts.body?.length ?? 0) > 0, refusedBy: [] }
-        let response = await send(date)
-        // Each further proof has the id and the instant of the first, so no verifier accepts two of them.
-        while (dating.learn(origin, response)) {
-          const again = await unlessAborted(dating.redate(origin, date, response))
-          if (again === null) break
-          await response.body?.cancel().catch(() => undefined)
-          date = { ...date, ...again }
-          response = await send(date)
-        }
+        const response = await send(request)
         // Only `init` can ask for redirects, because `follow` is also the default of each `Request`.
-        const next = init.redirect === 'follow' ? toRedirectedRequest(sent, response) : null
-        if (next === null)
+        const next = init?.redirect === 'follow' ? toRedirectedRequest(request, response) : null
+        if (next === null) {
+          if (request.integrity !== '') await checkIntegrity(response, request.integrity)
           return redirects === 0 ? response : Object.defineProperty(response, 'redirected', { value: true })
+        }
         await response.body?.cancel().catch(() => undefined)
         if (redirects === MAX_REDIRECTS)
           throw new TypeError('fetch failed', { cause: new Error('redirect count exceeded') })
-        sent = next
+        request = next
       }
     },
   }

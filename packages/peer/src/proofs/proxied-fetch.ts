@@ -1,8 +1,9 @@
+import { findProxy } from '@leastwise/base/node'
 import { createSharedAbortController } from '@leastwise/contract'
 import { type ForwardProxyAddress, findForwardProxy } from '@leastwise/swarm/node'
 import type { Dispatcher } from 'undici'
 
-type Fetch = (url: string, init: RequestInit) => Promise<Response>
+type Fetch = (input: Request | string, init: RequestInit) => Promise<Response>
 
 /** Some proxies answer a wrong password with 401 instead of 407. */
 const PROXY_LOGIN_STATUSES = [401, 407]
@@ -33,13 +34,13 @@ async function createFetchThrough({ origin, headers }: ForwardProxyAddress): Pro
   }
   const dispatcher = new ProxyAgent({ uri: origin, headers: { ...headers }, clientFactory })
 
-  return async (url, init) => {
+  return async (input, init) => {
     waitingCount += 1
     try {
       // The `fetch` of Node 20 appends the length of the body to the caller's header, and the dispatcher refuses that.
       const sent = new Headers(init.headers)
-      if (!(init.body instanceof ReadableStream)) sent.delete('content-length')
-      return await fetch(url, { ...init, headers: sent, dispatcher } as RequestInit)
+      sent.delete('content-length')
+      return await fetch(input, { ...init, headers: sent, dispatcher } as RequestInit)
     } finally {
       waitingCount -= 1
       if (waitingCount === 0) {
@@ -56,11 +57,12 @@ const fetchesByProxy = new Map<string, Promise<Fetch>>()
  * Calls the global `fetch`, through the forward proxy that the environment names for the URL. A `dispatcher` in `init`
  * replaces that proxy. `undici` is loaded only if a proxy is used.
  */
-export const fetchWithProxy: Fetch = async (url, init) => {
-  const proxy = 'dispatcher' in init ? null : await findForwardProxy(url)
-  if (proxy === null) return await fetch(url, init)
+export async function fetchWithProxy(url: URL, input: Request | string, init: RequestInit): Promise<Response> {
+  const isDirect = (Reflect.get(init, 'dispatcher') ?? null) !== null || findProxy(url) === null
+  const proxy = isDirect ? null : await findForwardProxy(url.href)
+  if (proxy === null) return await fetch(input, init)
   const key = JSON.stringify(proxy)
   const through = fetchesByProxy.get(key) ?? createFetchThrough(proxy)
   fetchesByProxy.set(key, through)
-  return await (await through)(url, init)
+  return await (await through)(input, init)
 }

@@ -9,20 +9,18 @@ import {
   validateOptions,
 } from '@leastwise/contract'
 import type { PeerIdentity } from '@leastwise/identity'
+import { createGetterDefiner } from '../shared-getter.ts'
 import { toPublicPeer } from '../tls/service-connections.ts'
 import { answerUnavailable } from './answer-unavailable.ts'
 import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
 import type { LastUseRecord } from './last-use-file.ts'
-import { hashContent, type ProofClaims } from './proof-format.ts'
 import { createFreshnessGuard, type DatedProof, isUploadProof, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
-import { normalizeEncoding, parseOrigins, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
-import { createVerifiedSignerCache, type ProofSignerAcceptanceRules, type VerifiedSigner } from './proven-signers.ts'
+import { parseOrigins } from './proof-url.ts'
+import { createVerifiedSignerCache, type ProofSignerAcceptanceRules } from './proven-signers.ts'
 import { PROOF_LIFETIME_MS } from './replay-guard.ts'
+import { type AcceptedRequest, checkBody, checkProofTarget } from './request-match.ts'
 import { createTicketIssuer, formatToldTime, TIME_HEADER } from './time-tickets.ts'
-
-// Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
-const DEFAULT_MAX_BODY_BYTES = 1_048_576
 
 /** A signer is told the time if its request has to wait this long for the time of its proof. */
 const NOTABLE_WAIT_MS = 100
@@ -71,17 +69,6 @@ export interface InternalRequestVerifier extends RequestVerifier {
   readonly end: (reason: Error) => void
 }
 
-/** A request whose proof was accepted. */
-interface AcceptedRequest {
-  readonly signer: VerifiedSigner
-  readonly claims: ProofClaims
-  /** The origins and the path with which the proof was compared. */
-  readonly origins: readonly string[]
-  readonly url: string
-  /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
-  bodyDigest?: Promise<string> | undefined
-}
-
 /**
  * The codes that say that this verifier cannot check a proof now. A caller must not be able to cause one of them,
  * because a thrown error ends a program that does not handle it.
@@ -111,61 +98,6 @@ function validatePeerOfOptions(options: PeerOfOptions): PeerOfOptions {
   if (maxUploadAgeMs > MAX_UPLOAD_AGE_MS)
     throw new TypeError(`http.peerOf: maxUploadAgeMs is too large; give at most ${MAX_UPLOAD_AGE_MS}`)
   return options
-}
-
-const proofMismatchError = (problem: string): ClusterError =>
-  new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
-
-function matchesQuery({ qsh, qph }: ProofClaims, query: string): boolean {
-  const canonical = toCanonicalQuery(query)
-  if (hashContent(canonical) === (qph ?? qsh)) return true
-  // A proof of release 0.3 has only `qsh`. Its normal form turns `%%32%36` into `%26`, which has another meaning. So
-  // that form counts only if it keeps the meaning.
-  const normal = normalizeEncoding(query)
-  return qph === undefined && hashContent(normal) === qsh && toCanonicalQuery(normal) === canonical
-}
-
-/**
- * Checks that a proof names the method and the URL of a request.
- *
- * @param origins - As `parseOrigins` returns them.
- * @throws ClusterError `PROOF_MISMATCH`
- */
-export function checkProofTarget(
-  claims: ProofClaims,
-  { method, pathAndQuery }: { readonly method: string; readonly pathAndQuery: string },
-  origins: readonly string[],
-): void {
-  const { path, query } = splitTarget(pathAndQuery)
-  const signedPaths = origins
-    .filter((origin) => claims.htu.startsWith(`${origin}/`))
-    .map((origin) => toCanonicalPath(claims.htu.slice(origin.length)))
-  if (signedPaths.length === 0)
-    throw proofMismatchError(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
-  if (!signedPaths.includes(toCanonicalPath(path)))
-    throw proofMismatchError(
-      'another path; if a router removes a prefix, pass the original path to peerOf as url; if a proxy does, add the prefix to origin',
-    )
-  if (!matchesQuery(claims, query)) throw proofMismatchError('another query; see that no proxy changes a parameter')
-  if (claims.htm !== method) throw proofMismatchError('another method; make a proof for each request')
-}
-
-async function checkBody(accepted: AcceptedRequest, request: IncomingRequest, options: PeerOfOptions): Promise<void> {
-  const { body, maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = options
-  const { bsh } = accepted.claims
-  if (bsh === undefined) {
-    if (body !== undefined && body.length > 0)
-      throw proofMismatchError('a request without a body; pass the body to http.headers')
-    return
-  }
-  if (body !== undefined) accepted.bodyDigest = Promise.resolve(hashContent(body))
-  accepted.bodyDigest ??= request.peekBody(maxBodyBytes).then(hashContent, (error: unknown) => {
-    // A later call may have a larger `maxBodyBytes`.
-    accepted.bodyDigest = undefined
-    throw error
-  })
-  if ((await accepted.bodyDigest) !== bsh)
-    throw proofMismatchError('another body; see that no proxy or parser changes it')
 }
 
 export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
@@ -211,14 +143,14 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
     // The signature and the target are checked even if the manager's time is unknown. So a caller without a valid
     // proof gets a refusal, and not an error.
     const starting = options.startedAt()
-    await starting.catch(() => undefined)
-    const { signer, claims } = await signers.verify(request.proof)
+    const knownStart = await starting.catch(() => null)
+    const { signer, claims } = signers.verify(request.proof)
     found.peer = signer.peer
     checkProofTarget(claims, { method: request.method, pathAndQuery: url }, origins)
     const madeAt = Math.round(claims.iat * 1000)
     const isUpload = isUploadProof(claims)
     const maxAgeMs = isUpload ? maxUploadAgeMs : PROOF_LIFETIME_MS
-    const started = await starting
+    const started = knownStart ?? (await starting)
     const proof: DatedProof = {
       nodeId: signer.peer.nodeId,
       id: claims.jti,
@@ -309,18 +241,14 @@ interface KnownRequestDetails {
   accepting: Promise<AcceptedRequest> | null
 }
 
+const defineSignal = createGetterDefiner('signal')
+
 /**
  * Creates the peer object of a request. Its abort signal is created at the first access, because most requests do not
  * use the signal.
  */
 function createRequestPeer({ nodeId, role, zone }: PeerIdentity, signalOf: () => AbortSignal): RequestPeer {
   let signal: AbortSignal | null = null
-  return {
-    nodeId,
-    role,
-    ...(zone === undefined ? {} : { zone }),
-    get signal() {
-      return (signal ??= signalOf())
-    },
-  }
+  const peer = zone === undefined ? { nodeId, role } : { nodeId, role, zone }
+  return defineSignal(peer, () => (signal ??= signalOf()), true)
 }

@@ -1,0 +1,80 @@
+import { ClusterError } from '@leastwise/contract'
+import type { IncomingRequest } from './incoming-request.ts'
+import { EMPTY_CONTENT_DIGEST, hashContent, type ProofClaims } from './proof-format.ts'
+import type { PeerOfOptions } from './proof-types.ts'
+import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
+import type { VerifiedSigner } from './proven-signers.ts'
+
+// Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
+const DEFAULT_MAX_BODY_BYTES = 1_048_576
+
+/** A request whose proof was accepted. */
+export interface AcceptedRequest {
+  readonly signer: VerifiedSigner
+  readonly claims: ProofClaims
+  /** The origins and the path with which the proof was compared. */
+  readonly origins: readonly string[]
+  readonly url: string
+  /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
+  bodyDigest?: Promise<string> | undefined
+}
+
+const proofMismatchError = (problem: string): ClusterError =>
+  new ClusterError('PROOF_MISMATCH', `the proof is for ${problem}`)
+
+function matchesQuery({ qsh, qph }: ProofClaims, query: string): boolean {
+  const canonical = toCanonicalQuery(query)
+  if (hashContent(canonical) === (qph ?? qsh)) return true
+  // A proof of release 0.3 has only `qsh`. Its normal form turns `%%32%36` into `%26`, which has another meaning. So
+  // that form counts only if it keeps the meaning.
+  const normal = normalizeEncoding(query)
+  return qph === undefined && hashContent(normal) === qsh && toCanonicalQuery(normal) === canonical
+}
+
+/**
+ * Checks that a proof names the method and the URL of a request.
+ *
+ * @param origins - As `parseOrigins` returns them.
+ * @throws ClusterError `PROOF_MISMATCH`
+ */
+export function checkProofTarget(
+  claims: ProofClaims,
+  { method, pathAndQuery }: { readonly method: string; readonly pathAndQuery: string },
+  origins: readonly string[],
+): void {
+  const { path, query } = splitTarget(pathAndQuery)
+  const signedPaths = origins
+    .filter((origin) => claims.htu.startsWith(`${origin}/`))
+    .map((origin) => toCanonicalPath(claims.htu.slice(origin.length)))
+  if (signedPaths.length === 0)
+    throw proofMismatchError(`another origin than ${origins.join(' or ')}; give the public one as the option origin`)
+  if (!signedPaths.includes(toCanonicalPath(path)))
+    throw proofMismatchError(
+      'another path; if a router removes a prefix, pass the original path to peerOf as url; if a proxy does, add the prefix to origin',
+    )
+  if (!matchesQuery(claims, query)) throw proofMismatchError('another query; see that no proxy changes a parameter')
+  if (claims.htm !== method) throw proofMismatchError('another method; make a proof for each request')
+}
+
+export async function checkBody(
+  accepted: AcceptedRequest,
+  request: IncomingRequest,
+  options: PeerOfOptions,
+): Promise<void> {
+  const { body, maxBodyBytes = DEFAULT_MAX_BODY_BYTES } = options
+  const { bsh } = accepted.claims
+  if (bsh === undefined) {
+    if (body !== undefined && body.length > 0)
+      throw proofMismatchError('a request without a body; pass the body to http.headers')
+    return
+  }
+  if (body !== undefined) accepted.bodyDigest = Promise.resolve(hashContent(body))
+  if (accepted.bodyDigest === undefined && bsh === EMPTY_CONTENT_DIGEST && !request.hasBody) return
+  accepted.bodyDigest ??= request.peekBody(maxBodyBytes).then(hashContent, (error: unknown) => {
+    // A later call may have a larger `maxBodyBytes`.
+    accepted.bodyDigest = undefined
+    throw error
+  })
+  if ((await accepted.bodyDigest) !== bsh)
+    throw proofMismatchError('another body; see that no proxy or parser changes it')
+}
