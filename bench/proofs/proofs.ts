@@ -8,6 +8,7 @@ import { type Node, openManager, openNode, type RequestVerifier } from '@leastwi
 import { diskDirectory } from '../disk-directory.ts'
 import { type Effort, rotated, summarize } from '../harness.ts'
 import type { Area, Row } from '../row.ts'
+import { measureRequestCost } from './request-cost.ts'
 
 const ORIGIN = 'https://app.example'
 const PATH = '/jobs?state=open'
@@ -103,11 +104,12 @@ async function* measure(agent: Node, scenario: Scenario, { rounds, sliceMs }: Ef
   }
 }
 
-/** `http.peerOf` for requests of a node that the verifier has seen before, beside one bare signature check. */
+/** Whole requests beside `jose`. Then `http.peerOf` for a known node, beside one bare signature check. */
 export const proofs: Area = async function* (effort) {
   const directory = diskDirectory()
   const opened: { readonly close: () => Promise<void> }[] = []
   try {
+    yield* measureRequestCost(directory, effort)
     const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0', origin: ORIGIN })
     opened.push(manager)
     const { token } = await manager.tokens.create({ role: 'worker', uses: 2 })
