@@ -1,6 +1,8 @@
 export { type Agent, type NodePorts, openAgentWithDependencies } from './api/agent.ts'
+export type { CallerSocket, DialedAgent, DialedAgentOptions } from './api/dialed/dialed-agent.ts'
 export type { NetworkKeys } from './api/network-keys.ts'
 export { openAgent } from './api/open-agent.ts'
+export { openDialedAgent } from './api/open-dialed-agent.ts'
 export type { IdentityBundle, ServiceIdentity } from './identities/identity-api.ts'
 export { evictedError } from './joining/evicted-error.ts'
 export type { DeliveryMount, SecretDeliveryLocation } from './secrets/delivery-place.ts'
@@ -8,7 +10,14 @@ export type { SecretEnvOptions } from './secrets/secret-variables.ts'
 export type { AgentSecrets, NodeSecrets } from './secrets/secrets-api.ts'
 export { buildEnvironment, rewriteSecretPaths } from './secrets/task-environment.ts'
 export { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from './settings/jwt-file.ts'
-export { type AgentOptions, type NodeOptions, type OpenCall, validateNodeOptions } from './settings/node-options.ts'
+export {
+  type AgentOptions,
+  type AnyNodeOptions,
+  type NodeOptions,
+  type OpenCall,
+  type StreamAgentOptions,
+  validateNodeOptions,
+} from './settings/node-options.ts'
 export {
   type NodeSettings,
   resolveNodeOptions,

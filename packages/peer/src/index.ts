@@ -24,6 +24,14 @@ export { createSigningHttpClient } from './proofs/proving-client.ts'
 export { createRequestVerifier, type InternalRequestVerifier } from './proofs/request-verifier.ts'
 export { isTimeTicket } from './proofs/time-tickets.ts'
 export { createGetterDefiner } from './shared-getter.ts'
+export {
+  type CheckedSocket,
+  challengeUrlOf,
+  checkSocket,
+  type EventSocket,
+  PROVE_EVENT,
+} from './sockets/event-socket.ts'
+export { carryStreams } from './sockets/socket-streams.ts'
 export { serveIdentityEndpoint } from './tls/service.ts'
 export {
   type CreateConnectionVerifier,

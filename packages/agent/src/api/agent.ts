@@ -13,7 +13,7 @@ import { SwarmError } from '@leastwise/swarm'
 import type { IdentityBundle, ServiceIdentity } from '../identities/identity-api.ts'
 import { evictedError } from '../joining/evicted-error.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
-import { type NodeOptions, type OpenCall, validateNodeOptions } from '../settings/node-options.ts'
+import { type AnyNodeOptions, type OpenCall, validateNodeOptions } from '../settings/node-options.ts'
 import { type JoinedNode, type NodeSettings, resolveNodeOptions } from '../settings/node-settings.ts'
 import { runNode } from '../startup/run-node.ts'
 import { createHandlerRegistry } from '../tasks/handlers/handler-registry.ts'
@@ -134,8 +134,8 @@ export type NodePorts = Pick<NodeSettings, 'clock' | 'kill' | 'openStorage' | 'o
 /** Opens an agent. With the port `openPrograms`, the result is a full node. */
 export async function openAgentWithDependencies(
   call: OpenCall,
-  options: NodeOptions,
-  ports: NodePorts,
+  options: AnyNodeOptions,
+  ports: NodePorts & Pick<NodeSettings, 'replacesIdentity'>,
 ): Promise<Agent> {
   const { signal, onEvent, multiProcess = false } = validateNodeOptions(call, options)
   const run = multiProcess ? (await import('../processes/run-shared-node.ts')).runMultiProcessNode : runNode

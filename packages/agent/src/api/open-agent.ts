@@ -1,5 +1,5 @@
 import { openWithRuntimeChecks } from '@leastwise/contract'
-import type { AgentOptions } from '../settings/node-options.ts'
+import type { AgentOptions, StreamAgentOptions } from '../settings/node-options.ts'
 import { type Agent, openAgentWithDependencies } from './agent.ts'
 
 /**
@@ -22,7 +22,11 @@ import { type Agent, openAgentWithDependencies } from './agent.ts'
  * await agent.close()
  * ```
  */
-export async function openAgent(options: AgentOptions): Promise<Agent> {
+export function openAgent(options: AgentOptions | StreamAgentOptions): Promise<Agent>
+/** With this signature, `Parameters<typeof openAgent>` has the option `managers`. */
+// oxlint-disable-next-line typescript/unified-signatures -- programs derive their types from the last signature
+export function openAgent(options: AgentOptions): Promise<Agent>
+export async function openAgent(options: AgentOptions | StreamAgentOptions): Promise<Agent> {
   const open = async (): Promise<Agent> => await openAgentWithDependencies('openAgent', options, {})
   return await openWithRuntimeChecks('openAgent', options, open)
 }

@@ -2,6 +2,7 @@ import { systemClock } from '@leastwise/base/node'
 import { createTrustRefreshTracker } from '@leastwise/peer'
 import { type NodeTrust, openTrustPolicy, type SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'
+import { STREAM_ADDRESS } from '@leastwise/swarm/node'
 import type { NodeReader } from '../sealed/node-reader.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import type { IdentityState, NodeStorage } from '../settings/node-storage.ts'
@@ -45,7 +46,8 @@ export async function joinNode(
 ): Promise<Member> {
   const { announce, clock = systemClock, findManagers, openLink } = settings
   const given = formatManagerAddresses(settings.managers)
-  const managers = (): Member['managers'] => [...given, ...storage.loadManagers().filter((at) => !given.includes(at))]
+  const stored = (): readonly string[] => (given[0] === STREAM_ADDRESS ? [] : storage.loadManagers())
+  const managers = (): Member['managers'] => [...given, ...stored().filter((at) => !given.includes(at))]
   let newest: NodeCredentials | null = null
   const save: Member['saveCredentials'] = async (next) => {
     await storage.identity.save(next)

@@ -122,10 +122,14 @@ export interface FirstIdentity {
 /** Returns the stored identity. Joins if there is none, or if the stored one does not match the node's options. */
 export async function loadIdentityOrJoin(context: IdentityContext): Promise<FirstIdentity> {
   const { store, settings, clock } = context
-  const { join, knownNodeId, signal } = settings
+  const { join, knownNodeId, replacesIdentity = false, signal } = settings
   const kept = await store.load()
   // A node of a join rule cannot recover an expired certificate.
-  if (kept !== null && !(join !== undefined && kept.temporary === true && clock.now() > kept.notAfter)) {
+  if (
+    kept !== null &&
+    !replacesIdentity &&
+    !(join !== undefined && kept.temporary === true && clock.now() > kept.notAfter)
+  ) {
     const match = await matchIdentity(context, kept, store.loadRecord())
     if (match !== 'differs' && kept.nodeId === (knownNodeId ?? kept.nodeId))
       return { credentials: kept, origin: match === 'unknown' ? 'unchecked' : 'stored' }

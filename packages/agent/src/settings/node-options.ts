@@ -1,7 +1,7 @@
 import { type NodeEvent, validateOptions } from '@leastwise/contract'
 import { parseOrigins } from '@leastwise/peer'
 import { describeInvalidTrustOption, type NodeTrust } from '@leastwise/peer/node-trust'
-import type { TunnelOptions } from '@leastwise/swarm/node'
+import type { ConnectStream, TunnelOptions } from '@leastwise/swarm/node'
 import type { ContainerOptions, dangerouslyWriteSecretsToDisk } from '../tasks/program-port.ts'
 import { type RuleJoinOptions, validateRuleJoinOptions } from './rule-join.ts'
 
@@ -126,6 +126,20 @@ export interface AgentOptions {
   readonly onEvent?: (event: NodeEvent) => void
 }
 
+/** Options of `openAgent` for an agent that reaches its manager through the application's own connection. */
+export interface StreamAgentOptions extends Omit<AgentOptions, 'managers' | 'tunnel'> {
+  /**
+   * Returns a new duplex stream, whose other end the server passes to `manager.accept`. The agent runs mutual TLS inside
+   * it. The function is called for each connection, and several streams can be open at once. If it throws, the agent
+   * tries again, as with a manager that it cannot reach.
+   */
+  readonly connect: ConnectStream
+}
+
+/** The options of either kind of node, with either way to its managers. */
+export type AnyNodeOptions = Omit<NodeOptions, 'managers'> &
+  Partial<Pick<NodeOptions, 'managers'> & Pick<StreamAgentOptions, 'connect'>>
+
 /** Options of {@link openNode}. */
 export interface NodeOptions extends AgentOptions {
   /**
@@ -163,7 +177,7 @@ const AGENT_OPTION_TYPES = {
 } as const
 
 const OPTION_TYPES = {
-  openAgent: AGENT_OPTION_TYPES,
+  openAgent: { ...AGENT_OPTION_TYPES, connect: 'a function?', managers: 'anything?' },
   openNode: { ...AGENT_OPTION_TYPES, containers: 'anything?', share: 'a list of strings?' },
 } as const
 
@@ -171,9 +185,11 @@ const OPTION_TYPES = {
 const NODE_NAME_PATTERN = /^\P{C}{1,253}$/u
 
 /** Validates the names and types of the options that a program passes, and returns them. */
-export function validateNodeOptions(call: OpenCall, options: NodeOptions): NodeOptions {
+export function validateNodeOptions(call: OpenCall, options: AnyNodeOptions): AnyNodeOptions {
   const { name, trust, join, token } = validateOptions(call, options, OPTION_TYPES[call])
   if (join !== undefined && token !== undefined) throw new TypeError(`${call}: give either join or token`)
+  if (options.connect !== undefined && (options.managers ?? options.tunnel) !== undefined)
+    throw new TypeError(`${call}: connect replaces managers and tunnel; leave these out`)
   // An unset variable must not turn a reader into a node that believes its managers.
   if (Object.hasOwn(options, 'readerKey') && options.readerKey === undefined)
     throw new TypeError(`${call}: readerKey is undefined; give the key, or leave the option out`)

@@ -13,13 +13,19 @@ import type { ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity
 import type { NodeHttp, ServiceTls } from '@leastwise/peer'
 import type { NodeTrust } from '@leastwise/peer/node-trust'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
-import { type LinkOptions, openManagerLink, type TunnelOptions } from '@leastwise/swarm/node'
+import {
+  type LinkOptions,
+  openManagerLink,
+  openStreamLink,
+  STREAM_ADDRESS,
+  type TunnelOptions,
+} from '@leastwise/swarm/node'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
 import { type JoinTokenSource, toJoinTokenSource } from './join-token.ts'
-import type { NodeOptions, OpenCall } from './node-options.ts'
+import type { AnyNodeOptions, NodeOptions, OpenCall } from './node-options.ts'
 import type { NodeStorage } from './node-storage.ts'
 
 /** A node that has joined its cluster. */
@@ -91,6 +97,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
    * node was removed from the cluster. It then does not join as a new node.
    */
   readonly knownNodeId?: string | null
+  /** Joins even if the directory has an identity. That identity stays if the join fails. */
+  readonly replacesIdentity?: boolean
   readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
@@ -130,10 +138,10 @@ function createTunnelLinks(call: string, given: TunnelOptions | undefined, named
 
 /** Parses a node's options and fills in the defaults. The command, the API and the testbed all use it. */
 export function resolveNodeOptions(
-  options: NodeOptions,
+  options: AnyNodeOptions,
   call: OpenCall = 'openNode',
 ): Omit<NodeSettings, 'announce' | 'signal'> {
-  const { directory, managers, name, share = [], trust, join, ...given } = options
+  const { directory, managers, connect, name, share = [], trust, join, ...given } = options
   const namedUrls = new Set<string>()
   const addresses = (): readonly [Address, ...Address[]] => {
     const given: unknown = typeof managers === 'function' ? managers() : managers
@@ -146,8 +154,9 @@ export function resolveNodeOptions(
   return {
     ...given,
     directory,
-    managers: addresses(),
-    ...createTunnelLinks(call, options.tunnel, namedUrls),
+    ...(connect === undefined
+      ? { managers: addresses(), ...createTunnelLinks(call, options.tunnel, namedUrls) }
+      : { managers: [{ host: '', port: 0, url: STREAM_ADDRESS }], openLink: (_, by) => openStreamLink(connect, by) }),
     ...(typeof managers === 'function' ? { findManagers: () => addresses().map(formatAddress) } : {}),
     ...(join === undefined
       ? {}

@@ -3,7 +3,12 @@ export {
   type AgentOptions,
   type AgentTask,
   type AgentTaskHandler,
+  type CallerSocket,
+  type DialedAgent,
+  type DialedAgentOptions,
   type IdentityBundle,
   openAgent,
+  openDialedAgent,
   type ServiceIdentity,
+  type StreamAgentOptions,
 } from '@leastwise/agent'

@@ -18,6 +18,10 @@ export interface MemoryNetwork {
 
 const FIRST_EPHEMERAL_PORT = 49_152
 
+export function refuseStreams(): never {
+  throw new ClusterError('USAGE', "a testbed carries no streams; use a real manager with listen: 'none'")
+}
+
 export function createMemoryNetwork(): MemoryNetwork {
   const servers = new Map<number | string, LocalSwarmServer>()
   const advertised = new Map<number, number>()
@@ -40,6 +44,7 @@ export function createMemoryNetwork(): MemoryNetwork {
       return await Promise.resolve({
         ...server,
         port,
+        accept: refuseStreams,
         close: async (closing) => {
           for (const key of keys) servers.delete(key)
           await server.close(closing)

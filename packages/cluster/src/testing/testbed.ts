@@ -2,9 +2,9 @@ import { resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   type Agent,
-  type AgentOptions,
-  type NodeOptions,
+  type AnyNodeOptions,
   type OpenCall,
+  type openAgent,
   openAgentWithDependencies,
   validateNodeOptions,
 } from '@leastwise/agent'
@@ -14,7 +14,7 @@ import { ClusterError, checkArgument, createSharedAbortController, validateOptio
 import type { Node } from '@leastwise/runner/open-node'
 import type { openManager, openNode } from '../opening.ts'
 import type { InMemoryManagerStorage } from './memory-manager.ts'
-import { createMemoryNetwork, type NodeConnections } from './memory-network.ts'
+import { createMemoryNetwork, type NodeConnections, refuseStreams } from './memory-network.ts'
 import {
   createEmptyInMemoryNodeState,
   type InMemoryNodeState,
@@ -50,8 +50,8 @@ import { backUpInMemoryManager, createManagerOpener } from './testbed-managers.t
 export interface Testbed extends AsyncDisposable {
   readonly openManager: typeof openManager
   readonly openNode: typeof openNode
-  /** Use it in place of `openAgent` from `leastwise/agent`. */
-  readonly openAgent: (options: AgentOptions) => Promise<Agent>
+  /** Use it in place of `openAgent` from `leastwise/agent`. It refuses the option `connect`. */
+  readonly openAgent: typeof openAgent
   /** The testbed's time, in epoch milliseconds. It also advances in real time. */
   readonly now: () => number
   /** Waits on the testbed's clock. Pass this function to a program that sleeps between its jobs. */
@@ -178,9 +178,10 @@ export function createTestbed(): Testbed {
     return await opening
   }
 
-  const openNodeHere = async (call: OpenCall, options: NodeOptions): Promise<Agent> => {
+  const openNodeHere = async (call: OpenCall, options: AnyNodeOptions): Promise<Agent> => {
     over.signal.throwIfAborted()
     const { containers, directory, signal = over.signal } = validateNodeOptions(call, options)
+    if (options.connect !== undefined) refuseStreams()
     if (containers !== undefined)
       throw new ClusterError('USAGE', 'a testbed has no container engine; leave the option containers out')
     const path = resolve(directory)

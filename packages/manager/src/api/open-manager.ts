@@ -16,6 +16,7 @@ import type { ServingManager } from '../startup/serving.ts'
 import { type RunningManager, startManager } from '../startup/start-manager.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import type { AnyDecider, Deciders } from '../state/own/any-decider.ts'
+import { type AcceptMethods, createAcceptMethods } from './accept-methods.ts'
 import { createOidcHandler, type OidcHandler } from './oidc-handler.ts'
 import { createAppStateMethods, type DecidersByName, validateDeciders } from './state-calls.ts'
 
@@ -26,10 +27,11 @@ type CommandOf<Decider extends Deciders[string]> = Parameters<Decider['decide']>
 // oxlint-disable-next-line typescript/no-generated-empty-object-type -- a default with a state name would exclude managers without that state
 export interface Manager<States extends Deciders = Readonly<Record<never, AnyDecider>>>
   extends ManagerCalls,
+    AcceptMethods,
     AsyncDisposable {
   readonly id: string
   readonly clusterId: string
-  /** The address at which nodes reach this manager: `HOST:PORT`, or the URL if the option `listen` is not set. */
+  /** The address at which nodes reach this manager: `HOST:PORT`, or else its URL. It is empty if it has neither. */
   readonly address: string
   /** The cluster's root certificates in PEM, for clients that have no identity in the cluster. */
   readonly trustBundle: string
@@ -103,7 +105,7 @@ export async function openManager<const States extends Deciders = Readonly<Recor
 
 /** Builds the public `Manager` object for a running manager. Aborting the signal rejects pending and new calls. */
 export function toPublicManager<const States extends Deciders>(
-  { store, operations, clock, services, http, events, address, clusterId, nodeId }: ServingManager,
+  { store, operations, clock, services, http, accept, events, address, clusterId, nodeId }: ServingManager,
   { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: DecidersByName },
 ): Manager<States> {
   const closed = createSharedAbortController()
@@ -124,6 +126,7 @@ export function toPublicManager<const States extends Deciders>(
   return {
     ...calls,
     oidc: { ...calls.oidc, handler },
+    ...createAcceptMethods({ accept, http, nodes: calls.nodes }),
     closed: end,
     id: nodeId,
     clusterId,

@@ -52,7 +52,7 @@ export function createTokenHandlers({ store, now }: OperationContext): readonly 
     return {
       ...answer,
       ...(labels && { labels: { ...labels } }),
-      managers: [...managers.values()].map(({ address }) => address),
+      managers: [...managers.values()].map(({ address }) => address).filter((address) => address !== ''),
     }
   }
   return [

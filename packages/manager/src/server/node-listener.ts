@@ -1,11 +1,20 @@
 import { createServer, type Server } from 'node:tls'
 import type { Address } from '@leastwise/contract'
 import type { HotTls } from '@leastwise/identity/node'
-import { createSwarmServer, type SwarmServer, type SwarmServerOptions, type TunnelServer } from '@leastwise/swarm/node'
+import {
+  createStreamServer,
+  createSwarmServer,
+  type StreamServer,
+  type SwarmServer,
+  type SwarmServerOptions,
+  type TunnelServer,
+} from '@leastwise/swarm/node'
 import { listenOnAddress } from './listen.ts'
 
 /** The listener to which nodes connect. */
-export interface NodeListener extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'> {
+export interface NodeListener
+  extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'>,
+    Pick<StreamServer, 'accept'> {
   /** The port on which the manager listens for nodes. Zero for a manager that has no port of its own. */
   readonly port: number
 }
@@ -16,10 +25,7 @@ export type OpenNodeListener = (
   options: SwarmServerOptions & { readonly tls: HotTls; readonly tunnels: TunnelServer | null },
 ) => Promise<NodeListener>
 
-/**
- * Serves nodes on a port, at the manager's URL, or both. The connection limits apply to the total for the port and the
- * URL.
- */
+/** Serves nodes on a port, at the manager's URL, and on accepted streams. The connection limits apply to the total. */
 export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, ...options }) => {
   const swarm = createSwarmServer(options)
   const tlsServer = (): Server => {
@@ -29,5 +35,13 @@ export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, 
     return server
   }
   tunnels?.serve('nodes', tlsServer())
-  return { ...swarm, port: where === null ? 0 : (await listenOnAddress(tlsServer(), where)).port }
+  const streams = createStreamServer(tlsServer)
+  return {
+    ...swarm,
+    port: where === null ? 0 : (await listenOnAddress(tlsServer(), where)).port,
+    accept: streams.accept,
+    close: async (closing) => {
+      await Promise.all([swarm.close(closing), streams.close(closing)])
+    },
+  }
 }

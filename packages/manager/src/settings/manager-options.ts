@@ -26,7 +26,8 @@ export interface ManagerOptions<States extends Deciders> {
   readonly waitForManagerMs?: number
   /**
    * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. This option may be
-   * omitted if `url` is set, but Docker engines and nodes of release 0.2 cannot connect without it.
+   * omitted if `url` is set, but Docker engines and nodes of release 0.2 cannot connect without it. With `'none'`, the
+   * manager opens no port and needs no `url`. Agents then reach it through {@link Manager.accept}.
    */
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */
@@ -178,8 +179,8 @@ export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOp
     checkHasProperty('openManager', 'as log etcdLog(…) or { anchor }', log, 'found')
   if (sources !== undefined) checkSources(sources)
   if (listen === undefined && url === undefined)
-    throw new TypeError('openManager: listen is undefined; give a string, or give url')
-  if (listen === undefined && advertise !== undefined)
+    throw new TypeError("openManager: listen is undefined; give a string, as 'HOST:PORT' or 'none', or give url")
+  if ((listen ?? 'none') === 'none' && advertise !== undefined)
     throw new TypeError('openManager: advertise needs listen; leave it out, since nodes are told the url')
   parseOrigins('openManager', options.origin)
   return options

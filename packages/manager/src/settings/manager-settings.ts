@@ -119,7 +119,8 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
   const reach = expose === undefined ? {} : { [dangerouslyExposeManagerToTheInternet]: expose }
   return {
     ...given,
-    listen: given.listen === undefined ? null : { ...parseHostAndPort(given.listen), ...reach },
+    listen:
+      given.listen === undefined || given.listen === 'none' ? null : { ...parseHostAndPort(given.listen), ...reach },
     ...(given.url === undefined ? {} : { url: parseManagerUrl(given.url) }),
     operatorListen: operatorListen === undefined ? null : { ...parseHostAndPort(operatorListen), ...reach },
     advertise: advertise === undefined ? null : parseAdvertisedAddress(advertise),

@@ -113,6 +113,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     store,
     clock,
     services: services.tls,
+    accept: swarm.accept,
     http: { ...services.http, url: settings.url ?? null, attach: createHttpAttachMethod(tunnels, signal) },
     events,
     serveOperators: async (at) => {

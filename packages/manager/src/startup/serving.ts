@@ -4,6 +4,7 @@ import type { ServiceTls } from '@leastwise/peer'
 import type { OperationDispatcher } from '../operations/dispatch.ts'
 import type { RecordCall } from '../operations/record-calls.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
+import type { NodeListener } from '../server/node-listener.ts'
 import type { ClusterStore } from '../state/store.ts'
 
 /** A manager that is unlocked and serves its cluster. */
@@ -23,6 +24,7 @@ export interface ServingManager {
   /** TLS for the application's own services between nodes. */
   readonly services: ServiceTls
   readonly http: ManagerHttp
+  readonly accept: NodeListener['accept']
   readonly events: EventStream<ManagerAnnouncement>
   /** Serves remote operators until the manager is closed. Returns the address. */
   readonly serveOperators: (where: Address) => Promise<string>

@@ -27,7 +27,7 @@ export const createClusterTaskOutputReader = ({
   read: (task, options) => {
     const state = store.state()
     const address = state.managers.get(presence.managerOf(task.nodeId) ?? '')?.address
-    if (address === undefined) return here.read(task, options)
+    if (address === undefined || address === '') return here.read(task, options)
     const own = identity()
     const { clusterId } = requireFoundedAuthority(state)
     const credentials = {

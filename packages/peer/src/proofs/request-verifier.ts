@@ -217,7 +217,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
       if (request.proof !== null && !found.isAnnounced)
         announce({ event: 'peer-refused', code, from: address, ...peer })
       found.isAnnounced = true
-      if (UNAVAILABLE_CODES.has(code) && !answerUnavailable(given)) throw checkUnavailableError(error)
+      if (UNAVAILABLE_CODES.has(code) && !answerUnavailable(given))
+        throw Object.assign(checkUnavailableError(error), { peer })
       if (onRefused !== undefined) callListener(onRefused, { peer, address, code, reason: asError(error).message })
       return null
     }

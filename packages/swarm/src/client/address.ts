@@ -40,6 +40,9 @@ export function formatManagerAddress({ host, port }: ManagerAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
+/** Stands for the address of a peer that is reached through the application's streams. */
+export const STREAM_ADDRESS = 'stream'
+
 /** Whether a manager's address is a URL. Such a manager is reached through a WebSocket. */
 export const isManagerUrl = (address: string): boolean => /^https?:\/\//i.test(address)
 

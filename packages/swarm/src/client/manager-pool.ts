@@ -1,4 +1,5 @@
 import type { ManagerPeer } from '../session-update.ts'
+import { STREAM_ADDRESS } from './address.ts'
 
 /**
  * The highest score of a manager. Each success moves the score halfway to this value. Each failure moves the score
@@ -48,6 +49,8 @@ export function createManagerPool(first: readonly [string, ...string[]]): Manage
       for (const address of fresh) scores.set(address, scores.get(address) ?? 0)
     },
     replace: (managers) => {
+      // Such a node opens no connection, whatever addresses a manager names.
+      if (first[0] === STREAM_ADDRESS) return false
       const next = new Set(managers.map(({ address }) => address))
       if (next.size === 0 || (next.size === named.size && [...next].every((address) => named.has(address))))
         return false

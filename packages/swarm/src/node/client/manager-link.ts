@@ -44,6 +44,7 @@ import { MAX_ANSWER_BYTES, MAX_BOOTSTRAP_ANSWER_BYTES, MAX_METADATA_PART_BYTES }
 import { createCallTransport } from '../grpc/call-transport.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
 import { openTunnel, type TunnelOptions } from '../tunnel/open-tunnel.ts'
+import { type ConnectStream, openStreamTunnel } from '../tunnel/stream-tunnel.ts'
 
 /** The timeout of a unary call, in milliseconds. Docker's nodes use the same timeout. */
 export const CALL_TIMEOUT_MS = 5000
@@ -215,7 +216,24 @@ function createDialer(address: string, tunnel: TunnelOptions | undefined): (opti
  * @throws {@link SwarmError} `ADDRESS_MALFORMED`
  */
 export function openManagerLink(address: string, trust: LinkTrust, tunnel?: TunnelOptions): ManagerLink {
-  const dial = createDialer(address, tunnel)
+  return createLink(createDialer(address, tunnel), trust)
+}
+
+/** Like {@link openManagerLink}, over a stream of the application. Give the node {@link STREAM_ADDRESS} as its address. */
+export function openStreamLink(open: ConnectStream, trust: LinkTrust): ManagerLink {
+  const disposed = new AbortController()
+  const link = createLink((options) => connect({ ...options, socket: openStreamTunnel(open, disposed.signal) }), trust)
+  return {
+    ...link,
+    [Symbol.dispose]: () => {
+      link[Symbol.dispose]()
+      // HTTP/2 closes in the next turn. It would wait for a write, which a missing or blocked stream never completes.
+      setImmediate(() => setImmediate(() => disposed.abort()))
+    },
+  }
+}
+
+function createLink(dial: (options: ConnectionOptions) => TLSSocket, trust: LinkTrust): ManagerLink {
   const options = buildHttp2SessionOptions(trust)
   const gate = createManagerValidityGate(trust)
   const createConnection = (): TLSSocket => {

@@ -1,7 +1,7 @@
 import { joinSignals } from '@leastwise/base'
 import { type ClusterId, parseCertificateChain, parseTrustBundle, selfIssuedBridges } from '@leastwise/identity'
 import { learnBridges, systemVerifier } from '@leastwise/identity/node'
-import { isManagerUrl, parseManagerAddress } from '../../client/address.ts'
+import { isManagerUrl, parseManagerAddress, STREAM_ADDRESS } from '../../client/address.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import type { Clock } from '../../ports.ts'
 import { errorCodeOf } from '../../wire/status.ts'
@@ -47,8 +47,8 @@ export async function fetchCrossSignedRoots({
   clock,
   signal,
 }: FetchCrossSignedRootsOptions): Promise<readonly string[]> {
-  // Only Docker's managers present these cross-signed roots, and Docker's managers are never reached through a URL.
-  if (isManagerUrl(address)) return []
+  // Only Docker's managers present these cross-signed roots, and they are reached only at a port.
+  if (isManagerUrl(address) || address === STREAM_ADDRESS) return []
   using scope = joinSignals(signal)
   const { host, port } = parseManagerAddress(address)
   const looking = learnBridges({

@@ -13,7 +13,7 @@ import { toCallStream } from '../http2/call-stream.ts'
 import { Http2ServerConnection } from '../http2/connection.ts'
 import { enableKeepAlive } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
-import { AcceptedTunnel } from '../tunnel/accepted-tunnel.ts'
+import { isAcceptedTunnel } from '../tunnel/accepted-tunnel.ts'
 import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
 import { createHandshakeQueue, createHandshakeTimer } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
@@ -21,7 +21,7 @@ import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 /** Whether a connection has arrived on a public address without permission. A tunnel was checked when it was accepted. */
 const isExposed = (socket: Socket, options: SwarmServerOptions): boolean =>
   options[dangerouslyExposeManagerToTheInternet] !== true &&
-  !(socket instanceof AcceptedTunnel) &&
+  !isAcceptedTunnel(socket) &&
   isExposedConnection(socket.localAddress)
 
 /** Serves the node protocol on the application's own server. */

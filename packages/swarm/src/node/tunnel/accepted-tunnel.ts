@@ -1,48 +1,63 @@
 import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { underlyingStreamOf } from '../private-fields.ts'
-import { Tunnel } from './tunnel.ts'
 
-let acceptedTunnelCount = 0
-
-/** A tunnel on the manager's side. It imitates the properties of a TCP socket that the connection limits use. */
-export class AcceptedTunnel extends Tunnel {
-  /** The URL at which the tunnel was accepted. */
+/** A stream on the manager's side. It imitates the properties of a TCP socket that the connection limits use. */
+export interface AcceptedTunnel {
+  /** The URL at which the tunnel was accepted. It is empty for a stream of the application. */
   readonly url: string
   /** The address of the TCP peer, which is usually the proxy. Forwarded headers can be forged, and are not read. */
   readonly remoteAddress: string
   /** A serial number that identifies the connection in place of a port, because a Unix socket has no ports. */
-  readonly remotePort: number = ++acceptedTunnelCount
+  readonly remotePort: number
   readonly localAddress: string
-  readonly localPort = 0
+  readonly localPort: number
+}
 
-  constructor(url: string, { remoteAddress = '127.0.0.1', localAddress = '127.0.0.1' }: Socket) {
-    super()
-    this.url = url
-    this.remoteAddress = remoteAddress
-    this.localAddress = localAddress
-  }
+const accepted = new WeakSet<object>()
+let acceptedTunnelCount = 0
 
-  /** Does nothing. A tunnel sends WebSocket pings, so it needs no TCP keep-alive. */
-  setKeepAlive(): this {
-    return this
-  }
+/** Stands for the methods that set options of TCP. These are up to the connection that carries the tunnel. */
+function ignoreSetting(this: Duplex): Duplex {
+  return this
+}
 
-  /** Does nothing, because the `ws` library has already set this option on the TCP socket. */
-  setNoDelay(): this {
-    return this
-  }
+export function toAcceptedTunnel<Stream extends Duplex>(
+  stream: Stream,
+  url: string,
+  { remoteAddress = '127.0.0.1', localAddress = '127.0.0.1' }: Partial<Pick<Socket, 'localAddress' | 'remoteAddress'>>,
+): AcceptedTunnel & Stream {
+  accepted.add(stream)
+  // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- the result is the stream itself
+  return Object.assign(
+    stream,
+    { url, remoteAddress, remotePort: ++acceptedTunnelCount, localAddress, localPort: 0 },
+    { setKeepAlive: ignoreSetting, setNoDelay: ignoreSetting, setTimeout: ignoreSetting },
+  )
+}
 
-  /** Does nothing. A silent tunnel is closed by the timeout of the TLS handshake. */
-  setTimeout(): this {
-    return this
-  }
+export const isAcceptedTunnel = (stream: unknown): stream is AcceptedTunnel => accepted.has(stream as object)
+
+/** Waits until the tunnels have closed, and destroys those that are still open after `graceMs` milliseconds. */
+export async function closeTunnels(tunnels: ReadonlySet<Duplex>, graceMs: number): Promise<void> {
+  const late = setTimeout(() => {
+    for (const tunnel of tunnels) tunnel.destroy()
+  }, graceMs)
+  await Promise.all(
+    [...tunnels].map(async (tunnel) => {
+      await new Promise((resolve) => {
+        tunnel.once('close', resolve)
+      })
+    }),
+  )
+  clearTimeout(late)
 }
 
 /** Returns the tunnel that carries a server's TLS socket, or null. */
 export function findTunnelOfSocket(socket: TLSSocket): AcceptedTunnel | null {
   const stream = underlyingStreamOf(socket)
-  return stream instanceof AcceptedTunnel ? stream : null
+  return isAcceptedTunnel(stream) ? stream : null
 }
 
 /** Copies the addresses of a tunnel to its TLS socket. Node.js itself reads addresses only from a TCP socket. */

@@ -5,9 +5,9 @@ import type { Server as TlsServer } from 'node:tls'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection } from '@leastwise/identity/node'
 import { checkManagerUrl } from '../../client/address.ts'
 import { CODE_TRAILER } from '../../wire/status.ts'
-import { AcceptedTunnel, copyTunnelAddresses } from './accepted-tunnel.ts'
+import { closeTunnels, copyTunnelAddresses, toAcceptedTunnel } from './accepted-tunnel.ts'
 import { claimPath, type PathClaim } from './claim-path.ts'
-import { subprotocolOf, WEBSOCKET_OPTIONS } from './tunnel.ts'
+import { subprotocolOf, Tunnel, WEBSOCKET_OPTIONS } from './tunnel.ts'
 
 /**
  * Accepts the streams of {@link openTunnel} at one URL, and passes the streams to TLS servers. Those servers do not
@@ -58,7 +58,7 @@ export async function createTunnelServer(options: {
   sockets.on('headers', (headers, request) => headers.push(`leastwise-tunnel: ${readSubprotocol(request)}`))
   const services = new Map<string, TlsServer>()
   const attached = new Map<Server, () => void>()
-  const tunnels = new Set<AcceptedTunnel>()
+  const tunnels = new Set<Tunnel>()
 
   const createClaim = (allowPublicAddress: boolean): PathClaim => ({
     paths,
@@ -78,7 +78,7 @@ export async function createTunnelServer(options: {
     onUpgrade: (request, socket, head) => {
       const subprotocol = readSubprotocol(request)
       const server = services.get(subprotocol)
-      const tunnel = new AcceptedTunnel(url, request.socket)
+      const tunnel = toAcceptedTunnel(new Tunnel(), url, request.socket)
       if (!allowPublicAddress && isExposedConnection(tunnel.localAddress))
         refuseUpgrade(socket, 403, `${CODE_TRAILER}: ADDRESS_EXPOSED\r\n`)
       else if (server === undefined) refuseUpgrade(socket, subprotocol.startsWith('leastwise.') ? 503 : 400)
@@ -106,17 +106,7 @@ export async function createTunnelServer(options: {
       for (const release of attached.values()) release()
       attached.clear()
       services.clear()
-      const late = setTimeout(() => {
-        for (const tunnel of tunnels) tunnel.destroy()
-      }, graceMs)
-      await Promise.all(
-        [...tunnels].map(async (tunnel) => {
-          await new Promise((resolve) => {
-            tunnel.once('close', resolve)
-          })
-        }),
-      )
-      clearTimeout(late)
+      await closeTunnels(tunnels, graceMs)
     },
   }
 }

@@ -1,0 +1,72 @@
+import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { systemRandom } from '@leastwise/identity/node'
+import {
+  type CheckedSocket,
+  challengeUrlOf,
+  PROOF_HEADER,
+  PROVE_EVENT,
+  type Refusal,
+  type RequestPeer,
+} from '@leastwise/peer'
+import type { Agent } from '../agent.ts'
+import type { Carriers } from './carriers.ts'
+
+// Limit (Connections to a manager): time in which a socket proves to `managerOf` that it is a manager | $ | the result is `null`
+const VERIFY_TIMEOUT_MS = 30_000
+const RETRY_PAUSE_MS = 500
+
+/** With these codes, signature and challenge were right. The agent lacks the manager's time or its evictions. */
+const PASSING_CODES: ReadonlySet<unknown> = new Set(['PROOF_CHECK_UNAVAILABLE', 'PROOF_EXPIRED', 'PROOF_REPLAYED'])
+
+/** An agent, and the sockets that it uses. */
+export interface CarriedAgent {
+  readonly agent: Agent
+  readonly carriers: Carriers
+}
+
+async function challenge(
+  { agent, carriers }: CarriedAgent,
+  socket: CheckedSocket,
+  signal: AbortSignal,
+): Promise<RequestPeer | 'again' | null> {
+  const random = Buffer.from(systemRandom.bytes(16)).toString('hex')
+  const answer = new Promise((resolve) => {
+    socket.emit(PROVE_EVENT, agent.id, random, resolve)
+  })
+  const proof = await awaitUnlessAborted(answer, signal)
+  if (typeof proof !== 'string') return null
+  // After its start, the agent can check a proof only when it has reached a manager. TLS makes any carrier safe.
+  carriers.add(socket, 'unproven')
+  const url = challengeUrlOf(agent.id, random)
+  let refusal: Partial<Refusal> = {}
+  const onRefused = (given: unknown): null => {
+    refusal = given as Partial<Refusal>
+    return null
+  }
+  const request = new Request(url, { headers: { [PROOF_HEADER]: proof } })
+  const peer = await agent.http.peerOf(request, { origin: url.origin, onRefused }).catch(onRefused)
+  if (peer !== null) return peer.role === 'manager' ? peer : null
+  return refusal.peer?.role === 'manager' && PASSING_CODES.has(refusal.code) ? 'again' : null
+}
+
+/** Asks the caller for a proof. Returns the manager that has made it, or null. Never rejects. */
+export async function verifyCaller(
+  carried: CarriedAgent,
+  socket: CheckedSocket,
+  signal: AbortSignal,
+): Promise<RequestPeer | null> {
+  using deadline = createDeadline(signal, VERIFY_TIMEOUT_MS, systemClock)
+  let result: RequestPeer | 'again' | null = null
+  try {
+    while ((result = await challenge(carried, socket, deadline.signal)) === 'again')
+      await systemClock.sleep(RETRY_PAUSE_MS, { signal: deadline.signal })
+  } catch {
+    // The time is over, the socket has disconnected, or the proof is no valid header.
+  }
+  // Such a socket stays a carrier, because the recovery of an expired certificate can take longer.
+  if (result === 'again') return null
+  if (result === null) carried.carriers.refuse(socket)
+  else carried.carriers.add(socket, 'proven')
+  return result
+}

@@ -1,0 +1,69 @@
+import type { Duplex } from 'node:stream'
+import { formatLabels, hasAllLabels, type NodeLabels, parseNodeLabels, validateOptions } from '@leastwise/contract'
+import type { ManagerCalls } from '@leastwise/operator'
+import { carryStreams, challengeUrlOf, checkSocket, type EventSocket, PROOF_HEADER, PROVE_EVENT } from '@leastwise/peer'
+import type { ServingManager } from '../startup/serving.ts'
+
+/** The methods of a manager for agents that use the application's own connections. */
+export interface AcceptMethods {
+  /**
+   * Serves an agent on the other end of a stream from its option `connect`. The stream carries only mutual TLS, and has
+   * the same limits as a connection to the port. The manager destroys it at its end, or at once if the manager is closed.
+   *
+   * @param options - `address` names the caller in events, and in the limit for one address. The default is the stream's
+   * `remoteAddress`, or `stream`.
+   */
+  readonly accept: (stream: Duplex, options?: { readonly address?: string }) => void
+  /**
+   * Serves the agent of `openDialedAgent` on a client socket of socket.io, also after each reconnect. Call it once,
+   * directly after `io(url)`.
+   *
+   * @param options - `labels` are those of this agent's join token, such as `{ url }`. The manager proves itself only to
+   * a node that has them. Give each agent its own labels, so that none can get a proof for another.
+   */
+  readonly acceptSocket: (socket: EventSocket, options: { readonly labels: NodeLabels }) => void
+}
+
+const isPlainWord = (value: unknown): value is string => typeof value === 'string' && /^[\w-]{16,64}$/.test(value)
+
+const acceptedSockets = new WeakSet<EventSocket>()
+
+export function createAcceptMethods({
+  accept,
+  http,
+  nodes,
+}: Pick<ManagerCalls, 'nodes'> & Pick<ServingManager, 'accept' | 'http'>): AcceptMethods {
+  const prove = async (labels: NodeLabels, id: unknown, challenge: unknown): Promise<string | null> => {
+    if (!isPlainWord(id) || !isPlainWord(challenge)) return null
+    if (!nodes.list({ id }).some((node) => node.id === id && hasAllLabels(node.labels ?? {}, labels))) return null
+    return (await http.headers({ method: 'GET', url: challengeUrlOf(id, challenge) }))[PROOF_HEADER] ?? null
+  }
+  return {
+    accept: (stream, options = {}) => {
+      accept(stream, validateOptions('accept', options, { address: 'a string?' }).address)
+    },
+    acceptSocket: (given, options) => {
+      const socket = checkSocket('acceptSocket', given)
+      const labels = parseNodeLabels(validateOptions('acceptSocket', options, { labels: 'strings by names' }).labels)
+      if (labels === undefined) throw new TypeError("acceptSocket: labels is empty; give those of the agent's token")
+      if (acceptedSockets.has(given))
+        throw new TypeError('acceptSocket: this socket was accepted before; give it once, and not at each reconnect')
+      acceptedSockets.add(given)
+      carryStreams(socket, (stream) => accept(stream, formatLabels(labels)))
+      let isProving = false
+      socket.on(PROVE_EVENT, (id, challenge, answer) => {
+        if (isProving || typeof answer !== 'function') return
+        isProving = true
+        void prove(labels, id, challenge)
+          .catch(() => null)
+          .then((proof) => {
+            // A flood of challenges costs at most one signature in a turn of the event loop.
+            setImmediate(() => {
+              isProving = false
+              Reflect.apply(answer, undefined, [proof])
+            })
+          })
+      })
+    },
+  }
+}

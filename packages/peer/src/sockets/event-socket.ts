@@ -1,0 +1,31 @@
+/** The part of a socket of socket.io that Leastwise uses. Its events begin with `leastwise:`. */
+export interface EventSocket {
+  readonly connected: boolean
+  // With `never`, a socket that declares the names of its events fits too.
+  readonly on: (event: never, listener: never) => unknown
+  readonly off: (event: never, listener: never) => unknown
+  readonly emit: (...message: never) => unknown
+}
+
+/** An {@link EventSocket} with any events. The values come from the peer, and can have any type. */
+export interface CheckedSocket {
+  readonly connected: boolean
+  readonly on: (event: string, listener: (...values: unknown[]) => void) => unknown
+  readonly off: CheckedSocket['on']
+  readonly emit: (event: string, ...values: unknown[]) => unknown
+}
+
+/** @throws TypeError */
+export function checkSocket(call: string, given: EventSocket): CheckedSocket {
+  const { connected, on, off, emit } = Object(given) as Partial<EventSocket>
+  if (typeof connected !== 'boolean' || [on, off, emit].some((method) => typeof method !== 'function'))
+    throw new TypeError(`${call}: this is no socket; give a socket of socket.io`)
+  return given as unknown as CheckedSocket
+}
+
+/** An agent sends this event with its id and a random challenge. The acknowledgement is a proof, or null. */
+export const PROVE_EVENT = 'leastwise:prove'
+
+/** The URL for which a manager makes that proof. No server has it, so the proof is useless for anything else. */
+export const challengeUrlOf = (nodeId: string, challenge: string): URL =>
+  new URL(`https://${nodeId}.leastwise.invalid/${challenge}`)

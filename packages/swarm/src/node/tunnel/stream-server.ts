@@ -1,0 +1,46 @@
+import type { Duplex } from 'node:stream'
+import type { Server } from 'node:tls'
+import { STREAM_ADDRESS } from '../../client/address.ts'
+import { closeTunnels, copyTunnelAddresses, toAcceptedTunnel } from './accepted-tunnel.ts'
+import { isDuplex, StreamTunnel } from './stream-tunnel.ts'
+
+/** Passes the application's streams to a TLS server, which does not have to listen on a port. */
+export interface StreamServer {
+  /**
+   * Serves one stream, and destroys it at its end. After `close`, it destroys the stream at once.
+   *
+   * @param address - Names the caller in limits and events. The default is the stream's `remoteAddress`, or `stream`.
+   */
+  readonly accept: (stream: Duplex, address?: string) => void
+  /** Destroys the streams that are still open after `graceMs` milliseconds. */
+  readonly close: (options: { readonly graceMs: number }) => Promise<void>
+}
+
+/** Creates the manager's side of {@link openStreamLink}. `createServer` is called for the first stream. */
+export function createStreamServer(createServer: () => Server): StreamServer {
+  const tunnels = new Set<Duplex>()
+  const taken = new WeakSet<Duplex>()
+  let server: Server | undefined
+  let isClosed = false
+  return {
+    accept: (stream, address) => {
+      if (!isDuplex(stream)) throw new TypeError('accept: this is no stream; give a Duplex of node:stream')
+      if (taken.has(stream)) throw new TypeError('accept: this stream was accepted before; give each stream once')
+      taken.add(stream)
+      const own: unknown = Reflect.get(stream, 'remoteAddress')
+      const remoteAddress = address ?? (typeof own === 'string' ? own : STREAM_ADDRESS)
+      const tunnel = toAcceptedTunnel(new StreamTunnel(), '', { remoteAddress })
+      if (isClosed) tunnel.destroy()
+      else {
+        tunnels.add(tunnel.once('close', () => tunnels.delete(tunnel)))
+        server ??= createServer().prependListener('secureConnection', copyTunnelAddresses)
+        server.emit('connection', tunnel)
+      }
+      tunnel.carry(stream)
+    },
+    close: async ({ graceMs }) => {
+      isClosed = true
+      await closeTunnels(tunnels, graceMs)
+    },
+  }
+}

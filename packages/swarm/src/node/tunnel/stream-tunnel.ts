@@ -1,0 +1,132 @@
+import { addAbortSignal, Duplex } from 'node:stream'
+import { isUint8Array } from 'node:util/types'
+import { TunnelError } from '../../errors.ts'
+
+/** Opens a byte stream to a manager. The signal aborts when the node no longer waits for the stream. */
+export type ConnectStream = (options: { readonly signal: AbortSignal }) => Duplex | Promise<Duplex>
+
+/** How long the application's stream may take to send its last bytes. */
+const FLUSH_MS = 1000
+
+const ignoreError = (): void => undefined
+
+/** `instanceof` would refuse the streams of the package `readable-stream`. */
+export const isDuplex = (value: unknown): value is Duplex =>
+  ['on', 'pause', 'resume', 'write', 'end', 'destroy'].every(
+    (name) => typeof Reflect.get(Object(value) as object, name) === 'function',
+  )
+
+function closeStream(stream: Duplex): void {
+  if (stream.destroyed) return
+  const late = setTimeout(() => stream.destroy(), FLUSH_MS).unref()
+  stream.end(() => {
+    clearTimeout(late)
+    stream.destroy()
+  })
+}
+
+/**
+ * The bytes of a stream that the application provides. Writes wait until {@link StreamTunnel.carry} is called. Each
+ * failure of that stream only ends the input, so that TLS still reads what has arrived.
+ */
+export class StreamTunnel extends Duplex {
+  #stream: Duplex | null = null
+  /** The write that waits for the stream. */
+  #waiting: (() => void) | null = null
+  /** Completes the current write. A destroyed stream may never call back. */
+  #written: (() => void) | null = null
+  #hasEnded = false
+
+  constructor() {
+    super({ allowHalfOpen: false, autoDestroy: false })
+    this.on('error', ignoreError)
+  }
+
+  /** Starts to send and receive. The tunnel owns the stream from then on. */
+  carry(stream: Duplex): void {
+    stream.on('error', this.#endInput)
+    if (this.destroyed) {
+      stream.destroy()
+      return
+    }
+    this.#stream = stream
+    stream.on('end', this.#endInput).on('close', this.#endInput)
+    stream.on('data', (chunk: unknown) => {
+      if (this.#hasEnded) return
+      if (!isUint8Array(chunk))
+        this.destroy(new TunnelError('MANAGER_UNREACHABLE', 'the stream gives text or objects; let it carry bytes'))
+      else if (!this.push(chunk)) stream.pause()
+    })
+    stream.resume()
+    if (stream.destroyed || stream.readableEnded) this.#endInput()
+    this.#waiting?.()
+    this.#waiting = null
+  }
+
+  readonly #endInput = (): void => {
+    this.#hasEnded = true
+    this.push(null)
+    this.#completeWrite()
+  }
+
+  readonly #completeWrite = (): void => {
+    const done = this.#written
+    this.#written = null
+    done?.()
+  }
+
+  override _read(): void {
+    this.#stream?.resume()
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+    this.#written = done
+    const write = (): void => {
+      try {
+        if (this.#hasEnded) this.#completeWrite()
+        else this.#stream?.write(chunk, this.#completeWrite)
+      } catch {
+        this.#endInput()
+      }
+    }
+    // A stream inside one process could deliver the answer while TLS is still writing.
+    if (this.#stream === null) this.#waiting = write
+    else queueMicrotask(write)
+  }
+
+  override _final(done: () => void): void {
+    this.#stream?.end()
+    done()
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    const stream = this.#stream
+    // This comes after a write that is still queued.
+    if (stream !== null) queueMicrotask(() => closeStream(stream))
+    done(error)
+  }
+}
+
+/** Returns at once a stream for `tls.connect`. It fails with `MANAGER_UNREACHABLE` if `connect` fails. */
+export function openStreamTunnel(connect: ConnectStream, signal: AbortSignal): Duplex {
+  const tunnel = addAbortSignal(signal, new StreamTunnel())
+  const opening = new AbortController()
+  const abort = (): void => {
+    opening.abort()
+  }
+  const fail = (problem: string, cause?: unknown): void => {
+    const error = new TunnelError('MANAGER_UNREACHABLE', `the function of the option connect ${problem}`)
+    tunnel.destroy(Object.assign(error, { cause }))
+  }
+  const open = async (): Promise<void> => {
+    const stream: unknown = await connect({ signal: opening.signal })
+    tunnel.off('close', abort)
+    if (isDuplex(stream)) tunnel.carry(stream)
+    else fail('has returned no stream; return a Duplex of node:stream')
+  }
+  tunnel.once('close', abort)
+  open().catch((cause: unknown) => {
+    fail('has failed; look at the cause', cause)
+  })
+  return tunnel
+}

@@ -1,0 +1,153 @@
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { type Manager, openManager } from '@leastwise/cluster'
+import { openDialedAgent } from '@leastwise/cluster/agent'
+import { Server, type Socket } from 'socket.io'
+import { io } from 'socket.io-client'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { WebSocketServer } from 'ws'
+import { challengeUrlOf, PROVE_EVENT } from '../../packages/peer/src/sockets/event-socket.ts'
+import { listenForTest } from '../cluster/support/proof-support.ts'
+import { tempDir } from '../support/temp-dir.ts'
+
+const PATIENT = { timeout: 30_000 }
+
+async function startManager(): Promise<Manager> {
+  const manager = await openManager({ directory: join(tempDir(), 'manager'), listen: 'none' })
+  onTestFinished(manager.close)
+  return manager
+}
+
+async function startMachine(transport = 'websocket') {
+  const directory = join(tempDir(), 'agent')
+  const open = async () => {
+    const opened = await openDialedAgent({ directory })
+    onTestFinished(opened.close)
+    return opened
+  }
+  const http = createServer()
+  // With the conditions of Vitest, socket.io finds a build of `ws` that lacks its default engine.
+  const server = new Server<{ login: () => void }>(http, { wsEngine: WebSocketServer })
+  const url = `http://127.0.0.1:${await listenForTest(http)}`
+  const dial = async (manager?: Manager) => {
+    const client = io(url, { transports: [transport], forceNew: true, reconnection: false })
+    onTestFinished(() => void client.close())
+    manager?.acceptSocket(client, { labels: { url } })
+    const socket = await new Promise<Socket<{ login: () => void }>>(
+      (resolve) => void server.once('connection', resolve),
+    )
+    return { client, socket }
+  }
+  /** Dials as a caller that answers each challenge with the result of `prove`. */
+  const dialWith = async (prove: (id: string, challenge: string) => unknown) => {
+    const { client, socket } = await dial()
+    client.on(PROVE_EVENT, (id: string, challenge: string, answer: (proof: unknown) => void) => {
+      void Promise.resolve(prove(id, challenge)).then(answer)
+    })
+    return socket
+  }
+  const dialed = await open()
+  const enrol = async (manager: Manager) => {
+    const ends = await dial(manager)
+    const { token } = await manager.tokens.create({ role: 'worker', labels: { url } })
+    return { ...ends, token, agent: await dialed.join(ends.socket, token) }
+  }
+  return { dialed, open, dial, dialWith, enrol }
+}
+
+describe('an agent that its server dials with socket.io', { timeout: 60_000 }, () => {
+  it.each(['websocket', 'polling'])('joins, gets large secrets and is evicted, by %s', async (transport) => {
+    const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine(transport)])
+    expect([dialed.agent, await dialed.managerOf((await dial(manager)).socket)]).toEqual([null, null])
+    const { agent, socket } = await enrol(manager)
+    expect(await dialed.managerOf(socket)).toMatchObject({ nodeId: manager.id, role: 'manager' })
+    agent.run((task) => ({ message: String(task.secret('a').length + task.secret('b').length) }))
+    for (const name of ['a', 'b']) await manager.secrets.create({ name, value: new Uint8Array(400_000) })
+    const task = await manager.tasks.create({ nodeId: agent.id, spec: {}, secrets: { a: 'a', b: 'b' } })
+    expect(await manager.tasks.ended(task.id)).toMatchObject({ message: '800000' })
+    await manager.nodes.evict(agent.id)
+    await expect.poll(() => [dialed.agent, socket.connected], PATIENT).toEqual([null, false])
+    expect(await dialed.managerOf((await enrol(manager)).socket)).not.toBeNull()
+  })
+
+  it('moves its session to another socket, and follows a root rotation', async () => {
+    const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine()])
+    const { client } = await enrol(manager)
+    expect(await dialed.managerOf((await dial(manager)).socket)).not.toBeNull()
+    client.close()
+    await manager.root.rotate()
+    await manager.root.rotated()
+    expect(await dialed.managerOf((await dial(manager)).socket)).not.toBeNull()
+  })
+
+  it('knows its manager after a restart during a root rotation', async () => {
+    const [manager, { dialed, open, dial, enrol }] = await Promise.all([startManager(), startMachine()])
+    await enrol(manager)
+    await dialed.close()
+    await manager.root.rotate()
+    expect(await (await open()).managerOf((await dial(manager)).socket)).not.toBeNull()
+    await manager.root.rotated()
+  })
+
+  it('refuses strangers, workers, other clusters, and proofs that are passed on or repeated', async () => {
+    const [manager, foreign, own, other] = await Promise.all([
+      startManager(),
+      startManager(),
+      startMachine(),
+      startMachine(),
+    ])
+    const [{ agent, socket }, worker] = await Promise.all([own.enrol(manager), other.enrol(manager)])
+    const ask = async (through: Socket, id: string, challenge: string): Promise<unknown> =>
+      await through.emitWithAck(PROVE_EVENT, id, challenge)
+    const signedBy =
+      ({ http }: Pick<typeof agent, 'http'>) =>
+      async (id: string, challenge: string) =>
+        (await http.headers({ method: 'GET', url: challengeUrlOf(id, challenge) }))['dpop']
+    const earlier = await ask(socket, agent.id, 'a'.repeat(32))
+    expect(earlier).toBeTypeOf('string')
+    const attempts: Parameters<typeof own.dialWith>[0][] = [
+      ...[{}, 'a.b.c', 'line\nbreak', 'x'.repeat(500_000), earlier].map((proof) => () => proof),
+      signedBy(worker.agent),
+      signedBy(foreign),
+      async (id, challenge) => await ask(worker.socket, id, challenge),
+      async (_id, challenge) => await ask(worker.socket, worker.agent.id, challenge),
+    ]
+    for (const prove of attempts) expect(await own.dialed.managerOf(await own.dialWith(prove))).toBeNull()
+    expect(await own.dialed.managerOf(await own.dialWith(signedBy(manager)))).not.toBeNull()
+
+    // After a restart, the same callers come first, and carry no stream.
+    await own.dialed.close()
+    const restarted = await own.open()
+    const verdicts = []
+    for (const prove of attempts.slice(0, -1)) verdicts.push(restarted.managerOf(await own.dialWith(prove)))
+    expect(await restarted.managerOf((await own.dial(manager)).socket)).not.toBeNull()
+    expect(new Set(await Promise.all(verdicts))).toEqual(new Set([null]))
+  })
+
+  it('keeps its identity if a join fails, and cuts the former manager off if it succeeds', async () => {
+    const [first, second, { dialed, dial, enrol }] = await Promise.all([startManager(), startManager(), startMachine()])
+    const { agent, socket, token } = await enrol(first)
+    await dialed.managerOf(socket)
+    await expect(dialed.join(socket, token)).rejects.toMatchObject({ code: 'JOIN_TOKEN_REJECTED' })
+    expect(dialed.agent?.id).toBe(agent.id)
+    expect(await dialed.managerOf(socket)).toMatchObject({ nodeId: first.id })
+
+    expect(await dialed.managerOf((await enrol(second)).socket)).toMatchObject({ nodeId: second.id })
+    await expect.poll(() => socket.connected, PATIENT).toBe(false)
+    expect(await dialed.managerOf((await dial(first)).socket)).toBeNull()
+    await expect(dialed.join(socket, token)).rejects.toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+    expect(dialed.agent?.clusterId).toBe(second.clusterId)
+    await dialed.close()
+    await expect(dialed.join(socket, token)).rejects.toMatchObject({ code: 'NODE_CLOSED' })
+  })
+
+  it('refuses wrong arguments', async () => {
+    const [manager, { dialed, dial }] = await Promise.all([startManager(), startMachine()])
+    const { client, socket } = await dial(manager)
+    expect(() => manager.acceptSocket(client, { labels: {} })).toThrow(/labels is empty/)
+    expect(() => manager.acceptSocket(client, { labels: { url: 'a' } })).toThrow(/accepted before/)
+    await expect(dialed.managerOf(null as never)).rejects.toThrow(/no socket/)
+    await expect(dialed.join(socket, 7 as never)).rejects.toThrow(/join: token is/)
+    await expect(openDialedAgent({ token: '' } as never)).rejects.toThrow(/has no option "token"/)
+  })
+})
