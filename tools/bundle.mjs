@@ -180,12 +180,14 @@ const requiredBuiltins = {
     id.startsWith(BUILTIN) ? `module.exports = process.getBuiltinModule('node:${id.slice(BUILTIN.length)}')` : null,
 }
 
+/** The folders of the foreign packages in a chunk. */
+const librariesIn = ({ moduleIds }) => [
+  ...new Set(moduleIds.flatMap((id) => /^.*\/node_modules\/(?!@leastwise\/)(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? [])),
+]
+
 /** The licence of each foreign package in a chunk. A package without such a file has a notice above its sources. */
 function licencesIn(chunk) {
-  const roots = chunk.moduleIds.flatMap(
-    (id) => /^.*\/node_modules\/(?!@leastwise\/)(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? [],
-  )
-  const texts = [...new Set(roots)].flatMap((root) =>
+  const texts = librariesIn(chunk).flatMap((root) =>
     ['LICENSE', 'LICENSE.md'].flatMap((file) =>
       existsSync(join(root, file))
         ? `/*! ${root.split('/node_modules/').at(-1)}\n${readFileSync(join(root, file), 'utf8')}*/`
@@ -196,14 +198,29 @@ function licencesIn(chunk) {
   return [noticesIn(chunk), ...texts].join('\n').replaceAll(/[“”]/g, '"')
 }
 
-/**
- * Without this comment, webpack writes a file for each part that is loaded on demand. Rolldown has no option or hook
- * for the text of a dynamic import.
- */
-const withEagerImports = (code) => code.replaceAll('import("./', 'import(/* webpackMode: "eager" */ "./')
+/** Has the dynamic imports of all files of the agent. */
+const LOADER = 'on-demand.js'
 
-/** The agent with all its dependencies. It imports only its own files, and loads two of them at its start. */
-async function buildAgent(dir) {
+/**
+ * Moves each dynamic import into one small file. tsx rewrites each file that has one, and adds a source map of many
+ * times its size. Rolldown has no option or hook for the text of a dynamic import.
+ */
+function withOneLoader(files) {
+  const loaders = new Set()
+  const moved = files.map(([file, code]) => {
+    const text = code.replaceAll(/\bimport\("\.\/([^"]+)\.js"\)/g, (_all, stem) => {
+      const name = `load_${stem.replaceAll(/\W/g, '_')}`
+      // Without the comment, webpack writes a file for each part.
+      loaders.add(`export const ${name} = () => import(/* webpackMode: "eager" */ "./${stem}.js");\n`)
+      return `__onDemand.${name}()`
+    })
+    return [file, text === code ? code : `import * as __onDemand from "./${LOADER}";\n${text}`]
+  })
+  return [...moved, [`agent/${LOADER}`, [...loaders].join('')]]
+}
+
+/** The agent with all its dependencies. It imports only its own files, and loads most of them on demand. */
+async function buildAgent(dir, onChunk) {
   const files = await build(
     dir,
     [AGENT],
@@ -226,11 +243,21 @@ async function buildAgent(dir) {
           { name: 'builtins', test: (id) => id.startsWith(BUILTIN) },
         ],
       },
-      banner: licencesIn,
+      banner: (chunk) => {
+        onChunk?.(chunk)
+        return licencesIn(chunk)
+      },
       sourcemap: false, // not all of its sources are in the package
     },
   )
-  return [...files].map(([file, code]) => [file, withPlainBuiltins(withEagerImports(code))])
+  return withOneLoader([...files].map(([file, code]) => [file, withPlainBuiltins(code)]))
+}
+
+/** The folders of the libraries that the agent's files contain. */
+export async function librariesOfAgent(root) {
+  const folders = []
+  await buildAgent(join(root, 'packages', TOP), (chunk) => folders.push(...librariesIn(chunk)))
+  return [...new Set(folders)]
 }
 
 /** The files of one package, by their path below dist. The same sources give the same bytes, wherever they lie. */

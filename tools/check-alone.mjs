@@ -1,16 +1,35 @@
 // Installs each tarball in `tarballs` into an empty project, and uses it there: it imports each entry point, compiles
 // their types, and starts each command. Run `npm run package` first.
 //
-//   node tools/check-alone.mjs
+//   node tools/check-alone.mjs [NAME...]
+import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 
 const root = resolve(import.meta.dirname, '..')
 
-/** The job of each package, done without any other package of ours. `node` is its entry point `/node`. */
+/** The job of each package, done without any other package of ours. `node` is its entry point for Node. */
 const JOBS = {
+  // The manager comes from the repository.
+  agent: `const { openManager } = await import(${JSON.stringify(pathToFileURL(join(root, 'dist/cluster/index.js')))})
+    const server = (await import('node:http')).createServer()
+    await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const url = 'http://127.0.0.1:' + server.address().port + '/leastwise'
+    const manager = await openManager({ directory: 'manager', url })
+    manager.http.attach(server)
+    await manager.secrets.import('PIN=1234', { grant: { zone: 'agents' } })
+    const { token } = await manager.tokens.create({ role: 'worker', zone: 'agents' })
+    const agent = await node.openAgent({ directory: 'agent', managers: [url], token })
+    assert.equal((await agent.secrets.env()).PIN, '1234')
+    const headers = await agent.http.headers({ method: 'GET', url })
+    assert.equal((await manager.http.peerOf(new Request(url, { headers }))).nodeId, agent.id)
+    for (const load of Object.values(await import('./node_modules/@leastwise/agent/dist/on-demand.js'))) await load()
+    await agent.close()
+    await manager.close()
+    server.close()`,
   identity: `const ca = await node.openCa({ directory: 'ca' })
     const join = (csr) => ca.sign(csr, { role: 'worker', nodeId: 'n'.repeat(25) })
     const me = await node.openIdentity({ directory: 'me', trustBundle: ca.trustBundle, join, renew: join })
@@ -31,6 +50,23 @@ const JOBS = {
     await tokens.close()`,
 }
 
+/** The agent is the only installed package, and its list has each library that its code names, in the tested version. */
+function checkAgent(project) {
+  const read = (...path) => readFileSync(join(...path), 'utf8')
+  const lockOf = (folder) => JSON.parse(read(folder, 'package-lock.json')).packages
+  const home = 'node_modules/@leastwise/agent'
+  assert.deepEqual(Object.keys(lockOf(project)), ['', home])
+  const code = readdirSync(join(project, home, 'dist')).map((file) => read(project, home, 'dist', file))
+  const named = [...code.join('\n').matchAll(/^\/\*! (\S+)$/gm)].map(([, name]) => name)
+  const rows = [...read(project, home, 'THIRD-PARTY.md').matchAll(/^\| (\S+) \| (\d\S+) \| \S.* \|$/gm)]
+  const listed = rows.map(([, name]) => name)
+  for (const name of ['@bufbuild/protobuf', 'ws', ...named]) assert.ok(listed.includes(name), `${name} is not listed`)
+  const tested = Object.entries(lockOf(root)).map(
+    ([path, { version }]) => `${path.split('node_modules/').at(-1)} ${version}`,
+  )
+  for (const [row, name, version] of rows) assert.ok(tested.includes(`${name} ${version}`), `${row} was not tested`)
+}
+
 function check(name, project) {
   const run = (command, ...args) =>
     execFileSync(command, args, { cwd: project, stdio: ['ignore', 'inherit', 'inherit'] })
@@ -45,7 +81,8 @@ function check(name, project) {
     '--loglevel=error',
     join(root, 'tarballs', tarball),
   )
-  const { exports, bin } = JSON.parse(
+  if (name === 'agent') checkAgent(project)
+  const { exports, bin = {} } = JSON.parse(
     readFileSync(join(project, 'node_modules/@leastwise', name, 'package.json'), 'utf8'),
   )
   const entries = Object.keys(exports).filter((subpath) => subpath !== './package.json')
@@ -59,7 +96,7 @@ function check(name, project) {
     '--typeRoots',
     join(root, 'node_modules/@types'),
     '--lib',
-    'es2023,esnext.disposable,dom',
+    name === 'agent' ? 'es2022' : 'es2023,esnext.disposable,dom',
   ]
   run(
     process.execPath,
@@ -74,13 +111,13 @@ function check(name, project) {
   const head = `import assert from 'node:assert/strict'
     import { readFileSync } from 'node:fs'
     import { rootCertificates } from 'node:tls'
-    import * as node from '@leastwise/${name}/node'`
+    import * as node from '@leastwise/${name}${name === 'agent' ? '' : '/node'}'`
   writeFileSync(join(project, 'job.js'), `${imports}${head}\n${JOBS[name]}`)
   run(process.execPath, 'job.js')
   for (const command of Object.keys(bin)) execFileSync(join(project, 'node_modules/.bin', command), ['--help'])
 }
 
-for (const name of Object.keys(JOBS)) {
+for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(JOBS)) {
   const project = mkdtempSync(join(tmpdir(), 'leastwise-'))
   try {
     check(name, project)

@@ -1,10 +1,11 @@
-// Packs what `node tools/whole.mjs` has written: all packages as `leastwise-VERSION.tgz`, and each of the four small
+// Packs what `node tools/whole.mjs` has written: all packages as `leastwise-VERSION.tgz`, and each of the five small
 // packages as `tarballs/leastwise-NAME-VERSION.tgz`. The manifests lose what only a clone needs, because npm warns about
 // scripts in a tarball.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
+import { agentPackage } from './agent-package.mjs'
 import { PACKAGES } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
@@ -21,12 +22,16 @@ function expand(entry) {
   return rest === undefined ? [entry] : PACKAGES.map((name) => join(folder, name, rest))
 }
 
-function pack(manifest, readme, destination) {
+/** Packs the `files` of a manifest from the repository, and further files from `texts`. */
+function pack(manifest, texts, destination) {
   const stage = mkdtempSync(join(tmpdir(), 'leastwise-'))
   try {
-    for (const part of ['LICENSE', ...manifest.files.flatMap(expand)])
+    for (const part of ['LICENSE', ...(manifest.files ?? []).flatMap(expand)])
       cpSync(join(root, part), join(stage, part), { recursive: true })
-    writeFileSync(join(stage, 'README.md'), readme)
+    for (const [path, text] of Object.entries(texts)) {
+      mkdirSync(dirname(join(stage, path)), { recursive: true })
+      writeFileSync(join(stage, path), text)
+    }
     writeFileSync(join(stage, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
     execFileSync('npm', ['pack', stage, '--loglevel=warn'], { cwd: destination, stdio: 'inherit' })
   } finally {
@@ -70,6 +75,8 @@ const tarballs = join(root, 'tarballs')
 for (const name of readdirSync(root)) if (/^leastwise-\d.*\.tgz$/.test(name)) rmSync(join(root, name))
 rmSync(tarballs, { recursive: true, force: true })
 mkdirSync(tarballs)
-for (const name of ALONE) pack(manifestAlone(name), readmeAlone(name), tarballs)
+for (const name of ALONE) pack(manifestAlone(name), { 'README.md': readmeAlone(name) }, tarballs)
+const agent = await agentPackage(root)
+pack(agent.manifest, agent.texts, tarballs)
 // This is last, so that the last line of the output is its name.
-pack(whole, readFileSync(join(root, 'README.md'), 'utf8'), root)
+pack(whole, { 'README.md': readFileSync(join(root, 'README.md'), 'utf8') }, root)

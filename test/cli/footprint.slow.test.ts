@@ -82,6 +82,14 @@ it('builds only files that V8 keeps with one byte for each character', () => {
   expect(files.filter((file) => /[\u0100-\uffff]/.test(readFileSync(file, 'utf8')))).toEqual([])
 })
 
+it("has the agent's dynamic imports in one small file, because tsx rewrites each file that has one", () => {
+  const folder = join(PACKAGES, 'cluster/dist/agent')
+  const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
+  const rewritten = readdirSync(folder).filter((file) => file.endsWith('.js') && /\bimport\(/.test(read(file)))
+  expect(rewritten).toEqual(['on-demand.js'])
+  expect(read('on-demand.js').length).toBeLessThan(4096)
+})
+
 it('importing an agent and a publisher imports neither age nor the code that opens sealed values', async () => {
   const script = `
     import { Session } from 'node:inspector'
