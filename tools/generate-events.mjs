@@ -37,7 +37,7 @@ const METRICS = `## Metrics
 response.setHeader('content-type', 'text/plain; version=0.0.4').end(manager.metrics())
 \`\`\`
 
-\`leastwise metrics\` prints the same, for example for the textfile collector of node_exporter. Events are counted by kind and code, so that an alert can watch \`leastwise_events_total{event="renewal-failed"}\`. An alert on \`leastwise_conditions > 0\` covers every [condition](../operations/status.md).
+\`leastwise metrics\` prints the same, for example for the textfile collector of node_exporter. [Status](../operations/status.md#alert-on-conditions) has the alerts.
 `
 
 const SECTIONS = {
