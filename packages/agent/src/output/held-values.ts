@@ -10,18 +10,18 @@ export interface HeldValues {
 export const NO_HELD_VALUES: HeldValues = { list: () => [], minBytes: 1 }
 
 // A short value occurs by chance. A task could also print all short texts, and see which of them is masked.
-// Limit (Secrets and tasks): bytes of a value that is masked in a task that does not have it | at least $ | it is shown
+// Limit (Secrets and tasks): a value that is masked in a task that does not have it | at least $ | it is shown
 const MIN_BYTES = 8
-// Limit (Secrets and tasks): bytes of such a value in the error of a function | at least $ | it is shown
-const MIN_BYTES_IN_ERRORS_OF_FUNCTIONS = 4
-// Limit (Secrets and tasks): bytes of such a value on a node with a reader key | at least $ | it is shown
-const MIN_BYTES_WITH_READER_KEY = 16
+// Limit (Secrets and tasks): such a value in the error of a function | at least $ | it is shown
+const FUNCTION_ERROR_MIN_BYTES = 4
+// Limit (Secrets and tasks): such a value on a node with a reader key | at least $ | it is shown
+const READER_NODE_MIN_BYTES = 16
 
 /** Chooses the values of a node that are masked in the output and in the error of a task. */
 export function selectHeldValues(
   list: HeldValues['list'],
   { isFunction, hasReaderKey }: { readonly isFunction: boolean; readonly hasReaderKey: boolean },
 ): Readonly<Record<'error' | 'output', HeldValues>> {
-  const output = { list, minBytes: hasReaderKey ? MIN_BYTES_WITH_READER_KEY : MIN_BYTES }
-  return { output, error: isFunction && !hasReaderKey ? { list, minBytes: MIN_BYTES_IN_ERRORS_OF_FUNCTIONS } : output }
+  const output = { list, minBytes: hasReaderKey ? READER_NODE_MIN_BYTES : MIN_BYTES }
+  return { output, error: isFunction && !hasReaderKey ? { list, minBytes: FUNCTION_ERROR_MIN_BYTES } : output }
 }
