@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Application, makeRecursiveVisitor, ReflectionKind } from 'typedoc'
+import { keepTypesAsWritten } from './api-types.mjs'
 import { ROLES } from './packages.mjs'
 import { root } from './page.mjs'
 
@@ -48,6 +49,7 @@ export async function readEntryPoints() {
     skipErrorChecking: true,
     sort: ['source-order'],
   })
+  keepTypesAsWritten(app.converter)
   const project = await app.convert()
   if (project !== undefined) {
     adoptTypesOfRoles(project)

@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import { makeRecursiveVisitor, ReflectionKind } from 'typedoc'
 import { commentOf, inlineMembersOf, membersOf, signaturesOf } from './api-model.mjs'
+import { formatTypeParameters } from './api-types.mjs'
 
 const paragraphs = (...parts) => parts.flat(Number.POSITIVE_INFINITY).filter(Boolean).join('\n\n')
 const section = (title, ...parts) => paragraphs(parts) && paragraphs(`## ${title}`, parts)
@@ -12,13 +13,10 @@ const isOptional = ({ flags, defaultValue }) => flags.isOptional || defaultValue
 
 export const hasExample = (declaration) => tagsOf(declaration, '@example').length > 0
 
-const formatTypeParameters = ({ typeParameters = [] }) =>
-  typeParameters.length === 0 ? '' : `<${typeParameters.map(({ name }) => name).join(', ')}>`
-
 /** Writes one parameter a line if the signature is long. */
 function formatSignature(name, signature) {
   const parameters = (signature.parameters ?? []).map(
-    (each) => `${each.flags.isRest ? '...' : ''}${each.name}${isOptional(each) ? '?' : ''}: ${each.type}`,
+    (each) => `${each.name}${isOptional(each) ? '?' : ''}: ${each.type}`,
   )
   const write = (list) => `${name}${formatTypeParameters(signature)}(${list}): ${signature.type}`
   const short = write(parameters.join(', '))
@@ -32,8 +30,9 @@ const typesIn = (signature) => [...(signature.parameters ?? []).map(({ type }) =
  *
  * @param file - The page's path below docs/api.
  * @param pages - The page of each declaration that has one.
+ * @param requests - The descriptions of each method's operations.
  */
-export function createPageWriter(file, pages) {
+export function createPageWriter(file, pages, requests) {
   const pathTo = (target) => posix.relative(posix.dirname(file), target)
   const link = (text, target) => `[${inlineCode(text)}](${pathTo(target)})`
 
@@ -124,7 +123,9 @@ export function createPageWriter(file, pages) {
       tagTexts(declaration, '@returns').map((text) => `**Returns:** ${text}`),
       errors(declaration).length > 0 && ['**Errors:**', errors(declaration).join('\n')],
       tagTexts(declaration, '@example'),
-      inner.some((each) => commentOf(each) !== undefined) && inner.map((each) => member(each, `${name}.`)),
+      requests.get(declaration),
+      inner.some((each) => commentOf(each) !== undefined || requests.has(each)) &&
+        inner.map((each) => member(each, `${name}.`)),
     ]
   }
 
@@ -188,6 +189,7 @@ export function createPageWriter(file, pages) {
           errors(declaration).length > 0 &&
             `[Errors](${pathTo('../reference/errors.md')}) has the cause and the remedy of each code.`,
         ),
+        section('Requests and commands', requests.get(declaration)),
       ),
 
     type: (declaration, specifier) => {
@@ -199,6 +201,10 @@ export function createPageWriter(file, pages) {
         importLine(declaration, specifier),
         deprecation(declaration),
         description(declaration),
+        type === undefined &&
+          declaration.typeParameters &&
+          `Type parameters: ${inlineCode(formatTypeParameters(declaration))}.`,
+        kind === ReflectionKind.Interface && declaration.signatures && signatureBlock('', declaration),
         type !== undefined && [codeBlock(`${keyword} ${type}`), seeTypes([type])],
         example(declaration),
         section(

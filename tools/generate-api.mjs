@@ -6,7 +6,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from 'node:path'
 import { ReflectionKind } from 'typedoc'
 import { MAIN_CALLS } from './api-calls.mjs'
+import { readLowerEntryPoints } from './api-exports.mjs'
 import { membersOf, readEntryPoints } from './api-model.mjs'
+import { describeOperations } from './api-operations.mjs'
 import { createPageWriter, hasExample } from './api-pages.mjs'
 import { root, table } from './page.mjs'
 
@@ -15,7 +17,7 @@ const DIRECTORY = join(root, 'docs/api')
 const entryPoints = await readEntryPoints()
 const exported = new Map(entryPoints.flatMap(({ exports }) => exports.map((each) => [each.name, each])))
 const isFunction = ({ kind }) => kind === ReflectionKind.Function
-const entryPointFile = (specifier) => `${specifier.replace('leastwise/', '')}.md`
+const entryPointFile = (specifier) => `${specifier.replace('leastwise/', '').replaceAll('/', '-')}.md`
 
 function findMainCall(entry) {
   const [name, path = name] = [entry].flat()
@@ -34,9 +36,12 @@ const pages = new Map([
   ...methods.map(({ name, declaration }) => [declaration, `calls/${name}.md`]),
 ])
 
+const requests = describeOperations(exported)
+const lowerEntryPoints = await readLowerEntryPoints()
+
 const files = new Map()
 function add(file, write) {
-  const text = write(createPageWriter(file, pages))
+  const text = write(createPageWriter(file, pages, requests))
   files.set(file, `<!-- npm run generate makes this page from the doc comments. -->\n\n${text}\n`)
 }
 
@@ -66,12 +71,21 @@ for (const { specifier, exports } of entryPoints) {
     ),
   )
 }
+for (const { specifier, list } of lowerEntryPoints) add(entryPointFile(specifier), () => `# ${specifier}\n\n${list}`)
+
+const listEntryPoints = (writer, all) =>
+  all
+    .map(({ specifier, first = [] }) => {
+      const names = first.map((name) => `\`${name}\``).join(', ')
+      return `- ${writer.link(specifier, entryPointFile(specifier))}${names && `: ${names}`}`
+    })
+    .join('\n')
 
 add(
   'README.md',
   (writer) => `# API
 
-Each main call has a page with an example, its options and its errors. The pages of [\`Manager\`](types/Manager.md), [\`Agent\`](types/Agent.md) and [\`Node\`](types/Node.md) lead to all other methods.
+Each main call has a page with an example, its options and its errors. The pages of [\`Manager\`](types/Manager.md), [\`Agent\`](types/Agent.md) and [\`Node\`](types/Node.md) lead to all other methods. A method of the manager also shows its command, and its request for [\`callManager\`](calls/callManager.md).
 
 The building blocks are described in [their own chapter](../README.md#the-building-blocks), and \`createConsole\` is on the page of [the console](../operations/console.md).
 
@@ -96,9 +110,13 @@ The program ends after \`await agent.close()\` and \`await manager.close()\`.
 
 ## Entry points
 
-${entryPoints.map(({ specifier }) => `- ${writer.link(specifier, entryPointFile(specifier))}`).join('\n')}
+${listEntryPoints(writer, entryPoints)}
 
-[Exports of the packages](../reference/exports.md) lists the names of all other entry points, such as \`leastwise/identity\`.`,
+## Entry points of the lower packages
+
+Most programs need only the names that stand here.
+
+${listEntryPoints(writer, lowerEntryPoints)}`,
 )
 
 if (process.argv.includes('--check')) {

@@ -86,6 +86,10 @@ it('every operation has a unique path', () => {
   expect(operations.length).toBeGreaterThanOrEqual(54)
 })
 
+const documentedPaths = readdirSync(join(ROOT, 'docs/api'), { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.md'))
+  .flatMap((file) => readFileSync(join(ROOT, 'docs/api', file), 'utf8').match(/(?<=^\*\*Request `)[^`]+/gm) ?? [])
+
 describe.each(operations)('the operation $path', (operation) => {
   const { path, method } = operation
 
@@ -95,7 +99,7 @@ describe.each(operations)('the operation $path', (operation) => {
       expect(methodOf(client, method)).toBeTypeOf('function')
       if (method !== 'unlock') expect(methodOf(manager, method)).toBeTypeOf('function')
     }
-    expect(readFileSync(join(ROOT, 'docs/reference/operations.md'), 'utf8')).toContain(`\n## ${path}\n`)
+    expect(documentedPaths.filter((one) => one === path)).toEqual([path])
   })
 
   it('every input field is unchanged after the request is encoded and decoded', () => {

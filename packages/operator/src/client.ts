@@ -218,7 +218,18 @@ async function sendRequestOnce(
   })
 }
 
-/** Sends `call` to the manager that runs in a data directory, or to a remote manager, and returns its answer. */
+/**
+ * Sends `call` to the manager that runs in a data directory, or to a remote manager, and returns its answer. It adds
+ * none of the defaults of the operation's method. {@link listFromManager} reads a list.
+ *
+ * A field may also have the name that it has in the method. Unknown fields are left out, with the warning
+ * `LEASTWISE_IGNORED`, so an answer can be changed and sent back. Such a field is refused with `USAGE` if it may be meant
+ * as a limit:
+ *
+ * - The name resembles a field that the request does not set, as `zones` resembles `zone`.
+ * - The request creates a token without a limit on its lifetime or its uses.
+ * - The field asks for a dry run, which no operation has.
+ */
 export async function callManager<Answer>(target: string | RemoteManager, call: OperatorCall): Promise<Answer> {
   checkArgument('callManager', 'call', call, 'an object')
   checkArgument('callManager', 'path', call.path, 'a string')

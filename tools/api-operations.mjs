@@ -1,9 +1,9 @@
-// Writes docs/reference/operations.md from the definitions of the operations. With --check it writes nothing, and fails
-// when the page is not current.
+// Describes the request and the command of each operation, for the page of its method in docs/api.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
-import { root, table, writePage } from './page.mjs'
+import { membersOf } from './api-model.mjs'
+import { root, table } from './page.mjs'
 
 const source = join(root, 'packages')
 const nouns = readdirSync(join(source, 'contract/src/operations')).sort()
@@ -37,43 +37,55 @@ const commands = listOperatorCommands('leastwise')
 
 const code = (text) => `\`${text.replaceAll('|', '\\|')}\``
 
-function sectionOf({ path, form, method, fields, filters, inQuery, isLocalOnly }) {
+const OPERATORS_BY_RIGHT = {
+  read: 'Each operator may use it to read.',
+  zone: 'An operator of a zone may call it for that zone.',
+  all: 'It needs all rights.',
+}
+
+function describe({ path, form, method, needs, fields, filters, inQuery, isLocalOnly }) {
   const entries = form === 'list' ? [] : Object.entries(fields)
   const isInQuery = inQuery === true || entries.some(([, { kind }]) => kind === 'bytes')
   const command = commands.find((each) => each.path === path)?.name
   const facts = [
-    typeof method === 'string' ? `Method: ${code(method)}.` : `No method: ${method.reason}.`,
-    command && `Command: [${code(command)}](command-line.md#${command.replaceAll(' ', '-')}).`,
+    `**Request ${code(path)}.**`,
+    typeof method !== 'string' && `No method: ${method.reason}.`,
+    command && `Command: [${code(command)}](../../reference/command-line.md#${command.replaceAll(' ', '-')}).`,
     form === 'list' &&
       `It is a list${filters.length === 0 ? '' : ` with the filters ${filters.map(code).join(', ')}`}.`,
     isInQuery && 'The fields are in the query.',
     form === 'stream' && 'The answer has one JSON object on each line.',
-    isLocalOnly && 'Operators on other machines are refused.',
+    isLocalOnly ? 'Operators on other machines are refused.' : OPERATORS_BY_RIGHT[needs],
   ]
   const rows = entries.map(([name, { kind, optional, wire = name, flag, argument, isSetByMethod }]) => [
-    kind === 'bytes' ? 'the body' : code(wire),
+    (kind === 'bytes' ? 'the body' : code(wire)) +
+      (isSetByMethod ? ', set by the method' : kind === 'bytes' || wire !== name ? `, for ${code(name)}` : ''),
     `${RULES_BY_FIELD_KIND[kind].wanted}${optional ? '' : ', required'}`,
-    isSetByMethod ? '' : code(name),
     (flag ?? argument) === undefined ? '' : code(flag ?? argument),
   ])
-  const headings = ['in a request', 'type', 'in a program', 'on the command line']
-  return [`## ${path}`, facts.filter(Boolean).join(' '), ...(rows.length > 0 ? [table(headings, rows)] : [])].join(
-    '\n\n',
-  )
+  const headings = ['in the request', 'sent as', 'on the command line']
+  return [facts.filter(Boolean).join(' '), ...(rows.length > 0 ? [table(headings, rows)] : [])].join('\n\n')
 }
 
-const INTRO = `<!-- npm run generate makes this page from packages/contract/src/operations. -->
+const originOf = (member) => (member?.inheritedFrom?.reflection ? originOf(member.inheritedFrom.reflection) : member)
 
-# Operations
+function findMethod(client, method) {
+  const step = (owner, name) => {
+    const found = originOf(membersOf(owner.type?.reflection ?? owner).find((each) => each.name === name))
+    if (found === undefined) throw new Error(`${client.name} has no method ${method}; correct its operation`)
+    return found
+  }
+  return method.split('.').reduce(step, client)
+}
 
-A manager has these operations. A program calls the [method](../api/types/ManagerMethods.md) of each. \`callManager\` sends the path and the fields of a request by themselves, without the defaults of the method, and \`listFromManager\` reads a list.
-
-Methods and commands refuse a field that the operation does not have. \`callManager\` also takes the name that a field has in the method. It leaves other fields out, with the warning \`LEASTWISE_IGNORED\`, so an answer can be changed and sent back. It refuses such a field with \`USAGE\` if the field may be meant as a limit:
-
-- The name resembles a field that the request does not set, as \`zones\` resembles \`zone\`.
-- The request creates a token without a limit on its lifetime or its uses.
-- The field asks for a dry run, which no operation has.
-
-A list method can be a callback, as in \`.then(manager.secrets.list)\`. It ignores an argument that is no filter, with the same warning. It refuses a filter with a misspelled name.`
-
-writePage('docs/reference/operations.md', `${[INTRO, ...operations.map(sectionOf)].join('\n\n')}\n`)
+/** Returns the descriptions by the declaration of their method. Operations without a method belong to `callManager`. */
+export function describeOperations(exported) {
+  const texts = new Map()
+  for (const operation of operations) {
+    const { method } = operation
+    const owner =
+      typeof method === 'string' ? findMethod(exported.get('ManagerClient'), method) : exported.get('callManager')
+    texts.set(owner, [...(texts.get(owner) ?? []), describe(operation)])
+  }
+  return texts
+}
