@@ -313,7 +313,7 @@ describe('secret rotation', () => {
     expect(computeSecretRotationProgress(store.state(), 's1')?.waitsFor).toMatchObject([
       { taskId: 't1', inVariable: true },
     ])
-    expect(listSecretReaders(store.state(), findSecret(store.state(), 'db'), [])).toMatchObject([
+    expect(listSecretReaders(store.state(), findSecret(store.state(), 'db'), [], 0)).toMatchObject([
       { id: 't1', why: 'it has the secret as file file, in the variable PASSWORD' },
     ])
     await report('held', await calls.backTo(1))
