@@ -11,6 +11,7 @@ import { root } from './page.mjs'
 const INNER_TYPES = [
   'CommandOf',
   'Connection',
+  'EventSocket',
   'EvictionAnswer',
   'ExternalRootKeyLocation',
   'ManagerAnnouncement',

@@ -19,6 +19,7 @@ export type { Versioned } from '@leastwise/base/node'
 export {
   type Abortable,
   type Actor,
+  type AuditRange,
   type AuditRecord,
   type AuditTarget,
   type CaMethods,
