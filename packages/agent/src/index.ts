@@ -1,3 +1,4 @@
+export type { RuleJoinOptions } from '@leastwise/peer'
 export { type Agent, type NodePorts, openAgentWithDependencies } from './api/agent.ts'
 export type { CallerSocket, DialedAgent, DialedAgentOptions } from './api/dialed/dialed-agent.ts'
 export type { NetworkKeys } from './api/network-keys.ts'
@@ -23,7 +24,6 @@ export {
   resolveNodeOptions,
 } from './settings/node-settings.ts'
 export type { IdentityStore, NodeStorage, RuleJoinRecord } from './settings/node-storage.ts'
-export type { RuleJoinOptions } from './settings/rule-join.ts'
 export { runNode } from './startup/run-node.ts'
 export type {
   AgentTask,

@@ -1,4 +1,5 @@
 export { duplicatedPeerError } from './duplicated-peer.ts'
+export { createRuleJoin, type RuleJoinOptions, validateRuleJoinOptions } from './joining/jwt-source.ts'
 export { readIdentityStanding, type StandingAnswer } from './joining/read-standing.ts'
 export {
   createJoinTokenWithZeroSecret,

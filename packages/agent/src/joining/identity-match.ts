@@ -2,6 +2,7 @@ import { type Clock, joinSignals } from '@leastwise/base'
 import { ClusterError, formatAddress } from '@leastwise/contract'
 import {
   checkUnusedJoinToken,
+  createRuleJoin,
   jwtOwnerOf,
   readIdentityStanding,
   restrictLinksToSignedManagers,
@@ -11,7 +12,6 @@ import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import type { RuleJoinRecord } from '../settings/node-storage.ts'
-import { createRuleJoin } from '../settings/rule-join.ts'
 
 export interface MatchContext {
   readonly settings: NodeSettings

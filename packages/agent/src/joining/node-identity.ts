@@ -1,13 +1,18 @@
 import { createHash } from 'node:crypto'
 import { ClusterError, certificateSerialOf, errorCodeOf, formatAddress } from '@leastwise/contract'
 import { systemRandom } from '@leastwise/identity/node'
-import { createJoinTokenWithZeroSecret, jwtOwnerOf, restrictLinksToSignedManagers } from '@leastwise/peer'
+import {
+  createJoinTokenWithZeroSecret,
+  createRuleJoin,
+  jwtOwnerOf,
+  type RuleJoinOptions,
+  restrictLinksToSignedManagers,
+} from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey, type JoinOptions, joinCluster, type PendingKey } from '@leastwise/swarm/node'
 import { TokenError } from '@leastwise/tokens'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import type { IdentityStore, RuleJoinRecord } from '../settings/node-storage.ts'
-import { createRuleJoin, type RuleJoinOptions } from '../settings/rule-join.ts'
 import { evictedError } from './evicted-error.ts'
 import { type MatchContext, matchIdentity } from './identity-match.ts'
 

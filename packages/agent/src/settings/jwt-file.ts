@@ -1,33 +1,16 @@
 import { realpathSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
 import { dirname, relative } from 'node:path'
 import { ClusterError } from '@leastwise/contract'
-import { describeReadError, isFileOpenToOtherUsers } from '@leastwise/contract/read-file'
-
-const MAX_JWT_FILE_BYTES = 65_536
+import { isFileOpenToOtherUsers } from '@leastwise/contract/read-file'
 
 /** Matches system directories that task programs need. These directories cannot be hidden from tasks. */
 const SYSTEM_DIRECTORY_PATTERN = /^\/(?:bin|dev|dev\/shm|etc|home|lib|lib64|opt|run|sbin|tmp|usr|var|var\/tmp)?$/
 
-const unusableJwtFileError = (problem: string, cause?: unknown): ClusterError =>
-  new ClusterError('JOIN_JWT_UNUSABLE', `the JWT file ${problem}`, { cause })
+const unusableJwtFileError = (problem: string): ClusterError =>
+  new ClusterError('JOIN_JWT_UNUSABLE', `the JWT file ${problem}`)
 
 const isPathWithinDirectory = (path: string, directory: string): boolean =>
   !/^\.\.(?:[/\\]|$)/.test(relative(directory, path))
-
-/**
- * Reads the JWT file. The file mode is not checked here, because Kubernetes makes a token readable for every user by
- * default.
- */
-export async function readJwtFile(path: string): Promise<string> {
-  const refuse = (cause: unknown): never => {
-    throw unusableJwtFileError(`${describeReadError(cause)}; name a file that holds a JWT`, cause)
-  }
-  const found = await stat(path).catch(refuse)
-  if (!found.isFile() || found.size > MAX_JWT_FILE_BYTES)
-    throw unusableJwtFileError('is not a small regular file; name a file that holds a JWT')
-  return await readFile(path, 'utf8').catch(refuse)
-}
 
 function realPathOrNull(path: string): string | null {
   try {

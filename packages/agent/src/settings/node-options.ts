@@ -1,9 +1,8 @@
 import { type NodeEvent, validateOptions } from '@leastwise/contract'
-import { parseOrigins } from '@leastwise/peer'
+import { parseOrigins, type RuleJoinOptions, validateRuleJoinOptions } from '@leastwise/peer'
 import { describeInvalidTrustOption, type NodeTrust } from '@leastwise/peer/node-trust'
 import type { ConnectStream, TunnelOptions } from '@leastwise/swarm/node'
 import type { ContainerOptions, dangerouslyWriteSecretsToDisk } from '../tasks/program-port.ts'
-import { type RuleJoinOptions, validateRuleJoinOptions } from './rule-join.ts'
 
 /**
  * Options of `openAgent`. `openNode` takes them, too.

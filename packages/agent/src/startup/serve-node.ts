@@ -7,12 +7,11 @@ import {
   type NodeAnnouncement,
   WORK_REPORT_LABEL,
 } from '@leastwise/contract'
-import { checkUnusedJoinToken } from '@leastwise/peer'
+import { checkUnusedJoinToken, createRuleJoin } from '@leastwise/peer'
 import type { AgentEvent, NodeCredentials, NodeDescription } from '@leastwise/swarm'
 import type { Member } from '../joining/join-node.ts'
 import { createRejoiner, rejoinWithToken } from '../joining/rejoin.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
-import { createRuleJoin } from '../settings/rule-join.ts'
 import { connectIdentitiesToSessions } from './identity-sessions.ts'
 import { runSessions, type SessionsEnd } from './run-sessions.ts'
 import { nodeClosedError, type RunningNode } from './running-node.ts'

@@ -1,14 +1,15 @@
+import { readFile, stat } from 'node:fs/promises'
 import type { Clock } from '@leastwise/base'
-import { ClusterError, validateOptions } from '@leastwise/contract'
+import { ClusterError, decodeText, validateOptions } from '@leastwise/contract'
+import { describeReadError } from '@leastwise/contract/read-file'
+import type { JoinOptions } from '@leastwise/swarm/node'
 import {
   JOIN_RULE_NAME_PATTERN,
   joinAudienceOf,
   MAX_JOIN_JWT_BYTES,
   quoteClaim,
   readUnverifiedClaims,
-} from '@leastwise/peer'
-import type { JoinOptions } from '@leastwise/swarm/node'
-import { readJwtFile } from './jwt-file.ts'
+} from './rule-join.ts'
 
 /**
  * How a worker joins by a rule. Give `jwt` or `jwtFile`: each join and each renewal needs a valid JWT.
@@ -42,6 +43,7 @@ export interface RuleJoinOptions {
   readonly jwtFile?: string
 }
 
+const MAX_JWT_FILE_BYTES = 65_536
 const JWT_TIMEOUT_MS = 30_000
 
 export function validateRuleJoinOptions(call: string, join: RuleJoinOptions): void {
@@ -56,6 +58,20 @@ export function validateRuleJoinOptions(call: string, join: RuleJoinOptions): vo
 
 const unusableJwtError = (message: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('JOIN_JWT_UNUSABLE', message, options)
+
+/**
+ * Reads the JWT file. The file mode is not checked here, because Kubernetes makes a token readable for every user by
+ * default.
+ */
+async function readJwtFile(path: string): Promise<string> {
+  const refuse = (cause: unknown): never => {
+    throw unusableJwtError(`the JWT file ${describeReadError(cause)}; name a file that holds a JWT`, { cause })
+  }
+  const found = await stat(path).catch(refuse)
+  if (!found.isFile() || found.size > MAX_JWT_FILE_BYTES)
+    throw unusableJwtError('the JWT file is not a small regular file; name a file that holds a JWT')
+  return decodeText(await readFile(path).catch(refuse))
+}
 
 async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: string): Promise<unknown> {
   if (jwt === undefined) return await readJwtFile(jwtFile)
@@ -75,7 +91,7 @@ function validateJwt(given: unknown, audience: string): string {
   if (jwt.length > MAX_JOIN_JWT_BYTES)
     throw unusableJwtError(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
   const claims = readUnverifiedClaims(jwt)
-  if (claims === null) throw unusableJwtError('the worker was given something other than a signed JWT; give it one')
+  if (claims === null) throw unusableJwtError('this is something other than a signed JWT; give one')
   if (![claims['aud']].flat().includes(audience))
     throw unusableJwtError(
       `the JWT is for another audience, ${quoteClaim(claims['aud'])}; ask the issuer for the audience ${audience}`,
