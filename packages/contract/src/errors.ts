@@ -134,6 +134,9 @@ export const CLUSTER_ERROR_CODES = [
   // No node, secret or task has this name or id, or the id prefix matches several. Cause: A typing error. Remedy: List
   // the nodes, secrets or tasks, and give a longer id prefix.
   'NOT_FOUND',
+  // The operator lacks the right for this call. Cause: The operator is read-only, or the call reaches outside its zone.
+  // Remedy: Stay in the zone, or ask an operator with all rights.
+  'NOT_ALLOWED',
   // Autolock is off, or the manager is unlocked already. Cause: The manager was unlocked twice. Remedy: Nothing.
   'NOT_LOCKED',
   // The file is not a valid operator identity. Cause: The file lacks the output of `operator issue`, is readable by

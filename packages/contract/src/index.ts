@@ -171,11 +171,14 @@ export {
 export { createOidcMethods, type OidcMethods, readOidcDocuments, rotateTaskKeys } from './operations/oidc.ts'
 export {
   createOperatorIdentityMethods,
+  describeOperatorRemoval,
   formatIssuedIdentity,
   issueOperator,
+  JOB_LOGIN_PATHS,
   listOperators,
   type NewOperator,
   type OperatorMethods,
+  refuseUndefinedRights,
   removeOperator,
 } from './operations/operators.ts'
 export {

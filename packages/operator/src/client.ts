@@ -16,7 +16,7 @@ import {
   parseAddress,
   validateOptions,
 } from '@leastwise/contract'
-import type { RemoteManager } from './remote-manager.ts'
+import type { AnonymousTarget, RemoteManager } from './remote-manager.ts'
 
 /** An error that the manager sent back, with its code. */
 export class RefusedError extends Error {
@@ -72,6 +72,8 @@ function translateLocalSocketError(error: unknown, dataDirectory: string): unkno
       )
 }
 
+type Target = AnonymousTarget | RemoteManager | string
+
 interface ManagerTransport {
   readonly send: typeof request
   readonly where: RequestOptions
@@ -79,7 +81,7 @@ interface ManagerTransport {
   readonly failure: (error: unknown) => unknown
 }
 
-async function resolveManagerTransport(target: string | RemoteManager): Promise<ManagerTransport> {
+async function resolveManagerTransport(target: Target): Promise<ManagerTransport> {
   if (typeof target === 'string')
     return {
       send: request,
@@ -95,7 +97,7 @@ async function resolveManagerTransport(target: string | RemoteManager): Promise<
   const given: unknown = target.address instanceof URL ? target.address.href : target.address
   const address = typeof given === 'string' && isUrl(given) ? parseAddress(given) : target.address
   checkArgument('callManager', 'address', address, 'an address { host, port }')
-  checkArgument('callManager', 'identity', target.identity, 'an object')
+  if (!('anonymous' in target)) checkArgument('callManager', 'identity', target.identity, 'an object')
   // These modules load lazily, since most commands are local and do not need them.
   const [{ request: send }, { translateRemoteConnectionError, buildRemoteRequestOptions, buildTunnelRequestOptions }] =
     await Promise.all([import('node:https'), import('./remote-manager.ts')])
@@ -145,11 +147,7 @@ const ignoreError = (): void => undefined
  * Sends `call`, and resolves when the response begins. If the manager's socket accepts no more connections at the
  * moment, the function waits.
  */
-async function sendRequest(
-  target: string | RemoteManager,
-  call: OperatorCall,
-  signal?: AbortSignal,
-): Promise<PendingResponse> {
+async function sendRequest(target: Target, call: OperatorCall, signal?: AbortSignal): Promise<PendingResponse> {
   const until = Date.now() + CONNECT_TIMEOUT_MS
   for (;;) {
     try {
@@ -163,11 +161,7 @@ async function sendRequest(
   }
 }
 
-async function sendRequestOnce(
-  target: string | RemoteManager,
-  call: OperatorCall,
-  signal?: AbortSignal,
-): Promise<PendingResponse> {
+async function sendRequestOnce(target: Target, call: OperatorCall, signal?: AbortSignal): Promise<PendingResponse> {
   const search = new URLSearchParams(call.query ?? {}).toString()
   const raw = call.body instanceof Uint8Array
   const body = raw ? Buffer.from(call.body) : Buffer.from(JSON.stringify(call.body ?? {}))
@@ -241,11 +235,7 @@ export async function callManager<Answer>(target: string | RemoteManager, call: 
 }
 
 /** Sends `call` as it is. The signal aborts the wait for the answer, but the manager may still execute the call. */
-export async function sendCall<Answer>(
-  target: string | RemoteManager,
-  call: OperatorCall,
-  signal?: AbortSignal,
-): Promise<Answer> {
+export async function sendCall<Answer>(target: Target, call: OperatorCall, signal?: AbortSignal): Promise<Answer> {
   const { response, failure } = await sendRequest(target, call, signal)
   const chunks: Buffer[] = []
   let size = 0

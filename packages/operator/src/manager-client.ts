@@ -15,6 +15,7 @@ import {
   unlockManager,
   validateOptions,
 } from '@leastwise/contract'
+import type { RuleJoinOptions } from '@leastwise/peer'
 import type { NodeTrust } from '@leastwise/peer/node-trust'
 import type { TunnelOptions } from '@leastwise/swarm/node'
 import type { OperatorTlsIdentity } from './identity-file.ts'
@@ -22,7 +23,7 @@ import { createManagerMethods, type ManagerMethods } from './manager-calls.ts'
 import { createRemoteCaller } from './remote-caller.ts'
 import type { RemoteManager } from './remote-manager.ts'
 
-/** Options of {@link connectManager}: `directory`, or `address` and `identity`. */
+/** Options of {@link connectManager}: `directory`, or `address` with `identity` or `join`. */
 export interface ConnectOptions {
   /** The directory of a manager on this machine. The program has to run as the manager's user. */
   readonly directory?: string
@@ -32,6 +33,11 @@ export interface ConnectOptions {
   readonly tunnel?: TunnelOptions
   /** The path of an operator's identity file, or the key and the certificates themselves. */
   readonly identity?: OperatorTlsIdentity | string
+  /**
+   * For a CI job, in place of `identity`: a join rule with `operator`, and the job's JWT. The client gets an identity for
+   * an hour, which stays in memory and is not renewed.
+   */
+  readonly join?: RuleJoinOptions
   /**
    * Accepts only managers that these operators have signed: `{ root, ...systemTrust({ file, source }) }`. This option
    * requires an identity file. After an identity file has been used with `trust` once, every later use of that file
@@ -63,18 +69,24 @@ export interface ManagerClient extends ManagerMethods<'remote'>, AsyncDisposable
 }
 
 async function resolveTargetManager(
-  { directory, address, identity, trust, tunnel }: ConnectOptions,
+  { directory, address, identity, join, trust, tunnel }: ConnectOptions,
   signal: AbortSignal,
 ): Promise<string | RemoteManager> {
-  if (directory !== undefined && (address ?? identity ?? trust ?? tunnel) === undefined) return resolve(directory)
-  if (directory !== undefined || address === undefined || identity === undefined)
+  if (directory !== undefined && (address ?? identity ?? join ?? trust ?? tunnel) === undefined)
+    return resolve(directory)
+  if (directory !== undefined || address === undefined || (identity ?? join) === undefined)
     throw new TypeError('connectManager: give directory alone, or address and identity')
   if (typeof address !== 'string') checkArgument('connectManager', 'address', address, 'an address { host, port }')
   const where = typeof address === 'string' ? parseAddress(address) : address
+  if (join !== undefined) {
+    if ((identity ?? trust) !== undefined) throw new TypeError('connectManager: give join without identity and trust')
+    const { obtainJobIdentity } = await import('./job-identity.ts')
+    return { address: where, tunnel, identity: await obtainJobIdentity({ address: where, tunnel }, join, signal) }
+  }
   if (typeof identity !== 'string') {
     checkArgument('connectManager', 'identity', identity, 'an object')
     if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
-    return { address: where, identity, tunnel }
+    return { address: where, identity: identity as OperatorTlsIdentity, tunnel }
   }
   const [{ openOperatorIdentity }, { describeInvalidTrustOption }] = await Promise.all([
     import('./signed-identity.ts'),
@@ -97,6 +109,7 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
     address: 'anything?',
     directory: 'the path of a directory?',
     identity: 'anything?',
+    join: 'an object?',
     signal: 'an AbortSignal?',
     timeoutMs: 'a whole number from 1 up?',
     trust: 'an object?',

@@ -21,15 +21,22 @@ export interface RemoteManager {
   readonly tunnel?: TunnelOptions | undefined
 }
 
+/** A remote manager, for a caller that has no identity yet. */
+export interface AnonymousTarget extends Omit<RemoteManager, 'identity'> {
+  readonly anonymous: ConnectionOptions
+}
+
 /**
  * Returns the request options for a remote manager. The options accept only a manager of the operator's cluster. They
  * refuse managers that were already evicted when the operator's identity was issued.
  */
 export const buildRemoteRequestOptions = ({
   address,
-  identity,
-}: RemoteManager): RequestOptions & { ALPNProtocols: string[] } => ({
-  ...clientContextOptions(identity, 'swarm-manager', identity.managers),
+  ...caller
+}: AnonymousTarget | RemoteManager): RequestOptions & { ALPNProtocols: string[] } => ({
+  ...('identity' in caller
+    ? clientContextOptions(caller.identity, 'swarm-manager', caller.identity.managers)
+    : caller.anonymous),
   ALPNProtocols: ['http/1.1'],
   host: address.host,
   port: address.port,
@@ -37,7 +44,10 @@ export const buildRemoteRequestOptions = ({
 })
 
 /** Returns the request options for a remote manager that has a URL. The TLS connection runs inside a WebSocket. */
-export async function buildTunnelRequestOptions(manager: RemoteManager, url: string): Promise<RequestOptions> {
+export async function buildTunnelRequestOptions(
+  manager: AnonymousTarget | RemoteManager,
+  url: string,
+): Promise<RequestOptions> {
   const { openTunnel } = await import('@leastwise/swarm/node')
   const options = buildRemoteRequestOptions(manager)
   const tunnel = parseTunnelOptions('connectManager', manager.tunnel ?? {})
@@ -58,7 +68,7 @@ const UNREACHABLE_ERROR_CODES: ReadonlySet<string> = new Set([
 ])
 
 /** Turns a connection error into the error for the caller. */
-export function translateRemoteConnectionError(error: unknown, { address }: RemoteManager): unknown {
+export function translateRemoteConnectionError(error: unknown, { address }: Pick<RemoteManager, 'address'>): unknown {
   const code = errorCodeOf(error)
   if (code === null || code === 'MANAGER_UNSIGNED' || error instanceof ClusterError) return error
   // Errors of the WebSocket tunnel are returned unchanged, because they already name their cause.

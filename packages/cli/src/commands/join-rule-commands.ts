@@ -16,6 +16,12 @@ const formatNewRule = ({ name, audience, cluster, maxNodes }: JoinRuleAnswer): s
     `On each of them:\n  leastwise worker --data worker --join HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
   ].join('\n\n')
 
+const formatNewOperatorRule = ({ name, audience, cluster, zone }: JoinRuleAnswer): string =>
+  [
+    `The rule ${name} admits ${zone === undefined ? 'read-only operators' : `operators of the zone ${zone}`}. Their JWTs need the audience ${audience}`,
+    `Add to each command of a job:\n  --manager HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
+  ].join('\n\n')
+
 const formatWarnings = (rules: readonly JoinRuleAnswer[]): string | null =>
   rules.flatMap(({ name, warnings = [] }) => warnings.map((text) => `warning for ${name}: ${text}`)).join('\n') || null
 
@@ -30,7 +36,7 @@ export const joinRuleCommands: readonly OperatorCommand[] = [
       const keys = readOptionFile(given, 'keys')
       return buildRequest(createJoinRule, keys === null ? input : { ...input, keys: decodeText(keys) })
     },
-    show: formatNewRule,
+    show: (rule) => (rule.operator ? formatNewOperatorRule(rule) : formatNewRule(rule)),
     notice: (rule) => formatWarnings([rule]),
   }),
   defineCommand(listJoinRules, {
@@ -53,7 +59,7 @@ export const joinRuleCommands: readonly OperatorCommand[] = [
           rule.issuer,
           formatLabels(rule.claims),
           rule.zone ?? '-',
-          `${rule.nodes}/${rule.maxNodes}`,
+          rule.operator ? (rule.readOnly ? 'read-only' : 'operators') : `${rule.nodes}/${rule.maxNodes}`,
           rule.audience,
           rule.cluster,
           ...(rules.some(({ labels }) => labels) ? [formatLabels(rule.labels) || '-'] : []),

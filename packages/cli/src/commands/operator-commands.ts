@@ -1,4 +1,11 @@
-import { ClusterError, formatIssuedIdentity, issueOperator, listOperators, removeOperator } from '@leastwise/contract'
+import {
+  ClusterError,
+  describeOperatorRemoval,
+  formatIssuedIdentity,
+  issueOperator,
+  listOperators,
+  removeOperator,
+} from '@leastwise/contract'
 import type { OperatorCommand, ParsedArguments } from '../flags/command.ts'
 import { buildRequest, defineCommand } from './define-command.ts'
 
@@ -23,8 +30,15 @@ export const identityCommands: readonly OperatorCommand[] = [
     summary: 'list the operators',
     show: (operators, { instant, list }) =>
       list(
-        ['ID', 'NAME', 'STATE', 'VALID UNTIL'],
-        operators.map(({ id, name, state, notAfter }) => [id, name, state, instant(notAfter)]),
+        ['ID', 'NAME', 'STATE', 'VALID UNTIL', 'RIGHTS', 'ISSUED BY'],
+        operators.map(({ id, name, state, notAfter, zone, readOnly, rule, issuedBy }) => [
+          id,
+          name,
+          state,
+          instant(notAfter),
+          zone === undefined ? (readOnly === true ? 'read-only' : 'all') : `zone:${zone}`,
+          rule === undefined ? (issuedBy?.join(',') ?? '-') : `rule:${rule}`,
+        ]),
         'There are no operators. To add one: leastwise help operator issue',
       ),
   }),
@@ -32,5 +46,6 @@ export const identityCommands: readonly OperatorCommand[] = [
     name: 'operator rm',
     summary: 'remove an operator, at once and at every manager',
     show: ({ id }) => id,
+    notice: describeOperatorRemoval,
   }),
 ]

@@ -8,7 +8,15 @@ import type { ParsedArguments } from './command.ts'
 /**
  * The flags that cannot be combined with `--postgres`, because they name another manager or another place for the log.
  */
-const FLAGS_CONFLICTING_WITH_POSTGRES = ['anchor', 'engine', 'identity', 'manager', 'trust-root', 'trust-source']
+const FLAGS_CONFLICTING_WITH_POSTGRES = [
+  'anchor',
+  'engine',
+  'identity',
+  'manager',
+  'rule',
+  'trust-root',
+  'trust-source',
+]
 
 /**
  * Reads a credential from the environment or from a file. Credentials are not taken from the command line, which every

@@ -9,9 +9,36 @@ export const targetManagerOptions: Readonly<Record<string, Pick<ParserOption, 't
   data: { type: 'string' },
   manager: { type: 'string' },
   identity: { type: 'string' },
+  rule: { type: 'string' },
+  cluster: { type: 'string' },
+  'jwt-file': { type: 'string' },
   'trust-root': { type: 'string' },
   'trust-source': { type: 'string' },
   ...toParserOptions(tunnelFlags),
+}
+
+const hasAnyFlag = (given: ParsedArguments, ...flags: readonly string[]): boolean =>
+  flags.some((flag) => given.options[flag] !== undefined)
+
+/** Returns a remote manager, with the identity that it gives to a CI job. */
+async function readManagerOfJob(given: ParsedArguments, signal = new AbortController().signal): Promise<RemoteManager> {
+  const [{ obtainJobIdentity }, { readJoinRuleFlags }, { readTunnelFlags }] = await Promise.all([
+    import('@leastwise/operator/job-identity'),
+    import('./token-flags.ts'),
+    import('./tunnel-flags.ts'),
+  ])
+  const [manager, { join }] = [readStringOption(given, 'manager'), readJoinRuleFlags(given)]
+  if (
+    manager === undefined ||
+    join === undefined ||
+    hasAnyFlag(given, 'data', 'identity', 'trust-root', 'trust-source')
+  )
+    throw new ClusterError(
+      'USAGE',
+      'give --rule with --manager HOST:PORT, and without --data, --identity, --trust-root and --trust-source',
+    )
+  const target = { address: parseAddress(manager), tunnel: readTunnelFlags(given) }
+  return { ...target, identity: await obtainJobIdentity(target, join, signal) }
 }
 
 /**
@@ -21,6 +48,7 @@ export const targetManagerOptions: Readonly<Record<string, Pick<ParserOption, 't
  * @throws ClusterError `USAGE`, `ADDRESS_INVALID`, `OPERATOR_IDENTITY_UNFIT`
  */
 export async function readTargetManager(given: ParsedArguments, until?: AbortSignal): Promise<string | RemoteManager> {
+  if (hasAnyFlag(given, 'rule', 'cluster', 'jwt-file')) return await readManagerOfJob(given, until)
   const [manager, identity] = [readStringOption(given, 'manager'), readStringOption(given, 'identity')]
   if ((manager === undefined) !== (identity === undefined))
     throw new ClusterError('USAGE', 'give --manager HOST:PORT and --identity FILE together')

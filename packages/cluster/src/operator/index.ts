@@ -20,6 +20,8 @@ export {
   type OperatorAnswer,
   type OperatorCall,
   type OperatorIdentityAnswer,
+  type OperatorRemoval,
+  type OperatorRights,
   type OverviewAnswer,
   parseAddress,
   type RadiusStep,

@@ -16,7 +16,7 @@ export {
   type WaitingNodeAnswer,
 } from './nodes.ts'
 export type { OidcDocuments, TaskCaAnswer, TaskKeysAnswer } from './oidc.ts'
-export type { OperatorAnswer, OperatorIdentityAnswer } from './operators.ts'
+export type { OperatorAnswer, OperatorIdentityAnswer, OperatorRemoval, OperatorRights } from './operators.ts'
 export type {
   RadiusStep,
   SecretAnswer,

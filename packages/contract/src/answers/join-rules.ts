@@ -20,6 +20,11 @@ export interface JoinRuleAnswer {
   readonly caFile?: string
   readonly tokenFile?: string
   readonly createdAt: number
+  /** The name of the operator or user that has made it. Absent if the caller had no name. */
+  readonly createdBy?: string
+  /** Present if the rule admits operators, and no workers. */
+  readonly operator?: true
+  readonly readOnly?: true
   /** The audience that a JWT must have. It never changes. */
   readonly audience: string
   /**

@@ -1,14 +1,43 @@
-export interface OperatorAnswer {
+/** The limit of an operator. An operator with neither member has all rights. */
+export interface OperatorRights {
+  /** The operator reads like a read-only one, and changes only what belongs to this zone. */
+  readonly zone?: string
+  /** The operator changes nothing, and gets no output of tasks. */
+  readonly readOnly?: boolean
+}
+
+export interface OperatorAnswer extends OperatorRights {
   readonly id: string
   readonly name: string
   readonly admittedAt: number
   readonly state: 'active' | 'expired' | 'removed'
   /** The time at which the operator's last certificate expires. */
   readonly notAfter: number | null
+  /** The join rule by which this CI job has become an operator. */
+  readonly rule?: string
+  /** The names of the operators and users that have issued its valid certificates. Absent if there are none. */
+  readonly issuedBy?: readonly string[]
+}
+
+/** What a removed operator has made. This includes all that was made with the identities and rules in the list. */
+export interface OperatorRemoval {
+  readonly id: string
+  /** The credentials that worked before the call. */
+  readonly credentials: readonly {
+    readonly kind: 'certificate' | 'join-rule' | 'token'
+    /** The serial number of a certificate, the name of a rule, or the id of a token. */
+    readonly id: string
+    /** The name of the operator for whom a certificate was issued. */
+    readonly operator?: string
+  }[]
+  /** Whether the call has ended the credentials. */
+  readonly revoked: boolean
+  /** The ids of the nodes that have joined with the operator's tokens. They stay in the cluster. */
+  readonly nodes: readonly string[]
 }
 
 /** The public part of an operator's identity. The private key never leaves the operator's machine. */
-export interface OperatorIdentityAnswer {
+export interface OperatorIdentityAnswer extends OperatorRights {
   readonly id: string
   readonly name: string
   readonly notAfter: number

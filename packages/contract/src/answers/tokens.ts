@@ -5,6 +5,8 @@ export interface TokenAnswer {
   readonly role: 'manager' | 'worker'
   readonly state: string
   readonly createdAt: number
+  /** The name of the operator or user that has made it. Absent if the caller had no name. */
+  readonly createdBy?: string
   readonly expiresAt: number | null
   readonly uses: number
   readonly maxUses: number | null

@@ -42,8 +42,15 @@ export interface NewJoinRule {
    * have the same `ref`, so also require `ref_type`.
    */
   readonly claims?: Readonly<Record<string, string>>
-  /** The zone of the nodes that join by this rule. */
+  /** The zone of the nodes or operators that join by this rule. */
   readonly zone?: string
+  /**
+   * Makes each job an operator for an hour, and admits no workers. This needs `zone` or `readOnly`. If more than
+   * `maxNodes` jobs are operators at once, the oldest one loses its identity.
+   */
+  readonly operator?: boolean
+  /** With `operator`: the jobs are read-only operators. */
+  readonly readOnly?: boolean
   /** The labels of the nodes that join by this rule. A change does not affect the nodes that have joined. */
   readonly labels?: NodeLabels
   /** The maximum number of nodes that have joined by this rule and are still members. The default is 100. */
@@ -100,7 +107,19 @@ export const createJoinRule: CallOperation<NewJoinRule, JoinRuleAnswer> = {
       flag: '--claim NAME=VALUE',
       help: 'a claim that a JWT must have; may be repeated',
     },
-    zone: { kind: 'string', optional: true, flag: '--zone NAME', help: 'the zone of these nodes' },
+    zone: { kind: 'string', optional: true, flag: '--zone NAME', help: 'the zone of these nodes or operators' },
+    operator: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--operator',
+      help: 'admit CI jobs as operators for an hour; needs --zone or --read-only',
+    },
+    readOnly: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--read-only',
+      help: 'with --operator: they can change nothing',
+    },
     labels: JOIN_LABELS_FIELD,
     maxNodes: { kind: 'count', optional: true, flag: '--max-nodes N', help: 'nodes at once; 100 unless given' },
     keys: { kind: 'pem', optional: true, flag: '--keys FILE', help: "the issuer's JWK Set; managers then fetch none" },

@@ -128,12 +128,12 @@ export const demoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOper
 export const approveNode: CallOperation<NodeIdInput, ApprovedAnswer> = defineNodeOperation(
   'node/approve',
   'nodes.approve',
-  'zone',
+  'all',
 )
 export const renewNode: CallOperation<NodeIdInput, NodeIdInput & UnpinningAnswer> = defineNodeOperation(
   'node/renew',
   'nodes.renew',
-  'zone',
+  'all',
 )
 export const evictNode: CallOperation<NodeIdInput, NodeLossAnswer> = defineNodeOperation(
   'node/rm',

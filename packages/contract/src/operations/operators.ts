@@ -1,11 +1,16 @@
 import type { RemovalAnswer } from '../answers/common.ts'
-import type { OperatorAnswer, OperatorIdentityAnswer } from '../answers/operators.ts'
+import type { OperatorAnswer, OperatorIdentityAnswer, OperatorRemoval, OperatorRights } from '../answers/operators.ts'
 import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../calls/operation.ts'
+import { refuseUndefinedOptions } from '../system/options.ts'
+import { warnOnce } from '../system/warn-once.ts'
 
 /** The request for an operator's identity. */
-export interface NewOperator {
-  /** The operator's name. If an operator with this name exists, that operator gets an additional certificate. */
+export interface NewOperator extends OperatorRights {
+  /**
+   * The operator's name. If an operator with this name exists, that operator gets an additional certificate, and keeps
+   * its rights.
+   */
   readonly name: string
   /** The certificate request from `createIdentityFile` or `leastwise operator request`, in PEM. */
   readonly csr: string
@@ -22,6 +27,8 @@ export const issueOperator: CallOperation<NewOperator, OperatorIdentityAnswer> =
     name: { kind: 'name', argument: 'NAME' },
     csr: { kind: 'pem', flag: '--csr FILE', help: 'the output of operator request' },
     lifetimeMs: { kind: 'duration', optional: true, flag: '--valid 8h', help: 'its lifetime; at most a day' },
+    zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'it can change only what belongs to this zone' },
+    readOnly: { kind: 'boolean', optional: true, flag: '--read-only', help: 'it can change nothing' },
   },
 }
 
@@ -32,13 +39,56 @@ export const listOperators: ListOperation<NoFields, OperatorAnswer> = defineList
   filters: [],
 })
 
-export const removeOperator: CallOperation<{ readonly operator: string }, RemovalAnswer> = {
+/** The answer has only the id if the operator has left nothing, and `revoke` is not set. */
+export const removeOperator: CallOperation<
+  { readonly operator: string; readonly revoke?: boolean },
+  Partial<OperatorRemoval> & RemovalAnswer
+> = {
   path: 'operator/rm',
   form: 'call',
   needs: 'all',
   method: 'operators.remove',
-  fields: { operator: { kind: 'name', argument: 'OPERATOR' } },
+  fields: {
+    operator: { kind: 'name', argument: 'OPERATOR' },
+    revoke: {
+      kind: 'boolean',
+      optional: true,
+      isSetByMethod: true,
+      flag: '--revoke',
+      help: 'also end the identities, join tokens and join rules that it has made',
+    },
+  },
 }
+
+/** Says what a removed operator has left. Returns null if there is nothing. */
+export function describeOperatorRemoval({
+  id,
+  credentials = [],
+  nodes = [],
+  revoked,
+}: Partial<OperatorRemoval> & RemovalAnswer): string | null {
+  const lines = credentials.map(
+    (one) => `  ${one.kind} ${one.id}${one.operator === undefined ? '' : ` of the operator ${one.operator}`}`,
+  )
+  const heading =
+    revoked === true
+      ? 'These credentials have ended:'
+      : `The operator has made credentials that still work. End them with operator rm ${id} --revoke:`
+  const joined = [
+    'These nodes have joined with its tokens. Remove those that you do not know with node rm:',
+    ...nodes.map((node) => `  ${node}`),
+  ]
+  return [...(lines.length > 0 ? [heading, ...lines] : []), ...(nodes.length > 0 ? joined : [])].join('\n') || null
+}
+
+/** Refuses a limit that is `undefined`. An unset variable would otherwise give all rights. */
+export function refuseUndefinedRights(method: string, given: OperatorRights): void {
+  const limits = Object.entries({ ...given }).filter(([name]) => name === 'zone' || name === 'readOnly')
+  refuseUndefinedOptions(method, Object.fromEntries(limits))
+}
+
+/** The requests by which a CI job becomes an operator. They need no identity, and are not operations. */
+export const JOB_LOGIN_PATHS = { cluster: 'login/cluster', identity: 'login/identity' } as const
 
 /** Concatenates the PEM blocks that an operator appends to the identity file. */
 export const formatIssuedIdentity = ({ certificate, trustBundle, evictions = '' }: OperatorIdentityAnswer): string =>
@@ -52,8 +102,16 @@ export interface OperatorMethods<Where extends Place = 'here'> {
    */
   readonly issue: (operator: NewOperator) => Promise<OperatorIdentityAnswer & { readonly pem: string }>
   readonly list: () => Reading<Where, readonly OperatorAnswer[]>
-  /** Removes an operator by name or id. All managers refuse the operator at once. */
+  /**
+   * Removes an operator by name or id. All managers refuse the operator at once. The warning
+   * `LEASTWISE_OPERATOR_CREDENTIALS` names the credentials that the operator has made and that still work.
+   */
   readonly remove: (operator: string) => Promise<void>
+  /**
+   * Removes an operator, and ends the certificates, join tokens and join rules that it has made. The nodes of these
+   * rules are evicted. The call also works for a week after `remove`.
+   */
+  readonly revoke: (operator: string) => Promise<OperatorRemoval>
 }
 
 export const createOperatorIdentityMethods = <Where extends Place>({
@@ -61,11 +119,14 @@ export const createOperatorIdentityMethods = <Where extends Place>({
   list,
 }: OperationCaller<Where>): OperatorMethods<Where> => ({
   issue: async (operator) => {
+    refuseUndefinedRights('operators.issue', operator)
     const issued = await call(issueOperator, {}, operator)
     return { ...issued, pem: formatIssuedIdentity(issued) }
   },
   list: (...filter) => list(listOperators, ...filter),
   remove: async (operator) => {
-    await call(removeOperator, { operator })
+    const left = describeOperatorRemoval(await call(removeOperator, { operator }))
+    if (left !== null) warnOnce('LEASTWISE_OPERATOR_CREDENTIALS', left)
   },
+  revoke: async (operator) => (await call(removeOperator, { operator, revoke: true })) as OperatorRemoval,
 })

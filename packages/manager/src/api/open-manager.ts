@@ -4,6 +4,7 @@ import {
   type EventStream,
   errorCodeOf,
   type ManagerAnnouncement,
+  type OperatorRights,
 } from '@leastwise/contract'
 import { trustBundleOf } from '@leastwise/identity'
 import { createManagerMethods, type ManagerCalls } from '@leastwise/operator'
@@ -19,6 +20,7 @@ import type { AnyDecider, Deciders } from '../state/own/any-decider.ts'
 import { type AcceptMethods, createAcceptMethods } from './accept-methods.ts'
 import { createOidcHandler, type OidcHandler } from './oidc-handler.ts'
 import { createAppStateMethods, type DecidersByName, validateDeciders } from './state-calls.ts'
+import { callerOfUser } from './user-caller.ts'
 
 type StateOf<Decider extends Deciders[string]> = ReturnType<Decider['evolve']>
 type CommandOf<Decider extends Deciders[string]> = Parameters<Decider['decide']>[1]
@@ -45,6 +47,20 @@ export interface Manager<States extends Deciders = Readonly<Record<never, AnyDec
    * other listeners. If there is no `next` and no other listener, the handler answers 404.
    */
   readonly oidc: ManagerCalls['oidc'] & { readonly handler: OidcHandler }
+  /**
+   * Returns the manager's calls for one user of your program. The audit trail has the user's name. With `zone` or
+   * `readOnly`, the user has the rights of such an operator, and other calls fail with `NOT_ALLOWED`. Your program has
+   * to authenticate the user. The call stores nothing, so you can make it for each request.
+   *
+   * @example
+   * ```ts
+   * const team = manager.as({ name: 'api-team', zone: 'api' })
+   * const { zones } = await team.secrets.create({ name: 'api-key', value: 'birch' })
+   * assert.deepEqual(zones, ['api'])
+   * await assert.rejects(team.tokens.create({ role: 'manager' }), { code: 'NOT_ALLOWED' })
+   * ```
+   */
+  readonly as: (user: OperatorRights & { readonly name: string }) => ManagerCalls & Pick<Manager, 'events'>
   /** Yields events for operators: first the recent events, and then each new event until the manager is closed. */
   readonly events: EventStream<ManagerAnnouncement>['read']
   /**
@@ -127,6 +143,10 @@ export function toPublicManager<const States extends Deciders>(
     ...calls,
     oidc: { ...calls.oidc, handler },
     ...createAcceptMethods({ accept, http, nodes: calls.nodes }),
+    as: (user) => {
+      const caller = operations.caller(closed.signal, callerOfUser(user, store.state))
+      return { ...createManagerMethods(caller, { clock, closed: closed.signal }), events: events.read }
+    },
     closed: end,
     id: nodeId,
     clusterId,

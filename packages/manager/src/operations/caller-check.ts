@@ -6,7 +6,12 @@ import type { ClusterStore } from '../state/store.ts'
 /** Who calls operations. A caller without checks has all rights. */
 export interface Caller {
   readonly by: Actor
-  /** Throws if the caller may not call the operation. Runs before each handler, with the validated input. */
+  /** Set if the caller is limited to this zone. */
+  readonly zone?: string
+  /**
+   * Throws if the caller may not call the operation. Runs before each handler, with the validated input. May add the
+   * caller's zone to the input.
+   */
   readonly admit?: (operation: AnyOperation, input: object) => void
   /**
    * Throws if the caller may not commit the commands in this state. Also runs without commands: after an operation has
@@ -34,6 +39,12 @@ export const outsideCall = <Answer>(work: () => Answer): Answer => calls.run(und
 
 /** Returns the running call. Never use it inside the plan of a commit, which may run in the context of another call. */
 export const currentCall = (): Call | undefined => calls.getStore()
+
+/** Runs the rest of an operation that was authorized, even if its caller loses its rights meanwhile. */
+export function withoutFurtherChecks<Answer>(step: () => Answer): Answer {
+  const call = currentCall()
+  return call === undefined ? step() : runInCall({ ...call, caller: { by: call.caller.by } }, step)
+}
 
 /**
  * Wraps the store for operations. The caller is authorized against the newest state before a read. In each commit, the

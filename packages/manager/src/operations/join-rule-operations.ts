@@ -24,9 +24,11 @@ import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { countJoinRuleNodes, GITHUB_EVENT_CHECK_GENERATION, type JoinRule } from '../state/parts/identity/join-rules.ts'
+import { createdByFieldOf } from '../state/parts/identity/makers.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
+import { planMakerRecord } from './rights/made-credentials.ts'
 
 // Limit (Join rules): rules | $ | `USAGE`
 const MAX_JOIN_RULES = 256
@@ -60,6 +62,7 @@ function toJoinRuleAnswer(
     claims: { ...rule.claims },
     ...(rule.labels && { labels: { ...rule.labels } }),
     nodes: countJoinRuleNodes(state.joinRules, rule.name),
+    ...createdByFieldOf(state.makers, 'join-rule', rule.name),
     hasKeys: keys !== undefined,
     audience: joinAudienceOf(requireFoundedAuthority(state).clusterId),
     cluster: clusterDigestOf(state, now),
@@ -101,6 +104,11 @@ function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): 
       { part: 'absences', command: { type: 'note-time', past: rule.createdAt } },
     ]
   }
+  if (before.operator !== rule.operator)
+    throw new ClusterError(
+      'JOIN_RULE_EXISTS',
+      `a rule of this name admits ${before.operator ? 'operators' : 'workers'}; remove it, or choose another name`,
+    )
   if (before.issuer !== rule.issuer || before.zone !== rule.zone || !isDeepStrictEqual(before.claims, rule.claims))
     throw new ClusterError(
       'JOIN_RULE_EXISTS',
@@ -137,10 +145,12 @@ export function createJoinRuleHandlers(context: OperationContext): readonly Oper
       const rule = buildJoinRule(given, now())
       // A problem with a file is only a warning, because the file may be mounted later.
       const fileProblems = await findIssuerFileProblems(rule)
+      const recordMaker = planMakerRecord('join-rule', rule.name)
       let reset: readonly string[] = []
       const state = await store.commit((latest) => {
         reset = listResetOptions(lookUpEntry(latest.joinRules.rules, rule.name), rule, given)
-        return buildSetJoinRuleCommands(latest, withGitHubEventCheck(latest, rule))
+        const commands = buildSetJoinRuleCommands(latest, withGitHubEventCheck(latest, rule))
+        return commands.length === 0 ? [] : [...commands, ...recordMaker(latest)]
       })
       const stored = lookUpEntry(state.joinRules.rules, rule.name) ?? rule
       return toJoinRuleAnswer(state, stored, now(), [...fileProblems, ...reset])

@@ -1,124 +1,144 @@
-import { ClusterError, issueOperator, listOperators, removeOperator } from '@leastwise/contract'
+import { isDeepStrictEqual } from 'node:util'
 import {
-  type Certificate,
-  type Csr,
+  ClusterError,
+  issueOperator,
+  listOperators,
+  type OperatorAnswer,
+  type OperatorRemoval,
+  removeOperator,
+} from '@leastwise/contract'
+import {
   DEFAULT_OPERATOR_LIFETIME_MS,
-  type FoundedAuthority,
-  issueOperatorCertificate,
+  IdentityError,
   MAX_OPERATOR_LIFETIME_MS,
   MAX_OPERATOR_NAME_LENGTH,
-  type OperatorGrant,
   type OperatorRecord,
   listOperators as operatorsIn,
-  parseCertificate,
-  parseClusterId,
   parseCsr,
   parseNodeId,
-  trustBundleOf,
 } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
-import { formatEvictionsPemBlock } from '@leastwise/operator'
 import { createId } from '@leastwise/tokens'
-import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
-import { openCurrentIssuer, systemCrypto } from '../ca/root/local-issuer.ts'
-import type { RootSigner } from '../ports/root-signer.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { makerOf } from '../state/parts/identity/makers.ts'
+import { hasAllRights, jobOf, parseRights, rightsOf } from '../state/parts/identity/rights.ts'
+import { withoutFurtherChecks } from './caller-check.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
+import { removeNodesOfRemovedJoinRules } from './join-rule-operations.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
+import { buildRevokeCommands, listMadeBy, listValidCertificates, planMakerRecord } from './rights/made-credentials.ts'
+import { buildIssueCommands, signOperatorRequest, toIdentityAnswer } from './rights/operator-identity.ts'
 
 const MIN_OPERATOR_ID_PREFIX_CHARS = 4
+const REVOCATIONS_PER_LOG_ENTRY = 100
 
-function findOperator({ operators }: ClusterState, given: string): OperatorRecord {
-  const [found, ...others] = operatorsIn(operators).filter(
-    ({ operatorId, name, eviction }) =>
-      operatorId === given ||
-      (eviction === null &&
-        (name === given || (given.length >= MIN_OPERATOR_ID_PREFIX_CHARS && operatorId.startsWith(given)))),
+/** @param orRemoved - Whether a name finds a removed operator, if no other one has that name. */
+function findOperator({ operators }: ClusterState, given: string, orRemoved: boolean): OperatorRecord {
+  const matching = operatorsIn(operators).filter(
+    ({ operatorId, name }) =>
+      name === given || (given.length >= MIN_OPERATOR_ID_PREFIX_CHARS && operatorId.startsWith(given)),
   )
+  const present = matching.filter(({ operatorId, eviction }) => operatorId === given || eviction === null)
+  const [found, ...others] = present.length === 0 && orRemoved ? matching : present
   if (found === undefined) throw new ClusterError('NOT_FOUND', 'there is no such operator; operator ls lists them')
   if (others.length > 0) throw new ClusterError('NOT_FOUND', 'several operators have this name; give the id')
   return found
 }
 
-async function signOperatorRequest(
-  founded: FoundedAuthority,
-  rootSigner: RootSigner | null,
-  csr: Csr,
-  grant: OperatorGrant,
-  now: number,
-): Promise<Certificate> {
-  const [{ certificate, privateKey }] = founded.roots
-  if (privateKey === null && rootSigner?.ca) {
-    // This signal never aborts, because each request to a CA server has its own timeout.
-    const { signal } = new AbortController()
-    return await rootSigner.ca(parseCertificate(certificate)).issueOperator(csr, grant, { now, signal })
+function toOperatorAnswer(state: ClusterState, operator: OperatorRecord, now: number): OperatorAnswer {
+  const { operatorId: id, name, admittedAt, certificates, eviction } = operator
+  const valid = listValidCertificates(state, operator, now)
+  const issuedBy = [...new Set(valid.flatMap(({ serial }) => makerOf(state.makers, 'certificate', serial)?.by ?? []))]
+  const rule = jobOf(state.rights, id)?.rule
+  return {
+    id,
+    name,
+    admittedAt,
+    state: eviction !== null ? 'removed' : valid.length > 0 ? 'active' : 'expired',
+    notAfter: certificates.at(-1)?.notAfter ?? null,
+    ...rightsOf(state.rights, id),
+    ...(rule === undefined ? {} : { rule }),
+    ...(issuedBy.length === 0 ? {} : { issuedBy }),
   }
-  const authority = await openCurrentIssuer(founded, rootSigner, '; use the socket of the manager on its own machine')
-  return await issueOperatorCertificate(authority, csr, grant, { now, ...systemCrypto })
+}
+
+/** Ends all that an operator has made. Certificates go first, because they can make further credentials. */
+async function revokeCredentials(
+  context: OperationContext,
+  operatorId: string,
+): Promise<OperatorRemoval['credentials']> {
+  const { store, now } = context
+  const ended: OperatorRemoval['credentials'][] = []
+  do {
+    let some: OperatorRemoval['credentials'] = []
+    await store.commit((state) => {
+      some = listMadeBy(state, operatorId, now()).credentials.slice(0, REVOCATIONS_PER_LOG_ENTRY)
+      return some.flatMap((credential) => buildRevokeCommands(state, credential, now()))
+    })
+    ended.push(some)
+  } while (ended.at(-1)?.length === REVOCATIONS_PER_LOG_ENTRY)
+  await removeNodesOfRemovedJoinRules(context)
+  return ended.flat()
 }
 
 /** Creates the operations that manage the identities of remote operators. */
-export function createOperatorHandlers({ store, now, rootSigner }: OperationContext): readonly OperationHandler[] {
+export function createOperatorHandlers(context: OperationContext): readonly OperationHandler[] {
+  const { store, now } = context
   return [
-    defineHandler(issueOperator, async ({ name, csr: request, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }) => {
+    defineHandler(issueOperator, async ({ name, csr, lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS, ...limit }) => {
       if (name.length > MAX_OPERATOR_NAME_LENGTH)
         throw new ClusterError('USAGE', `the name has at most ${MAX_OPERATOR_NAME_LENGTH} characters`)
       if (lifetimeMs < 1000 || lifetimeMs > MAX_OPERATOR_LIFETIME_MS)
         throw new ClusterError('USAGE', 'an operator identity is valid for at most a day; give a shorter time')
-      const csr = parseCsr(request)
+      const rights = parseRights(limit)
       const state = store.state()
-      const clusterId = parseClusterId(requireFoundedAuthority(state).clusterId)
       // If an operator with this name exists, that operator gets an additional certificate.
-      const known = operatorsIn(state.operators).find((each) => each.eviction === null && each.name === name)
+      const known = operatorsIn(state.operators).find(
+        (each) => each.eviction === null && each.name === name && jobOf(state.rights, each.operatorId) === undefined,
+      )
       const operatorId = known?.operatorId ?? parseNodeId(createId(systemRandom))
-      const grant = { operatorId, clusterId, lifetimeMs }
-      const certificate = await signOperatorRequest(requireFoundedAuthority(state), rootSigner, csr, grant, now())
-      const { serial, notAfter } = certificate
-      const recorded = { serial, notAfter, fingerprint: certificateFingerprint(certificate) }
-      await store.commit(() => [
-        { part: 'operators', command: { type: 'prune', now: now() } },
-        { part: 'operators', command: { type: 'admit', operatorId, name, now: now() } },
-        { part: 'operators', command: { type: 'record-certificate', operatorId, ...recorded } },
+      if (
+        known !== undefined &&
+        !hasAllRights(rights) &&
+        !isDeepStrictEqual(rights, rightsOf(state.rights, operatorId))
+      )
+        throw new IdentityError(
+          'OPERATOR_EXISTS',
+          'an operator with this name has other rights; remove that operator first, or choose another name',
+        )
+      const certificate = await signOperatorRequest(context, parseCsr(csr), { operatorId, lifetimeMs })
+      const recordMaker = planMakerRecord('certificate', certificate.serial)
+      const after = await store.commit((latest) => [
+        ...buildIssueCommands(operatorId, name, certificate, now()),
+        ...(hasAllRights(rights)
+          ? []
+          : [{ part: 'rights', command: { type: 'operator-limited', operatorId, rights } } as const]),
+        ...recordMaker(latest),
       ])
-      const trustBundle = trustBundleOf(requireFoundedAuthority(store.state()))
-      return {
-        id: operatorId,
-        name,
-        notAfter,
-        certificate: certificate.pem,
-        trustBundle,
-        evictions: formatEvictionsPemBlock(store.state().evictions, clusterId),
-      }
+      return toIdentityAnswer(after, operatorId, certificate)
     }),
-    defineHandler(listOperators, (input) =>
-      answerUnpagedList(
+    defineHandler(listOperators, (input) => {
+      const state = store.state()
+      return answerUnpagedList(
         input,
-        operatorsIn(store.state().operators).map(({ operatorId, name, admittedAt, certificates, eviction }) => ({
-          id: operatorId,
-          name,
-          admittedAt,
-          state:
-            eviction !== null
-              ? 'removed'
-              : certificates.some(({ notAfter }) => notAfter > now())
-                ? 'active'
-                : 'expired',
-          notAfter: certificates.at(-1)?.notAfter ?? null,
-        })),
-      ),
-    ),
-    defineHandler(removeOperator, async ({ operator: given }) => {
+        operatorsIn(state.operators).map((operator) => toOperatorAnswer(state, operator, now())),
+      )
+    }),
+    defineHandler(removeOperator, async ({ operator: given, revoke = false }) => {
       let id = ''
       await store.commit((state) => {
-        const { operatorId } = findOperator(state, given)
+        const { operatorId } = findOperator(state, given, revoke)
         id = operatorId
         return [
           { part: 'operators', command: { type: 'evict', operatorId, reason: 'removed by the operator', now: now() } },
         ]
       })
-      return { id }
+      // The call may end the caller's own certificate, and must not stop halfway then.
+      const ended = revoke ? await withoutFurtherChecks(async () => await revokeCredentials(context, id)) : null
+      const { credentials, nodes } = listMadeBy(store.state(), id, now())
+      if (ended === null && credentials.length + nodes.length === 0) return { id }
+      return { id, credentials: ended ?? credentials, revoked: revoke, nodes }
     }),
   ]
 }

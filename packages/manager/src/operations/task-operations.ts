@@ -30,6 +30,7 @@ import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
 import { createHandlerRegistrationWaiter } from '../tasks/wait-for-functions.ts'
+import { currentCall } from './caller-check.ts'
 import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -97,6 +98,8 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
     defineHandler(runTask, run),
     defineHandler(runTaskToCompletion, async (request) => {
       const { id } = await run(request)
+      // A request with a key may have found the task of another caller.
+      currentCall()?.caller.admit?.(readTaskOutput, { id })
       return (signal: AbortSignal) => followTaskUntilEnd({ store, logs, now, answerOf: awaited }, id, signal)
     }),
     withoutReadingLogFirst(

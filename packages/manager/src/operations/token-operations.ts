@@ -14,10 +14,12 @@ import { joinBundlesOf, parseZone } from '@leastwise/identity'
 import { listTokens as tokensIn } from '@leastwise/tokens'
 import { prepareJoinToken } from '../nodes/create-token.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { createdByFieldOf } from '../state/parts/identity/makers.ts'
 import { buildSetLabelsCommand, labelsFieldOf } from '../state/parts/labels.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
+import { planMakerRecord } from './rights/made-credentials.ts'
 
 function checkTemporaryTokenOptions(role: NewToken['role'], removeAfterMs: number): void {
   if (role === 'manager')
@@ -41,14 +43,17 @@ export function createTokenHandlers({ store, now }: OperationContext): readonly 
     const bundle = new TextEncoder().encode(joinBundlesOf(requireFoundedAuthority(store.state()), now())[0])
     const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
     const { order, answer } = prepareJoinToken(bundle, request, now())
-    const minting = [order, buildSetLabelsCommand('tokens', answer.id, labels)]
-    const { managers } = await store.commit(() =>
+    const recordMaker = planMakerRecord('token', answer.id)
+    const { managers } = await store.commit((state) => [
+      order,
+      buildSetLabelsCommand('tokens', answer.id, labels),
+      ...recordMaker(state),
       // A token for temporary nodes also records the current time in the log, as the first trusted time. The evictions
       // of temporary nodes expire according to that trusted time. See `removeExpiredEntries`.
-      removeAfterMs === undefined
-        ? minting
-        : [...minting, { part: 'absences', command: { type: 'note-time', past: now() } }],
-    )
+      ...(removeAfterMs === undefined
+        ? []
+        : [{ part: 'absences', command: { type: 'note-time', past: now() } } as const]),
+    ])
     return {
       ...answer,
       ...(labels && { labels: { ...labels } }),
@@ -59,10 +64,14 @@ export function createTokenHandlers({ store, now }: OperationContext): readonly 
     defineHandler(createToken, async (token) => await make(token, null)),
     defineHandler(rotateToken, async (token) => await make(token, token.overlapMs ?? 0)),
     defineHandler(listTokens, (input) => {
-      const { tokens, labels } = store.state()
+      const { tokens, labels, makers } = store.state()
       return answerUnpagedList(
         input,
-        tokensIn(tokens, now()).map((token) => ({ ...token, ...labelsFieldOf(labels, 'tokens', token.id) })),
+        tokensIn(tokens, now()).map((token) => ({
+          ...token,
+          ...labelsFieldOf(labels, 'tokens', token.id),
+          ...createdByFieldOf(makers, 'token', token.id),
+        })),
       )
     }),
     defineHandler(revokeToken, async ({ id }) => {

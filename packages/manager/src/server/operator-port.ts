@@ -4,7 +4,8 @@ import type { Socket } from 'node:net'
 import type { TlsOptions } from 'node:tls'
 import { toPublicError } from '@leastwise/contract'
 import { DEFAULT_SERVER_LIMITS, shareConnections } from '@leastwise/swarm/node'
-import { MAX_HEADER_BYTES } from './operator-server.ts'
+import type { JobLogin } from './job-login.ts'
+import { answerOperatorRequest, MAX_HEADER_BYTES } from './operator-server.ts'
 
 /** Options of {@link createOperatorPort}. */
 export interface OperatorPortOptions {
@@ -13,6 +14,8 @@ export interface OperatorPortOptions {
   /** Called once for each connection that is refused. */
   readonly onRefused: (address: string, code: string, socket: Socket) => void
   readonly onRequest: (operatorId: string, request: IncomingMessage, response: ServerResponse) => void
+  /** While it is open, a caller without a certificate can send one of its requests. */
+  readonly login?: JobLogin
   readonly times?: typeof OPERATOR_TIMEOUTS
 }
 
@@ -36,6 +39,9 @@ const OPERATOR_TIMEOUTS = {
   requestMs: 60_000,
 }
 
+// Limit (Connections to a manager): request of a CI job for its identity | $ | the connection is closed
+const MAX_LOGIN_BYTES = 32_768
+
 /** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */
 const KEEP_ALIVE_MS = 30_000
 
@@ -45,10 +51,12 @@ const KEEP_ALIVE_MS = 30_000
  */
 export function createOperatorPort(
   tls: TlsOptions,
-  { identify, onRefused, onRequest, times = OPERATOR_TIMEOUTS }: OperatorPortOptions,
+  { identify, onRefused, onRequest, login, times = OPERATOR_TIMEOUTS }: OperatorPortOptions,
 ): Server {
   const server = createServer({
     ...tls,
+    // The listener for `secureConnection` closes the connections that TLS has not authorized.
+    ...(login && { rejectUnauthorized: false }),
     ALPNProtocols: ['http/1.1'],
     maxHeaderSize: MAX_HEADER_BYTES,
     handshakeTimeout: times.handshakeMs,
@@ -61,6 +69,7 @@ export function createOperatorPort(
   shareConnections(server, { ...CONNECTION_LIMITS, nameOf: identify })
   const firstCalls = new WeakMap<Socket, NodeJS.Timeout>()
   const refused = new WeakSet<Socket>()
+  const anonymous = new WeakSet<Socket>()
 
   /** Marks the connection as refused, and returns the body of the refusal. */
   const refuse = (socket: Socket, error: unknown): string => {
@@ -82,6 +91,10 @@ export function createOperatorPort(
     let size = 0
     socket.on('data', (chunk: Buffer) => {
       size += chunk.length
+      if (anonymous.has(socket)) {
+        if (size > MAX_LOGIN_BYTES) socket.destroy()
+        return
+      }
       if (size <= DEFAULT_SERVER_LIMITS.maxHeaderBytes || refused.has(socket)) return
       try {
         identify(socket)
@@ -94,6 +107,13 @@ export function createOperatorPort(
   }
 
   server.on('secureConnection', (socket) => {
+    if (login !== undefined && !socket.authorized) {
+      if (socket.getPeerX509Certificate() !== undefined || !login.isOpen()) {
+        socket.destroy()
+        return
+      }
+      anonymous.add(socket)
+    }
     const late = setTimeout(() => socket.destroy(), times.firstCallMs)
     firstCalls.set(socket, late)
     socket.once('close', () => {
@@ -108,6 +128,13 @@ export function createOperatorPort(
   server.on('request', (request, response) => {
     const { socket } = request
     if (refused.has(socket)) return
+    if (anonymous.has(socket) && login?.find((request.url ?? '').slice(1)) !== undefined) {
+      // The connection gets no second request, and keeps the time limit of a stranger.
+      refused.add(socket)
+      response.setHeader('connection', 'close')
+      void answerOperatorRequest(request, response, login.find, { isLocal: false })
+      return
+    }
     let operatorId: string
     try {
       operatorId = identify(socket)

@@ -11,8 +11,12 @@ import { activeOperator, IdentityError, type OperatorIdentity, operatorWithId } 
 import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
 import type { Caller } from '../operations/caller-check.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
+import { limitCaller } from '../operations/rights/limit-caller.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
+import { isCertificateRevoked } from '../state/parts/identity/makers.ts'
+import { rightsOf } from '../state/parts/identity/rights.ts'
 import type { ClusterStore } from '../state/store.ts'
+import type { JobLogin } from './job-login.ts'
 import { createOperatorPort } from './operator-port.ts'
 import { answerOperatorRequest } from './operator-server.ts'
 
@@ -21,6 +25,7 @@ export interface OperatorEndpointOptions {
   readonly tls: HotTls
   readonly trust: () => OperatorTrust
   readonly store: ClusterStore
+  readonly login: JobLogin
   readonly announce: AnnounceManagerEvent
 }
 
@@ -36,7 +41,7 @@ export interface OperatorEndpoint {
  */
 export function createOperatorEndpoint(
   find: FindResponder,
-  { tls, trust, store, announce }: OperatorEndpointOptions,
+  { tls, trust, store, announce, login }: OperatorEndpointOptions,
 ): OperatorEndpoint {
   const judge = (operator: OperatorIdentity, state: ClusterState): void => {
     const { now } = trust()
@@ -46,6 +51,11 @@ export function createOperatorEndpoint(
         `the certificate of the operator was valid until ${new Date(operator.notAfter).toISOString()}, and it is ${new Date(now).toISOString()}; get a new one`,
       )
     activeOperator(() => state.operators)(operator)
+    if (isCertificateRevoked(state.makers, operator.serial))
+      throw new IdentityError(
+        'PEER_EVICTED',
+        'this certificate was revoked when its issuer was removed; begin with a new operator request',
+      )
   }
   const operatorBehind = (socket: unknown): OperatorIdentity => {
     if (!(socket instanceof TLSSocket)) throw new ClusterError('INTERNAL', 'a request came without TLS')
@@ -55,12 +65,13 @@ export function createOperatorEndpoint(
   }
   const callerOf = (operator: OperatorIdentity): Caller => {
     const { operatorId: id, serial } = operator
-    return {
+    const caller: Caller = {
       by: { kind: 'operator', name: operatorWithId(store.state().operators, id)?.name ?? '', id, serial },
       judge: (state) => {
         judge(operator, state)
       },
     }
+    return limitCaller(caller, rightsOf(store.state().rights, id), store.state)
   }
   /** Authorizes the operator again. The client may have delayed the body until after the operator was removed. */
   const judgedAgain =
@@ -111,6 +122,7 @@ export function createOperatorEndpoint(
     }
   }
   const server = createOperatorPort(operatorServerOptions(tls.identity), {
+    login,
     identify: (socket) => operatorBehind(socket).operatorId,
     onRefused: (from, code, socket) => {
       announce({ event: 'operator-refused', from, code, ...identifyRefused(socket) })

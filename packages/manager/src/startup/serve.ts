@@ -10,6 +10,7 @@ import { createLogHealth } from '../operations/health/log-health.ts'
 import { createCallRecorder, withAuditRecords } from '../operations/record-calls.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
+import { createJobLogin } from '../server/job-login.ts'
 import { listenOnAddress } from '../server/listen.ts'
 import { createHttpAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
@@ -95,10 +96,11 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
   }
   const operations = createOperations(context, signal)
+  const login = createJobLogin({ ...context, joinRefusals: listening.joinRefusals })
   const endpoints: OperatorEndpoint[] = []
   const operatorServer = (): OperatorEndpoint['server'] => {
     const trust = (): OperatorTrust => ({ roots: listening.trustedRoots(), clusterId, now: now() })
-    const endpoint = createOperatorEndpoint(options.find ?? operations.find, { tls, trust, store, announce })
+    const endpoint = createOperatorEndpoint(options.find ?? operations.find, { tls, trust, store, announce, login })
     endpoints.push(endpoint)
     return endpoint.server
   }

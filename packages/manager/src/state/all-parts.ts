@@ -7,9 +7,11 @@ import { authorityStatePart } from './parts/identity/authority.ts'
 import { evictionsStatePart } from './parts/identity/evictions.ts'
 import { identityGrantsStatePart } from './parts/identity/identity-grants.ts'
 import { joinRulesStatePart } from './parts/identity/join-rules.ts'
+import { makersStatePart } from './parts/identity/makers.ts'
 import { membershipStatePart } from './parts/identity/membership.ts'
 import { operatorsStatePart } from './parts/identity/operators.ts'
 import { recoveriesStatePart } from './parts/identity/recoveries.ts'
+import { rightsStatePart } from './parts/identity/rights.ts'
 import { taskKeysStatePart } from './parts/identity/task-keys.ts'
 import { issuersStatePart } from './parts/issuer-list.ts'
 import { labelsStatePart } from './parts/labels.ts'
@@ -60,4 +62,6 @@ export const STATE_PARTS = {
   restoreChecks: restoreChecksStatePart,
   identityGrants: identityGrantsStatePart,
   audit: auditStatePart,
+  rights: rightsStatePart,
+  makers: makersStatePart,
 } as const

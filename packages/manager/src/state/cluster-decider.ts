@@ -17,6 +17,7 @@ import type {
 } from './cluster-state.ts'
 import { decideMembershipCommand, decideOperatorCommand } from './decide-membership.ts'
 import { requiredGenerationOf } from './event-kinds.ts'
+import { followCredentials, listJobs } from './follow-credentials.ts'
 import { minNextVersionOf } from './last-restore.ts'
 import { TEMPORARY_NODES_GENERATION } from './parts/absences.ts'
 import { AUDIT_GENERATION } from './parts/audit-trail.ts'
@@ -110,7 +111,12 @@ function decideSingleCommand(state: ClusterState, input: ClusterCommand): readon
   if (input.part === 'tasks' && findManagerWithOlderGeneration(state, TASK_HISTORY_GENERATION) !== null)
     return decideStatePart(state, input).flatMap((change) => toFirstGenerationTaskEvents(state, change))
   if (input.part === 'membership') return decideMembershipCommand(state, input.command, input.now ?? 0)
-  if (input.part === 'operators') return decideOperatorCommand(state, input.command)
+  if (input.part === 'operators' && input.command.type !== 'forget') return decideOperatorCommand(state, input.command)
+  if (input.part === 'joinRules' && input.command.type === 'remove') {
+    const operatorIds = listJobs(state, input.command.name).map(({ operatorId }) => operatorId)
+    const forgotten = decideStatePart(state, { part: 'operators', command: { type: 'forget', operatorIds } })
+    return [...decideStatePart(state, input), ...forgotten]
+  }
   if (input.part === 'secrets' && input.command.type === 'remove')
     return [...decideSecretRemoval(state, input.command.id), ...decideStatePart(state, input)]
   if (input.part === 'secrets' && (input.command.type === 'update' || input.command.type === 'rollback')) {
@@ -150,7 +156,7 @@ export function evolveCluster(before: ClusterState, change: ClusterEvent): Clust
 /** Applies an event to the state part that owns the event, and to the state parts that depend on that part. */
 function applyEvent(state: ClusterState, change: ClusterEvent): ClusterState {
   if (change.part === 'tokens-kept') return { ...state, tokens: change.state }
-  const after = evolveStatePart(state, change)
+  const after = followCredentials(state, evolveStatePart(state, change), change)
   if (change.event.type === 'secret-removed')
     return { ...after, sealed: withoutSealedSecret(after.sealed, change.event.id), lastDrop: change }
   if (change.event.type === 'version-retired') return { ...after, lastDrop: change }

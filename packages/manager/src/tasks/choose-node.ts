@@ -89,6 +89,8 @@ function explainWhyNoNodeFits(
   if (met.has('unable') && needs.hasSealedSecret === true && !hasReaderKey)
     return noNodeReadyError(`no ${allowed} has a reader key; ${READER_KEY_NEEDED_TEXT}`)
   if (met.has('unable')) return noNodeReadyError(`no ${allowed} can run ${describeRequiredAbility(needs)}`)
+  if (zone === undefined && met.has('zone'))
+    return noNodeReadyError("a worker that a zone's operator has added takes only work of that zone; name the zone")
   const ready = fitting.find((node) => presence.get(node.nodeId) === 'ready')
   return (ready && needs.secretRefusalAt(ready)) ?? noNodeReadyError(`no ${worker} is ready; look at the list of nodes`)
 }

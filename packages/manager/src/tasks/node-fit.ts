@@ -10,6 +10,7 @@ import { checkPlace, inspectSecret, SecretsError, secretByName } from '@leastwis
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
+import { isNodeOfZoneOperator } from '../state/parts/identity/makers.ts'
 import { labelsOf } from '../state/parts/labels.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
 import { countActiveTasksOnNode, type TaskRecord } from '../state/parts/task-list.ts'
@@ -36,6 +37,8 @@ export const hasRequiredLabels = (state: ClusterState, nodeId: string, { nodeLab
  */
 export interface TaskRequirements extends TaskFieldsRequiringNodeAbilities, RequiredLabels {
   readonly zone?: string | undefined
+  /** The node that a service names. */
+  readonly nodeId?: string | undefined
   /** Returns the error if the node may not have the task's secrets, and otherwise null. */
   readonly secretRefusalAt: (node: NodeRecord) => SecretsError | null
 }
@@ -154,6 +157,8 @@ export function findPlacementObstacle(
   const node = nodeOf(state.membership, nodeId)
   if (node?.role !== 'worker') return 'role'
   if (needs.zone !== undefined && node.zone !== needs.zone) return 'zone'
+  // Other work would bring its secrets to a machine that the zone's operator may own.
+  if ((needs.zone ?? needs.nodeId) === undefined && isNodeOfZoneOperator(state.makers, nodeId)) return 'zone'
   if (!hasRequiredLabels(state, nodeId, needs)) return 'labels'
   if (needs.secretRefusalAt(node) !== null) return 'secrets'
   if (node.availability !== 'active' || isDrained(state.drains, nodeId)) return 'drained'

@@ -4,6 +4,7 @@ import { ClusterError, type NewJoinRule, parseNodeLabels } from '@leastwise/cont
 import { MAX_NODES, parseZone } from '@leastwise/identity'
 import { JOIN_RULE_NAME_PATTERN } from '@leastwise/peer'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
+import { hasAllRights, parseRights } from '../../state/parts/identity/rights.ts'
 
 const DEFAULT_MAX_NODES = 100
 // Limit (Join rules): claims of a rule | $ | `USAGE`
@@ -42,6 +43,17 @@ const OWNER_IDENTIFYING_CLAIMS = [
 ]
 
 const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
+
+function operatorFieldsOf(rule: NewJoinRule): Pick<JoinRule, 'operator' | 'readOnly'> {
+  if (rule.operator !== true) {
+    if (rule.readOnly === true) throw usageError('only operators can be read-only; add --operator or operator')
+    return {}
+  }
+  if (hasAllRights(rule))
+    throw usageError('a rule never gives all rights; give its operators a zone, or make them read-only')
+  if (parseNodeLabels(rule.labels) !== undefined) throw usageError('an operator has no labels; leave them out')
+  return { operator: true, ...parseRights(rule) }
+}
 
 function checkIssuer({ issuer, keys }: NewJoinRule): void {
   if (/\/\.well-known\/openid-configuration\/?$/.test(issuer))
@@ -143,6 +155,7 @@ export function buildJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
     claims: buildRequiredClaims(rule),
     maxNodes,
     createdAt,
+    ...operatorFieldsOf(rule),
     ...(zone === undefined ? {} : { zone: parseZone(zone) }),
     ...(labels === undefined ? {} : { labels }),
     ...(keys === undefined ? {} : { keys: normalizeJwks(keys) }),

@@ -1,39 +1,21 @@
 import { createHash } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
-import { lookUpEntry } from '@leastwise/base'
-import { asError, errorCodeOf } from '@leastwise/contract'
 import { nodeOf, parseCsr, parseNodeId, verifyCsr } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
-import { joinAudienceOf } from '@leastwise/peer'
 import type { SwarmManager } from '@leastwise/swarm'
 import { createId, hashPublicKey } from '@leastwise/tokens'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import type { ManagerComponents } from '../../ports/components.ts'
-import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { type JoinRule, joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { checkIdentityNotDuplicated } from '../duplicated-identity.ts'
 import type { JoinRefusalReporter } from '../join-refusals.ts'
 import { buildMarkJwtUsedCommand, planJoinByRule } from './plan-join.ts'
-import { JoinRefusal } from './refusal.ts'
+import { checkRuleUnchanged, createRuleCheck, requireJoinRule } from './rule-check.ts'
 import { clusterDigestOf, standingOfIdentity } from './standing.ts'
-import type { createJwtVerifier, VerifiedJwt } from './verify-jwt.ts'
 
 export interface JoinByRulePortOptions extends Pick<ManagerComponents, 'issuing' | 'now' | 'store'> {
   readonly presence: Pick<ManagerComponents['presence'], 'get' | 'isCurrent' | 'seen'>
   readonly joinRefusals: Pick<JoinRefusalReporter, 'report'>
-}
-
-function requireJoinRule({ joinRules }: ClusterState, name: string): JoinRule {
-  const rule = lookUpEntry(joinRules.rules, name)
-  if (rule === null) throw new JoinRefusal('rule-unknown', 'the worker names a rule that does not exist')
-  return rule
-}
-
-/** Throws if the join rule was removed or replaced while the JWT was being verified. */
-function checkRuleUnchanged(state: ClusterState, rule: JoinRule): void {
-  if (!isDeepStrictEqual(requireJoinRule(state, rule.name), rule))
-    throw new JoinRefusal('rule-unknown', 'the rule was replaced during the request')
 }
 
 async function readCertificateRequest(bytes: Uint8Array) {
@@ -52,29 +34,12 @@ export function createJoinByRulePort({
   joinRefusals,
 }: JoinByRulePortOptions): NonNullable<SwarmManager['ruleJoin']> {
   const clusterId = (): string => requireFoundedAuthority(store.state()).clusterId
-  let verifier: Promise<ReturnType<typeof createJwtVerifier>> | null = null
-  const verify = async (jwt: string, rule: JoinRule): Promise<VerifiedJwt> => {
-    verifier ??= import('./verify-jwt.ts').then((loaded) => loaded.createJwtVerifier(now))
-    return await (await verifier)(jwt, rule, joinAudienceOf(clusterId()))
-  }
+  const { verify, announcingRefusal } = createRuleCheck({ store, now, joinRefusals })
   const startedAt = now()
   const awayMsOf = (nodeId: string): number | null => {
     if (presence.get(nodeId) === 'ready') return null
     const admittedAt = nodeOf(store.state().membership, nodeId)?.admittedAt ?? 0
     return presence.isCurrent() ? now() - Math.max(startedAt, admittedAt, presence.seen(nodeId).heardAt ?? 0) : 0
-  }
-  const announcingRefusal = async (name: string, work: () => Promise<void>, nodeId?: string): Promise<void> => {
-    try {
-      await work()
-    } catch (error) {
-      const other = errorCodeOf(error) === 'MEMBERSHIP_FULL' ? 'cluster-full' : null
-      const reason = error instanceof JoinRefusal ? error.reason : other
-      // An unknown rule name is untrusted input, so the event does not include it.
-      const rule = lookUpEntry(store.state().joinRules.rules, name)?.name ?? null
-      const { message } = asError(error)
-      if (reason !== null) joinRefusals.report({ rule, reason, message, ...(nodeId === undefined ? {} : { nodeId }) })
-      throw error
-    }
   }
   return {
     clusterId,

@@ -70,8 +70,8 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
     if (event.type === 'rule-node-joined')
       return { ...node(event.node), rule: event.node.rule, subject: event.node.subject }
     if (event.type !== 'join-rule-set') return null
-    const { name, zone, issuer, claims } = event.rule
-    return { kind: 'join-rule', name, zone, issuer, claims: formatPairs(claims) }
+    const { name, zone, issuer, claims, operator } = event.rule
+    return { kind: 'join-rule', name, zone, issuer, claims: formatPairs(claims), role: operator && 'operator' }
   },
   membership: (event) => {
     if (event.type === 'node-admitted')
@@ -94,6 +94,14 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
       serial: 'serial' in event ? event.serial : undefined,
     }
   },
+  rights: ({ operatorId: id, rights: { zone, readOnly }, job }) => ({
+    kind: 'operator',
+    id,
+    zone,
+    rights: readOnly === true ? 'read-only' : undefined,
+    rule: job?.rule,
+  }),
+  makers: ({ id, isRevoked }) => (isRevoked ? { kind: 'certificate', id } : null),
   authority: (event) =>
     event.type === 'lifetime-set' ? setting('nodeCertificateLifetimeMs', event.lifetimeMs) : { kind: 'root' },
   issuers: (event) => ('managerId' in event ? { kind: 'intermediate', id: event.managerId } : null),

@@ -9,12 +9,16 @@ import {
 import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import { describeReachOfNewWorker } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
+import { RIGHTS_GENERATION } from './rights.ts'
 
 export interface JoinRule {
   readonly name: string
   readonly issuer: string
   readonly claims: Readonly<Record<string, string>>
   readonly zone?: string
+  /** Set if the rule admits operators, and no nodes. Their rights are `zone` or `readOnly`. */
+  readonly operator?: true
+  readonly readOnly?: true
   readonly labels?: NodeLabels
   readonly maxNodes: number
   /** A JWK Set as JSON. */
@@ -254,6 +258,7 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
       generation: ({ rule }) =>
         Math.max(
           rule.checksGitHubEvent ? GITHUB_EVENT_CHECK_GENERATION : JOIN_RULES_GENERATION,
+          rule.operator ? RIGHTS_GENERATION : 1,
           rule.labels ? NODE_LABELS_GENERATION : 1,
         ),
     },

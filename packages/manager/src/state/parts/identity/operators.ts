@@ -1,5 +1,6 @@
 import {
   listOperators,
+  type NodeId,
   type OperatorCommand,
   type OperatorEvent,
   type Operators,
@@ -10,9 +11,19 @@ import type { StatePart } from '../../state-part.ts'
 
 const listActiveOperators = (state: Operators) => listOperators(state).filter(({ eviction }) => eviction === null)
 
+/** Drops operators without an eviction. Managers then refuse their certificates as unknown. */
+export interface ForgetOperatorsCommand {
+  readonly type: 'forget'
+  readonly operatorIds: readonly NodeId[]
+}
+
 /** The operators and their certificates. */
-export const operatorsStatePart: StatePart<Operators, OperatorCommand, OperatorEvent> = {
+export const operatorsStatePart: StatePart<Operators, ForgetOperatorsCommand | OperatorCommand, OperatorEvent> = {
   ...operators,
+  decide(state, command) {
+    if (command.type !== 'forget') return operators.decide(state, command)
+    return command.operatorIds.length === 0 ? [] : [{ type: 'operators-pruned', operatorIds: command.operatorIds }]
+  },
   history: operatorEvents,
   readers: (state, { isSealed }) =>
     (isSealed ? [] : listActiveOperators(state)).map(({ name }) => ({

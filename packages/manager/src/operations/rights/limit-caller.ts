@@ -1,0 +1,40 @@
+import { type AnyOperation, ClusterError, findBlastRadius, type OperatorRights, readTaskCa } from '@leastwise/contract'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { hasAllRights } from '../../state/parts/identity/rights.ts'
+import type { Caller } from '../caller-check.ts'
+import { staysInZone } from './zone-commands.ts'
+import { addZone, findWayOut } from './zone-requests.ts'
+
+/** Whether an operation that usually reads would write. The first `ca/tasks` creates the keys of tasks. */
+const wouldWrite = (state: ClusterState, operation: AnyOperation, input: { readonly change?: boolean }): boolean =>
+  (operation === findBlastRadius && input.change === true) || (operation === readTaskCa && state.taskKeys.ring === null)
+
+/** Adds the checks of these rights to a caller: one before each operation, and one inside each commit. */
+export function limitCaller(caller: Caller, rights: OperatorRights, readState: () => ClusterState): Caller {
+  if (hasAllRights(rights)) return caller
+  const { zone } = rights
+  const who = zone === undefined ? 'a read-only operator' : `an operator of the zone ${zone}`
+  const refusal = (what: string): ClusterError =>
+    new ClusterError('NOT_ALLOWED', `${who} may not ${what}; ask an operator with all rights`)
+  return {
+    ...caller,
+    ...(zone === undefined ? {} : { zone }),
+    admit(operation, input) {
+      const state = readState()
+      if (wouldWrite(state, operation, input))
+        throw refusal(`change the cluster, as this call of ${operation.path} would`)
+      if (operation.needs === 'read') return
+      if (operation.needs !== 'zone' || zone === undefined) throw refusal(`call ${operation.path}`)
+      const way = findWayOut({ state, zone }, operation, input)
+      if (way !== null) throw refusal(way)
+      addZone(zone, operation, input)
+    },
+    judge(state, commands) {
+      caller.judge?.(state, commands)
+      if (commands.length === 0) return
+      if (zone === undefined) throw refusal('change anything')
+      if (!staysInZone({ state, zone }, commands))
+        throw refusal('use or change what does not belong to this zone alone')
+    },
+  }
+}

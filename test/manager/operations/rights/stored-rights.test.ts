@@ -1,0 +1,89 @@
+import { readFileSync } from 'node:fs'
+import { parseNodeId } from '@leastwise/identity'
+import { describe, expect, it } from 'vitest'
+import { runInCall } from '../../../../packages/manager/src/operations/caller-check.ts'
+import { planMakerRecord } from '../../../../packages/manager/src/operations/rights/made-credentials.ts'
+import { staysInZone } from '../../../../packages/manager/src/operations/rights/zone-commands.ts'
+import {
+  buildServiceDefinitionCommands,
+  parseServiceRequest,
+} from '../../../../packages/manager/src/services/define-service.ts'
+import {
+  decideCluster,
+  emptyCluster,
+  evolveCluster,
+  snapshotEventsOf,
+} from '../../../../packages/manager/src/state/cluster-decider.ts'
+import { decodeEvents, requiredGenerationOf } from '../../../../packages/manager/src/state/event-kinds.ts'
+import { followCredentials } from '../../../../packages/manager/src/state/follow-credentials.ts'
+import {
+  isCertificateRevoked,
+  isNodeOfZoneOperator,
+} from '../../../../packages/manager/src/state/parts/identity/makers.ts'
+import { rightsOf } from '../../../../packages/manager/src/state/parts/identity/rights.ts'
+
+const file = new URL('../../../vectors/cluster/operator-rights.json', import.meta.url)
+const events = decodeEvents(Buffer.from((JSON.parse(readFileSync(file, 'utf8')) as { entry: string }).entry))
+const stored = events.reduce(evolveCluster, emptyCluster)
+const [TEAM, JOB] = [parseNodeId('a'.repeat(25)), parseNodeId('b'.repeat(25))]
+
+describe('stored rights and makers', () => {
+  it('can be read in the form of release 0.5, and stay in a snapshot', () => {
+    const { rights, makers } = [...snapshotEventsOf(stored)].reduce(evolveCluster, emptyCluster)
+    expect([rightsOf(rights, TEAM), rightsOf(rights, JOB)]).toEqual([{ zone: 'api' }, { readOnly: true }])
+    expect([isCertificateRevoked(makers, '0a'), isNodeOfZoneOperator(makers, 'n1')]).toEqual([true, true])
+  })
+
+  it('are dropped with their credentials, but a node keeps the maker of its token', () => {
+    const left = decideCluster(stored, [
+      { part: 'joinRules', command: { type: 'remove', name: 'report' } },
+      { part: 'operators', command: { type: 'forget', operatorIds: [TEAM] } },
+    ]).reduce(evolveCluster, stored)
+    const pruned = { part: 'tokens', event: { type: 'tokens-pruned', ids: ['t1' as never], at: 0 } } as const
+    const { rights, makers, operators } = followCredentials(left, left, pruned)
+    expect([operators.records.size, rights.size, makers.size, isNodeOfZoneOperator(makers, 'n1')]).toEqual([
+      0,
+      0,
+      1,
+      true,
+    ])
+  })
+
+  it('are refused beside a manager of release 0.4, where a caller with all rights gets no record', () => {
+    expect(new Set(events.filter(({ part }) => part !== 'operators').map(requiredGenerationOf))).toEqual(new Set([5]))
+    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
+    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
+    const record = (limit: { zone?: string }) => {
+      const call = {
+        caller: { by: { kind: 'program', name: 'user' }, ...limit },
+        operation: { path: 'token/create' },
+      } as const
+      return decideCluster(mixed, runInCall(call, () => planMakerRecord('token', 't1'))(mixed))
+    }
+    expect(record({})).toEqual([])
+    expect(() => record({ zone: 'api' })).toThrowCode('MANAGER_TOO_OLD')
+  })
+})
+
+describe("the check of a commit by a zone's operator", () => {
+  it('refuses the name and the volume that a removed service has left outside the zone', async () => {
+    const create = buildServiceDefinitionCommands(
+      emptyCluster,
+      await parseServiceRequest({ name: 'db', zone: 'api', handler: 'db' }),
+      0,
+    )
+    const volume = { service: 'db', nodeId: 'n2' }
+    const state = evolveCluster(emptyCluster, { part: 'volumes', event: { type: 'volume-added', ...volume } })
+    expect(staysInZone({ state: emptyCluster, zone: 'api' }, create)).toBe(true)
+    expect(staysInZone({ state, zone: 'api' }, create)).toBe(false)
+    expect(
+      staysInZone({ state, zone: 'api' }, [{ part: 'volumes', command: { type: 'volume-forgotten', ...volume } }]),
+    ).toBe(false)
+  })
+
+  it('refuses a part of the state that has no rule', () => {
+    expect(
+      staysInZone({ state: stored, zone: 'api' }, [{ part: 'operators', command: { type: 'prune', now: 0 } }]),
+    ).toBe(false)
+  })
+})
