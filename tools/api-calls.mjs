@@ -3,7 +3,14 @@
 // - `name` alone is an exported function.
 // - `[name, 'Type.member']` is a method. It gets a page under `name`.
 export const MAIN_CALLS = {
-  'Open a manager, an agent or a node': ['openManager', 'openAgent', 'openNode', 'connectManager', 'postgresLog'],
+  'Open a manager, an agent or a node': [
+    'openManager',
+    'openAgent',
+    'openNode',
+    'connectManager',
+    ['manager.as', 'Manager.as'],
+    'postgresLog',
+  ],
   'Let machines join, and remove them': [
     ['manager.tokens.create', 'TokenMethods.create'],
     ['manager.joinRules.create', 'JoinRuleMethods.create'],
