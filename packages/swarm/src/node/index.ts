@@ -29,3 +29,5 @@ export { createStreamServer, type StreamServer } from './tunnel/stream-server.ts
 export type { ConnectStream } from './tunnel/stream-tunnel.ts'
 export type { TunnelServer } from './tunnel/tunnel-server.ts'
 export { createTunnelServer } from './tunnel/tunnel-server.ts'
+export { serveWorkloadApi } from './workload/workload-api.ts'
+export type { WorkloadBundle, WorkloadSource } from './workload/workload-source.ts'

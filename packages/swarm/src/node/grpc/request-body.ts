@@ -6,7 +6,7 @@ import type { CallStream } from '../http2/call-stream.ts'
 import type { PeerQuota } from '../server/peer-quotas.ts'
 
 /** The prefix of a gRPC message: the compression flag and the length. */
-const GRPC_PREFIX_BYTES = 5
+export const GRPC_PREFIX_BYTES = 5
 
 const tooLargeError = (): Error =>
   toConnectError(
@@ -24,12 +24,14 @@ export interface RequestMessage {
   readonly refusal: Error | null
 }
 
+type MemoryQuota = Pick<PeerQuota, 'hold' | 'release' | 'requestMs'>
+
 /** The bytes that a call has reserved from its peer's quota. They are released when the call ends. */
 export class MemoryReservation {
-  readonly #share: PeerQuota
+  readonly #share: MemoryQuota
   #bytes = 0
 
-  constructor(share: PeerQuota) {
+  constructor(share: MemoryQuota) {
     this.#share = share
   }
   readonly end = (): void => {
