@@ -130,6 +130,12 @@ export function parseProcessStat(text: string): ProcessStat {
  */
 export const showsExitCode = (text: string): boolean => Number(statFields(text)[23]) > 1
 
+/** Returns the process group from `/proc/PID/stat`, and whether the process has a controlling terminal. */
+export function parseProcessGroup(text: string): { readonly groupId: number; readonly hasTerminal: boolean } {
+  const [, , group, , terminal = '0'] = text === '' ? [] : statFields(text)
+  return { groupId: Number(group), hasTerminal: terminal !== '0' }
+}
+
 /** Returns the exit code from `/proc/PID/stat` of a zombie. Returns `null` for other processes, and after a signal. */
 export function parseExitCode(text: string): number | null {
   const fields = statFields(text)

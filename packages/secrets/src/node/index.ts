@@ -7,6 +7,8 @@ export type { IsolationCapabilities, IsolationLevel } from './isolation-capabili
 export { type PlacedSecrets, type PlaceSecretsOptions, placeSecrets, type SecretsByName } from './place-secrets.ts'
 export type { ProbeIsolationOptions } from './probe-isolation.ts'
 export { probeIsolation } from './probe-isolation.ts'
+export { holdProcessRoot, type ProcessRoot, type ProcessRootOptions } from './process-root.ts'
+export { type RunningProgram, startProgram } from './start-program.ts'
 export type { RunningTask, StartTaskOptions, TaskExit } from './start-task.ts'
 export { startTask } from './start-task.ts'
 export { swapActive } from './swap.ts'

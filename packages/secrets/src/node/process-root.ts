@@ -5,6 +5,7 @@ import { createSerialQueue } from '@leastwise/base'
 import { hasProcFile } from '@leastwise/base/node'
 import { SecretsError } from '../errors.ts'
 import type { ExchangeableMount } from '../ports.ts'
+import { checkTarget } from '../reference.ts'
 import { SOCKET_SUFFIX, wipeAbandonedRoots, wipeOtherRoots } from './abandoned-roots.ts'
 import { chooseTmpfs } from './choose-tmpfs.ts'
 import { startKeeper } from './process-watch.ts'
@@ -25,6 +26,8 @@ export interface ProcessRoot {
 export interface ProcessRootOptions {
   readonly tmpfs: string | undefined
   readonly reach: 'owner' | 'tasks'
+  /** A fixed name for the directory in `tmpfs`. Its content is wiped, so no other process may use that name. */
+  readonly name?: string
 }
 
 /** The kernel's limit for the path of a socket, without the final zero byte. */
@@ -52,7 +55,7 @@ function rootIn(tmpfs: string, name: string): string {
   } catch {
     // `chooseTmpfs` reports the problem with the path later.
   }
-  const root = join(parent, `leastwise-${name}`)
+  const root = join(parent, name)
   const excess = Buffer.byteLength(root + SOCKET_SUFFIX) - MAX_SOCKET_PATH_BYTES
   if (excess <= 0) return root
   throw new SecretsError(
@@ -73,14 +76,16 @@ async function wipeAfterExit(root: string): Promise<() => void> {
   }
 }
 
-async function openRoot({ tmpfs, reach }: ProcessRootOptions): Promise<ProcessRoot> {
+async function openRoot({ tmpfs, reach, name: fixed }: ProcessRootOptions): Promise<ProcessRoot> {
   if (!hasProcFile('/proc/self/mountinfo'))
     throw new SecretsError(
       'NOT_TMPFS',
       'secrets must stay in memory, and this system has no in-memory file system; run this on Linux',
     )
   const name = randomBytes(8).toString('hex')
-  const mount = chooseTmpfs({ name, reach, ...(tmpfs === undefined ? {} : { directory: rootIn(tmpfs, name) }) })
+  if (fixed !== undefined) checkTarget(fixed)
+  const where = tmpfs === undefined ? {} : { directory: rootIn(tmpfs, fixed ?? `leastwise-${name}`) }
+  const mount = chooseTmpfs({ name, reach, ...where })
   try {
     let cancelWiping: (() => void) | null = await wipeAfterExit(mount.root)
     const restore = async (): Promise<void> => {
@@ -113,7 +118,7 @@ const inTurn = /* @__PURE__ */ createSerialQueue()
  */
 export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> =>
   await inTurn(async () => {
-    const key = `${options.reach} ${options.tmpfs ?? ''}`
+    const key = JSON.stringify([options.reach, options.tmpfs, options.name])
     const shared = openRoots.get(key) ?? { root: await openRoot(options), users: 0 }
     openRoots.set(key, shared)
     shared.users += 1

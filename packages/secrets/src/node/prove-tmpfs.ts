@@ -119,6 +119,8 @@ export function proveTmpfs(path: string, mode: RootMode): ProvenDirectory {
       if (systemCode(error) !== 'EEXIST') throw error
     }
     descriptor = openDirectory(path)
+    // A new directory inherits the setgid bit, which a Kubernetes volume with `fsGroup` has.
+    if (made) fchmodSync(descriptor, 0o700)
     return examine(descriptor, path, mode, uid)
   } catch (error) {
     if (descriptor !== null) closeSync(descriptor)

@@ -1,0 +1,40 @@
+import { spawn } from 'node:child_process'
+
+/** Tells a signal for this process alone from a signal for its whole process group, as Ctrl-C sends it. */
+export interface GroupSignals {
+  /** Call it once for each signal that this process receives. */
+  readonly hasReachedGroup: (name: NodeJS.Signals) => Promise<boolean>
+  readonly close: () => void
+}
+
+/** Starts a shell in this process group. The result ends the shell, and tells whether a signal had ended it before. */
+function startProbe(sh: string): () => Promise<boolean> {
+  const probe = spawn(sh, ['-c', 'ulimit -c 0; read -r line'], { stdio: ['pipe', 'ignore', 'ignore'], env: {} })
+  const wasSignalled = new Promise<boolean>((resolve) => {
+    probe.once('exit', (code) => resolve(code !== 0)).once('error', () => resolve(false))
+  })
+  probe.stdin.on('error', () => undefined)
+  return async () => {
+    probe.stdin.end('\n')
+    return await wasSignalled
+  }
+}
+
+/**
+ * Node does not tell who has sent a signal. So a second process of the group shows whether it has got the signal too.
+ *
+ * @param sh - The path of a shell. Without one, SIGINT and SIGQUIT are assumed to come from the terminal.
+ */
+export function watchGroupSignals(sh: string | null): GroupSignals {
+  let ask = sh === null ? null : startProbe(sh)
+  return {
+    hasReachedGroup: async (name) => {
+      if (name === 'SIGWINCH') return true
+      if (sh === null || ask === null) return name === 'SIGINT' || name === 'SIGQUIT'
+      const former = ask
+      ask = startProbe(sh)
+      return await former()
+    },
+    close: () => void ask?.(),
+  }
+}
