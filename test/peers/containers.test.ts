@@ -197,7 +197,9 @@ describePeer('containers on a real engine', needs('root', ...PEERS, 'ip', 'nsent
 
   it("a container's user reads the JWT and the certificate of its service", async () => {
     const script = 'cd /run/secrets; read -r jwt <vault.jwt; echo "${jwt%%.*} $jwt"; ls -lLn svid.pem; cat svid.pem'
-    await importScript('identity', script)
+    const socket =
+      'test "$SPIFFE_ENDPOINT_SOCKET" = unix:///run/secrets/..spiffe.sock -a -S ..spiffe.sock -a -w ..spiffe.sock'
+    await importScript('identity', `${script}; ${socket}`)
     await push('identity', 'identity:1')
     const image = `${registry}/identity:1`
     const flags = [

@@ -5,11 +5,16 @@ export type { NetworkKeys } from './api/network-keys.ts'
 export { openAgent } from './api/open-agent.ts'
 export { openDialedAgent } from './api/open-dialed-agent.ts'
 export type { IdentityBundle, ServiceIdentity } from './identities/identity-api.ts'
+export { hasIdentity, identityFileIdAt } from './identities/identity-files.ts'
+export type { TaskFileValues } from './identities/identity-renewer.ts'
 export { evictedError } from './joining/evicted-error.ts'
 export type { DeliveryMount, SecretDeliveryLocation } from './secrets/delivery-place.ts'
+export { type GrantAccess, openGrantedFileValues } from './secrets/granted-files.ts'
+export { createDeletedFileWatcher } from './secrets/restore-files.ts'
 export type { SecretEnvOptions } from './secrets/secret-variables.ts'
 export type { AgentSecrets, NodeSecrets } from './secrets/secrets-api.ts'
 export { buildEnvironment, rewriteSecretPaths } from './secrets/task-environment.ts'
+export { openTaskSecrets, type TaskSecrets } from './secrets/task-secrets.ts'
 export { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from './settings/jwt-file.ts'
 export {
   type AgentOptions,
@@ -20,6 +25,7 @@ export {
   validateNodeOptions,
 } from './settings/node-options.ts'
 export {
+  type JoinedNode,
   type NodeSettings,
   resolveNodeOptions,
 } from './settings/node-settings.ts'
@@ -43,7 +49,9 @@ export {
   type ProgramRunnerOptions,
   type ProgramRuntime,
   type RegistryLogin,
+  type ServedTaskIdentity,
   type StartTaskProcess,
 } from './tasks/program-port.ts'
 export { type TaskEnd, type TaskHistory, UNKNOWN_TASK_END } from './tasks/task-history.ts'
+export { trackTask } from './tasks/track-task.ts'
 export type { AdmittedTask } from './trust/admission.ts'

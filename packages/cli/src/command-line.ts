@@ -238,6 +238,12 @@ async function dispatchCommand(
     const { runWorker, workerOptions } = await import('./processes/run-worker.ts')
     return await runWorker(given(1, workerOptions), profile)
   }
+  if (args[0] === 'run') {
+    const { leaveProcessOneToShell } = await import('./processes/first-process.ts')
+    leaveProcessOneToShell()
+    const { runOptions, runProgramCommand } = await import('./processes/run-program.ts')
+    return await runProgramCommand(parseCommandArguments(profile, 'run', args.slice(1), runOptions, true), profile)
+  }
   if (args[0] === 'restore') {
     const { restoreOptions, runRestore } = await import('./processes/run-restore.ts')
     return await runRestore(withKeyFilePermissionWarning(given(1, restoreOptions), profile, streams.stderr), profile)

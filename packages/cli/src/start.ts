@@ -2,7 +2,7 @@ import { keepDebuggerShut } from '@leastwise/contract'
 import type { CommandProfile } from './profile.ts'
 
 /** The commands that run until they are stopped. */
-const LONG_RUNNING_COMMANDS: readonly string[] = ['manager', 'worker']
+const LONG_RUNNING_COMMANDS: readonly string[] = ['manager', 'run', 'worker']
 /** How long a stopped manager or worker waits until its last output has been read. */
 const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 

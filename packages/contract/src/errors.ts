@@ -123,6 +123,9 @@ export const CLUSTER_ERROR_CODES = [
   'NODE_FULL',
   // The program has closed the node. Cause: The node was used after `close`. Remedy: Open the node again.
   'NODE_CLOSED',
+  // `leastwise run` cannot start its program. Cause: The file is missing or not executable, or a variable is too large.
+  // Remedy: Check the path after `--`. Give a large secret as a file.
+  'PROGRAM_NOT_STARTED',
   // A manager cannot remove itself. Cause: `node rm` was run with the id of the manager that received the command.
   // Remedy: Run the command on another manager, or stop the manager that you want to remove.
   'NODE_IS_THIS_MANAGER',

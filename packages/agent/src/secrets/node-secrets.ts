@@ -13,6 +13,7 @@ import { parseSecretName, type Secret } from '@leastwise/secrets'
 import { type AskForSecrets, createSecretReportQueue, type Worker } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
+import type { GrantAccess } from './granted-files.ts'
 import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
 import {
   createGrantedSecretStore,
@@ -37,6 +38,7 @@ import { stripRotationSuffix } from './task-contents.ts'
 /** The component of a node that fetches secrets for the node's own program. */
 export interface NodeSecretReader {
   readonly secrets: AgentSecrets
+  readonly grants: GrantAccess
   /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
   /** Returns the names of the secrets that are in memory. */
@@ -218,6 +220,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
       env: createEnvReader({ granted, values, load, received, clock, closed: closed.signal }),
       watch: (name, options = {}) => watch(validateNameArgument('node.secrets.watch', name, options), options),
     },
+    grants: { find: values.find, load, request, received, reporter },
     labels: { [NODE_READER_LABEL]: readerId },
     names: values.names,
     values: values.list,

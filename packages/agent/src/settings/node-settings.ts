@@ -21,6 +21,7 @@ import {
   type TunnelOptions,
 } from '@leastwise/swarm/node'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
+import type { GrantAccess } from '../secrets/granted-files.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
@@ -99,6 +100,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly knownNodeId?: string | null
   /** Joins even if the directory has an identity. That identity stays if the join fails. */
   readonly replacesIdentity?: boolean
+  /** Called once, before the first session. */
+  readonly onGrants?: (grants: GrantAccess) => void
   readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal

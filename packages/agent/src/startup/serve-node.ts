@@ -97,6 +97,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
   const reportToken =
     member.origin === 'joined' ? null : await checkTokenMatchesCluster(settings, member.credentials, life, refused)
   refused.signal.throwIfAborted()
+  settings.onGrants?.(secretReader.grants)
   await node.expose()
 
   /** Whether a node without a join rule has to replace its identity. An evicted one must not. */

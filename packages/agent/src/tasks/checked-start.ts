@@ -1,7 +1,6 @@
 import { timeLimitOf, toPublicError, translateFileSystemError } from '@leastwise/contract'
 import type { Hold } from '@leastwise/secrets'
 import type { Task } from '@leastwise/swarm'
-import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { TaskIdentityRenewer } from '../identities/identity-renewer.ts'
 import type { OutputStore } from '../output/output-store.ts'
 import type { TaskInSecretStore } from '../secrets/held-set.ts'
@@ -22,8 +21,6 @@ import type { PostTaskStatus } from './task-reports.ts'
 
 export interface TaskRunOptions extends Omit<LaunchOptions, 'reporter'> {
   readonly history: TaskHistory
-  /** Gives the keys with which tasks verify each other. */
-  readonly identityFeed?: Pick<IdentityFeed, 'bundle' | 'bundles'>
   /** Called before a task starts or gets its secrets. By default every task may run. */
   readonly admission?: Admission
   /** Starts the tasks of a node with a reader key. By default a task with a sealed secret is refused. */

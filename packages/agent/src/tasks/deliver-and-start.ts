@@ -12,7 +12,8 @@ import {
 import { filesOf, type Secret, type SecretReader } from '@leastwise/secrets'
 import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
-import { hasIdentity } from '../identities/identity-files.ts'
+import type { IdentityFeed } from '../identities/identity-feed.ts'
+import { hasIdentity, readAssignedIdentity } from '../identities/identity-files.ts'
 import { selectHeldValues } from '../output/held-values.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskOutputForwarder, type TaskOutputForwarder } from '../output/task-output.ts'
@@ -43,6 +44,8 @@ export interface LaunchOptions {
   /** Returns the values that the node's own program reads. */
   readonly grantedValues?: () => Iterable<Secret>
   readonly hasReaderKey?: boolean
+  /** Gives the bundle for the Workload API. Without it, tasks get no socket. */
+  readonly identityFeed?: Pick<IdentityFeed, 'bundle' | 'bundles'>
 }
 
 /** The inputs and callbacks for starting one task. */
@@ -92,6 +95,11 @@ export type AdmittedLaunch = (
 const FILES_LOST_MESSAGE =
   'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
 
+function secretSignalOf({ container }: Task): NodeJS.Signals | null {
+  const text = container.labels[SECRET_SIGNAL_LABEL]
+  return text === undefined ? null : parseSignal(text)
+}
+
 function refuseUnsupportedFields({ container }: Task): void {
   if (container.unsupported !== undefined)
     throw new ClusterError(
@@ -117,18 +125,17 @@ export async function deliverAndStart(
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { reader, programs, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal } = inputs
-  const { announce, reporter, clock, hasReaderKey = false } = options
+  const { announce, reporter, clock, hasReaderKey = false, identityFeed: feed } = options
   const { mount } = programs ?? options
   refuseUnsupportedFields(task)
   const specText = container.labels[SPEC_LABEL]
   const handlerName = handlerNameOf(task)
   const handler = handlerName === null ? undefined : options.handlers?.byName.get(handlerName)
-  const signalText = container.labels[SECRET_SIGNAL_LABEL]
-  const signalName = signalText === undefined ? null : parseSignal(signalText)
+  const signalName = secretSignalOf(task)
   const { files, templates, variables } = planTask(task, reader, programs?.uid ?? null)
   if (handlerName !== null && handler === undefined)
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
-  const secrets = await openTaskSecrets({
+  const opened = await openTaskSecrets({
     mount,
     shared: secretValuePoolOf(options.mount),
     plan: files,
@@ -141,6 +148,8 @@ export async function deliverAndStart(
     checkRenewal,
     signal,
   })
+  const served = feed && { identity: readAssignedIdentity(task)?.identity, plan: files, feed, announce, clock }
+  const secrets = (served && programs?.withWorkloadSocket?.(opened, served)) ?? opened
   let tracked: TrackedTask | null = null
   let hasLostFiles = false
   const restoreFiles: RestoreFiles = async () => {

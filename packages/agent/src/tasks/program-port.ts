@@ -1,8 +1,10 @@
-import type { Notifier } from '@leastwise/base'
-import type { Template } from '@leastwise/secrets'
+import type { Clock, Notifier } from '@leastwise/base'
+import type { AnnounceNodeEvent, TaskIdentity } from '@leastwise/contract'
+import type { DeliveryPlan, Template } from '@leastwise/secrets'
 import type { IsolationLevel, RunningTask, TaskExit } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { Credentials } from '@leastwise/trust/node'
+import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { TaskOutputForwarder } from '../output/task-output.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import type { TaskSecrets } from '../secrets/task-secrets.ts'
@@ -138,6 +140,17 @@ export interface TaskPrograms {
   readonly plan: (variables: ReadonlyMap<string, Template>, secrets: Pick<TaskSecrets, 'valueOf'>) => StartTaskProcess
   /** Returns the runner for the programs that the task's function starts. */
   readonly createRunner: (options: ProgramRunnerOptions) => ProgramRunner
+  /** Adds the socket of the SPIFFE Workload API to the task's files. Undefined for a task without an identity. */
+  readonly withWorkloadSocket?: ((secrets: TaskSecrets, served: ServedTaskIdentity) => TaskSecrets) | undefined
+}
+
+/** The inputs for the Workload API of one task. */
+export interface ServedTaskIdentity {
+  readonly identity: TaskIdentity | undefined
+  readonly plan: DeliveryPlan
+  readonly feed: Pick<IdentityFeed, 'bundle' | 'bundles'>
+  readonly announce: AnnounceNodeEvent
+  readonly clock: Clock
 }
 
 /** The program or the container of a task, after its start. */

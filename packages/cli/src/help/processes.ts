@@ -7,6 +7,7 @@ import {
   restoreFlags,
   workerFlags,
 } from '../flags/process-flags.ts'
+import { runFlags } from '../flags/run-flags.ts'
 import type { ProcessHelp } from './process-help.ts'
 import { trustCommandHelp } from './trust-help.ts'
 
@@ -22,6 +23,12 @@ export const processCommandHelp: readonly ProcessHelp[] = [
     usage: 'worker --data DIR --join HOST:PORT [OPTION ...]',
     summary: 'run a worker until it is stopped or removed',
     options: toHelpRows(workerFlags),
+  },
+  {
+    name: 'run',
+    usage: 'run --data DIR --join HOST:PORT [OPTION ...] -- PROGRAM [ARGUMENT ...]',
+    summary: 'run one program with the secrets and the identity that are granted to this node',
+    options: toHelpRows(runFlags),
   },
   {
     name: 'restore',

@@ -1,15 +1,14 @@
-import { evictedError, resolveNodeOptions, runNode } from '@leastwise/agent'
+import { evictedError, runNode } from '@leastwise/agent'
 import { ClusterError, createEventStream, type NodeAnnouncement, parseHostAndPort } from '@leastwise/contract'
 import { openNodePrograms } from '@leastwise/runner'
 import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readContainerFlags } from '../flags/container-flags.ts'
-import { readOptionsFromFlags, toParserOptions } from '../flags/flag-table.ts'
+import { toParserOptions } from '../flags/flag-table.ts'
+import { readJoinSettings } from '../flags/join-flags.ts'
 import { workerFlags } from '../flags/process-flags.ts'
 import { readReaderKeyFlag } from '../flags/reader-key-flag.ts'
 import { readSharedDirectories } from '../flags/shared-directories.ts'
-import { readJoinRuleFlags, readJoinToken } from '../flags/token-flags.ts'
 import { readTrustFlags } from '../flags/trust-flags.ts'
-import { readTunnelFlags } from '../flags/tunnel-flags.ts'
 import { createEventPrinter } from '../output/event-lines.ts'
 import type { CommandProfile } from '../profile.ts'
 
@@ -41,20 +40,10 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
   process.on('SIGTERM', halt)
   process.on('SIGINT', halt)
   const leaves = (): boolean => given.options['leave-on-stop'] === true && stop.signal.aborted
-  const byRule = readJoinRuleFlags(given)
+  const settings = readJoinSettings(workerFlags, given, { directory: data, managers: [address], share })
   const end = await runNode({
-    ...resolveNodeOptions({
-      ...readOptionsFromFlags(workerFlags, given),
-      ...byRule,
-      directory: data,
-      managers: [address],
-      tunnel: readTunnelFlags(given),
-      share,
-    }),
+    ...settings,
     ...readContainerFlags(given),
-    ...(byRule.join === undefined
-      ? { token: { obtain: () => readJoinToken(given), peek: () => readJoinToken(given, 'optional') } }
-      : {}),
     secrets: readStringOption(given, 'secrets') ?? null,
     openPrograms: openNodePrograms,
     waitsForEngine: true,
@@ -66,7 +55,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
     leaves,
     signal: stop.signal,
   })
-  if (end === 'evicted' && !leaves()) throw evictedError(byRule)
+  if (end === 'evicted' && !leaves()) throw evictedError(settings)
   print({ event: 'stopped' })
   return 0
 }

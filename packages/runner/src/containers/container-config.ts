@@ -1,3 +1,4 @@
+import { hasIdentity } from '@leastwise/agent'
 import {
   ClusterError,
   ENV_TEMPLATES_LABEL,
@@ -8,6 +9,7 @@ import {
 } from '@leastwise/contract'
 import { SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
+import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import type { ContainerSettings } from './container-options.ts'
 import type { ServiceVolume } from './container-volumes.ts'
 import type { PulledImage } from './pull-image.ts'
@@ -113,7 +115,9 @@ export function toContainerConfig(task: Task, facts: ContainerConfigInputs): Con
   // `command` and `args` are joined, because a signature covers them as one list. Moving words from one field to the
   // other must not change what runs.
   const words = [...container.command, ...container.args]
+  const namesSocket = [...image.env, ...container.env].some((one) => one.startsWith(`${WORKLOAD_SOCKET_VARIABLE}=`))
   const own = {
+    ...(hasIdentity(task) && !namesSocket ? { [WORKLOAD_SOCKET_VARIABLE]: workloadSocketUrl(SECRETS_DIRECTORY) } : {}),
     LEASTWISE_TASK_ID: id,
     LEASTWISE_NODE_ID: owner.node,
     [SECRETS_DIR_VARIABLE]: `${SECRETS_DIRECTORY}/..data`,

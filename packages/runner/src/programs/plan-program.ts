@@ -8,6 +8,7 @@ import {
 } from '@leastwise/agent'
 import { ClusterError } from '@leastwise/contract'
 import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
+import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import { readerKeyExposedError } from './program-obstacle.ts'
 import type { TaskUser } from './service-users.ts'
 
@@ -50,7 +51,12 @@ function resolveDirectory(path: string): string {
 }
 
 /** Returns the planner for the programs of one task. If `runsAs` is null, they run as the worker's user. */
-export function createProgramPlanner(id: string, runsAs: TaskUser | null, options: PlanOptions): PlanProgram {
+export function createProgramPlanner(
+  id: string,
+  runsAs: TaskUser | null,
+  options: PlanOptions,
+  hasIdentity = false,
+): PlanProgram {
   const { mount, capabilities } = options
   const user = runsAs === null ? null : { uid: runsAs.uid, gid: runsAs.uid }
   return (command, args, { env = {}, cwd }) => {
@@ -72,6 +78,10 @@ export function createProgramPlanner(id: string, runsAs: TaskUser | null, option
     const { secretsDirectory, level } = planIsolation(capabilities, request)
     if (level === 'directory' && options.hasReaderKey === true) throw readerKeyExposedError()
     if (level === 'uid' && jwtFile !== undefined) checkJwtFileIsPrivate(jwtFile)
-    return planIsolation(capabilities, { ...request, env: rewriteSecretPaths(secretsDirectory, request.env) })
+    const socket = hasIdentity ? { [WORKLOAD_SOCKET_VARIABLE]: workloadSocketUrl(secretsDirectory) } : {}
+    return planIsolation(capabilities, {
+      ...request,
+      env: { ...socket, ...rewriteSecretPaths(secretsDirectory, request.env) },
+    })
   }
 }

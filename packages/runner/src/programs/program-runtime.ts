@@ -1,4 +1,4 @@
-import { buildEnvironment, type ProgramRuntime, type StartTaskProcess } from '@leastwise/agent'
+import { buildEnvironment, hasIdentity, type ProgramRuntime, type StartTaskProcess } from '@leastwise/agent'
 import { formatImageMessage } from '@leastwise/contract'
 import { type IsolationPlan, startTask } from '@leastwise/secrets/node'
 import type { PreparedContainer } from '../containers/container-preparer.ts'
@@ -58,7 +58,8 @@ export function createProgramRuntime(options: PlanOptions, containers?: Containe
       const prepared = await prepareContainer(task, { containers, admitted, post, signal })
       // The check follows the pull, which may have filled the same disk.
       if (prepared !== null && task.desiredState === 'ready') await checkDiskSpace(dataDirectory)
-      const planProgram = createProgramPlanner(id, user, options)
+      const socket = hasIdentity(task) ? await import('../identity/task-socket.ts') : null
+      const planProgram = createProgramPlanner(id, user, options, socket !== null)
       return {
         mount: prepared?.mount ?? mount,
         uid: user?.uid ?? null,
@@ -70,6 +71,7 @@ export function createProgramRuntime(options: PlanOptions, containers?: Containe
           return createProgramStarter(planProgram(command, args, { env }), signal)
         },
         createRunner: (given) => createProgramRunner(planProgram, given),
+        withWorkloadSocket: socket?.withWorkloadSocket,
       }
     },
     close: () => containers?.close(),

@@ -1,0 +1,108 @@
+import {
+  buildEnvironment,
+  createDeletedFileWatcher,
+  type GrantAccess,
+  type JoinedNode,
+  openGrantedFileValues,
+  openTaskSecrets,
+  rewriteSecretPaths,
+  trackTask,
+} from '@leastwise/agent'
+import { awaitUnlessAborted, joinSignals } from '@leastwise/base'
+import { systemClock as clock } from '@leastwise/base/node'
+import type { AnnounceNodeEvent } from '@leastwise/contract'
+import { filesOf } from '@leastwise/secrets'
+import { type RunningProgram, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
+import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
+import type { RunDirectory } from './run-directory.ts'
+import type { RunPlan } from './run-plan.ts'
+import { openServiceFiles } from './service-files.ts'
+
+/** The files and the socket of a program. They are kept up to date until the disposal. */
+export interface RunFiles extends AsyncDisposable {
+  /** The variables to add to the program's environment. */
+  readonly env: Readonly<Record<string, string>>
+  /** From this call on, the program gets its signal for new values. */
+  readonly started: (program: RunningProgram) => void
+}
+
+interface RunFilesOptions {
+  readonly grants: GrantAccess
+  readonly identities: JoinedNode['identities']
+  readonly directory: RunDirectory
+  readonly announce: AnnounceNodeEvent
+  /** Called when a secret or the identity is no longer granted. */
+  readonly onRevoked: (error: unknown) => void
+  readonly signal: AbortSignal
+}
+
+/** Gets all values, and then writes all files at once. The code for the files of tasks does the work. */
+export async function openRunFiles(plan: RunPlan, options: RunFilesOptions): Promise<RunFiles> {
+  const { announce, directory, onRevoked } = options
+  const { files, graceMs, templates, variables } = plan
+  const [{ taskId }, { mount, path }] = [files, directory]
+  const over = joinSignals(options.signal)
+  const { signal } = over
+  const openService = async (name: string) => ({
+    ...(await openServiceFiles(await options.identities.identity(name), plan.identityFiles, clock)),
+    openSocket: (await import('../identity/workload-socket.ts')).openWorkloadSocket,
+  })
+  const [granted, service] = await Promise.all([
+    openGrantedFileValues(options.grants, plan.secretNames, signal),
+    plan.service === undefined ? null : awaitUnlessAborted(openService(plan.service), signal),
+  ])
+  const sourceOf = (id: string) => (service !== null && plan.identityFiles.has(id) ? service : granted)
+  const secrets = await openTaskSecrets({
+    mount,
+    plan: files,
+    templates,
+    variables,
+    reader: { read: async (id, given) => await sourceOf(id).reader.read(id, given) },
+    versions: () => new Map([...granted.versions(), ...(service?.versions() ?? [])]),
+    signal,
+  })
+  // Only a path that the user has typed is rewritten, and never the value of a secret.
+  const typed = new Map([...variables].filter(([, template]) => filesOf(template).length === 0))
+  const env = {
+    ...(service === null ? {} : { [WORKLOAD_SOCKET_VARIABLE]: workloadSocketUrl(path) }),
+    ...buildEnvironment([], variables, secrets.valueOf),
+    ...rewriteSecretPaths(path, buildEnvironment([], typed, secrets.valueOf)),
+    [SECRETS_DIR_VARIABLE]: `${path}/..data`,
+  }
+  let closeSocket: (() => void) | undefined
+  const place = async (): Promise<boolean> => {
+    await directory.restore()
+    const placed = await secrets.place()
+    closeSocket?.()
+    closeSocket = service?.openSocket(placed, plan.identityAccess, service.source)
+    return true
+  }
+  await place()
+
+  const { reporter } = granted
+  const versions = secrets.versions()
+  const inVariables = [...variables.values()].flatMap(filesOf)
+  reporter.fixed(taskId, new Map(inVariables.flatMap((name) => [...secrets.versions(name)])))
+  const renewed = (): void => undefined
+  const tracked = trackTask({ taskId, secrets, signal: plan.secretSignal, graceMs, renewed, reporter, announce, clock })
+  signal.addEventListener('abort', tracked.end)
+  for (const source of [granted, service])
+    source?.follow(tracked.renew, signal).catch((error: unknown) => {
+      if (!signal.aborted) onRevoked(error)
+    })
+  // A value may have changed while the files were written.
+  tracked.renew()
+  const watcher = createDeletedFileWatcher(mount, announce, clock)
+  watcher.add(taskId, place)
+  return {
+    env,
+    started: (program) => tracked.started(program, { level: 'directory', versions }),
+    [Symbol.asyncDispose]: async () => {
+      over.abort()
+      tracked.end()
+      await watcher.close()
+      closeSocket?.()
+      secrets.end()
+    },
+  }
+}

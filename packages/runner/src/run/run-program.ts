@@ -1,0 +1,76 @@
+import { constants } from 'node:os'
+import { awaitUnlessAborted, onAbort, whenAborted } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { ClusterError, errorCodeOf, stopGracefully } from '@leastwise/contract'
+import { type RunningProgram, startProgram } from '@leastwise/secrets/node'
+import { type RunAgentSettings, startRunAgent } from './run-agent.ts'
+import { openRunDirectory } from './run-directory.ts'
+import { openRunFiles } from './run-files.ts'
+import { planRun, type RunRequest } from './run-plan.ts'
+
+/** These signals end this process while no program runs. */
+const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM']
+const FORWARDED_SIGNALS: readonly NodeJS.Signals[] = [...STOP_SIGNALS, 'SIGALRM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH']
+
+const exitCodeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal]
+
+function refuseProgram(cause: unknown): never {
+  const code = errorCodeOf(cause)
+  const remedy = code === 'E2BIG' ? 'give a large secret as a file, not in a variable' : 'check its path and its mode'
+  throw new ClusterError('PROGRAM_NOT_STARTED', `the program cannot be started (${code}); ${remedy}`, { cause })
+}
+
+/**
+ * Runs one program with the secrets and the identity that are granted to this node. Without a program, it keeps the
+ * files until a signal arrives. It takes over the signals of this process, so only the command may call it.
+ *
+ * @param onLateError - Gets an error that follows the program's own end, such as a failure to leave the cluster.
+ * @returns the exit code of the program.
+ * @throws the reason why the program was not started, or was stopped.
+ */
+export async function runProgram(
+  request: RunRequest,
+  settings: RunAgentSettings,
+  onLateError: (error: unknown) => void,
+): Promise<number> {
+  const plan = await planRun(request)
+  const { command, graceMs } = plan
+  const stop = new AbortController()
+  const { signal } = stop
+  let program: RunningProgram | null = null
+  let hasEnded = false
+  const fail = (error: unknown): void => (hasEnded ? onLateError(error) : stop.abort(error))
+  // The handlers are never removed, so that no signal ends this process before it has wiped the files.
+  for (const name of FORWARDED_SIGNALS)
+    process.on(name, () => {
+      if (program !== null) program.forward(name)
+      else if (STOP_SIGNALS.includes(name)) {
+        hasEnded = true
+        stop.abort(name)
+      }
+    })
+  try {
+    // The directory is checked first, so that a wrong flag does not use up a join token.
+    await using directory = await openRunDirectory(plan)
+    await using agent = startRunAgent(settings, fail)
+    const node = await awaitUnlessAborted(agent.connected, signal)
+    const { announce } = settings
+    await using files = await openRunFiles(plan, { ...node, directory, announce, onRevoked: fail, signal })
+    if (command.length === 0) await whenAborted(signal)
+    signal.throwIfAborted()
+    const running = await startProgram(command, { env: { ...process.env, ...files.env }, graceMs }).catch(refuseProgram)
+    program = running
+    files.started(running)
+    using _stopping = onAbort(signal, () => stopGracefully(running, graceMs, systemClock))
+    const exit = await running.exited
+    signal.throwIfAborted()
+    hasEnded = true
+    return exit.signal === null ? (exit.code ?? 0) : exitCodeOf(exit.signal)
+  } catch (error) {
+    const stoppedBy = STOP_SIGNALS.find((name) => name === error)
+    if (stoppedBy === undefined) throw error
+    return command.length === 0 ? 0 : exitCodeOf(stoppedBy)
+  } finally {
+    stop.abort()
+  }
+}
