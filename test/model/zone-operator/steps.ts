@@ -75,8 +75,8 @@ const restarts = fc.boolean().map(
   (isRestored): Step => ({
     toString: () => (isRestored ? 'restore the manager' : 'restart the manager'),
     run: async (world) => {
-      const restore = isRestored ? await world.testbed.backUp('manager') : null
       await world.closeManager()
+      const restore = isRestored ? await world.testbed.backUp('manager') : null
       await restore?.()
       await world.manager()
       await world.testbed.advance(10_000)

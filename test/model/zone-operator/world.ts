@@ -26,9 +26,9 @@ export class ZoneWorld extends System {
     const managers = [(await this.manager()).address]
     const node = await this.drive(this.testbed.openNode({ directory: id, managers, token }))
     this.nodeIds.push(node.id)
-    node.run('hold', async (task) => {
+    node.run('hold', async (task, { signal }) => {
       delivered.push(String(task.secret('key')))
-      await once(task.signal, 'abort')
+      await once(signal, 'abort')
     })
   }
 
