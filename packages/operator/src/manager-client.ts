@@ -68,14 +68,15 @@ export interface ManagerClient extends ManagerMethods<'remote'>, AsyncDisposable
   readonly close: () => Promise<void>
 }
 
+const noTargetError = (): TypeError => new TypeError('connectManager: give directory alone, or address and identity')
+
 async function resolveTargetManager(
   { directory, address, identity, join, trust, tunnel }: ConnectOptions,
   signal: AbortSignal,
 ): Promise<string | RemoteManager> {
   if (directory !== undefined && (address ?? identity ?? join ?? trust ?? tunnel) === undefined)
     return resolve(directory)
-  if (directory !== undefined || address === undefined || (identity ?? join) === undefined)
-    throw new TypeError('connectManager: give directory alone, or address and identity')
+  if (directory !== undefined || address === undefined) throw noTargetError()
   if (typeof address !== 'string') checkArgument('connectManager', 'address', address, 'an address { host, port }')
   const where = typeof address === 'string' ? parseAddress(address) : address
   if (join !== undefined) {
@@ -83,10 +84,11 @@ async function resolveTargetManager(
     const { obtainJobIdentity } = await import('./job-identity.ts')
     return { address: where, tunnel, identity: await obtainJobIdentity({ address: where, tunnel }, join, signal) }
   }
+  if (identity === undefined) throw noTargetError()
   if (typeof identity !== 'string') {
     checkArgument('connectManager', 'identity', identity, 'an object')
     if (trust !== undefined) throw new TypeError('connectManager: trust needs the path of an identity file')
-    return { address: where, identity: identity as OperatorTlsIdentity, tunnel }
+    return { address: where, identity, tunnel }
   }
   const [{ openOperatorIdentity }, { describeInvalidTrustOption }] = await Promise.all([
     import('./signed-identity.ts'),

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { BUILDS } from '../../../cluster/support/join-rule-rig.ts'
 import { openOperatorRig } from './operator-rig.ts'
 
@@ -30,9 +30,9 @@ describe('the credentials of a removed operator', { timeout: 60_000 }, () => {
     expect(await contractor.joinRules.create({ ...BUILDS, maxNodes: 5 })).toMatchObject({ createdBy: 'contractor' })
     await colleague.joinRules.create({ ...BUILDS, maxNodes: 6 })
 
-    const warning = new Promise<Error>((resolve) => process.once('warning', resolve))
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
     await manager.operators.remove('contractor')
-    expect((await warning).message).toMatch(new RegExp(`--revoke.*day-shift.*builds.*${token.id}.*${node.id}`, 's'))
+    expect(warn.mock.lastCall?.[0]).toMatch(new RegExp(`--revoke.*day-shift.*builds.*${token.id}.*${node.id}`, 's'))
     expect((await second.operators.list())[0]).toMatchObject({ name: 'day-shift', issuedBy: ['contractor'] })
 
     expect(await colleague.operators.revoke('contractor')).toMatchObject({

@@ -32,9 +32,7 @@ const RULES: { readonly [Part in StatePartName]?: (view: CommitView, command: Co
   secrets(view, command) {
     // With the manager's own labels, a secret would follow any path of a source.
     if (command.type === 'create')
-      return (
-        isLimitedToZone(view, command) && !Object.keys(command.labels ?? {}).some((key) => key.startsWith('leastwise.'))
-      )
+      return isLimitedToZone(view, command) && !Object.keys(command.labels).some((key) => key.startsWith('leastwise.'))
     if (command.type === 'grant')
       return ownsNode(view, command.nodeId) && command.references.every(({ secretId }) => ownsSecretId(view, secretId))
     if (command.type === 'release') return mayRemoveTask(view, command.taskId)
