@@ -5,6 +5,7 @@ import { describe, it } from 'vitest'
 import { clusterCommands } from './commands/cluster.ts'
 import { type Command, command } from './commands/command.ts'
 import { grantCommands } from './commands/grants.ts'
+import { identityCommands } from './commands/identities.ts'
 import { ownStateCommands } from './commands/own-state.ts'
 import { restoreCommands } from './commands/restores.ts'
 import { secretCommands } from './commands/secrets.ts'
@@ -31,6 +32,7 @@ describe('the host API under random calls, restarts, restores, lost connections 
         ...ownStateCommands,
         ...secretCommands,
         ...grantCommands,
+        ...identityCommands,
         ...taskCommands,
         ...serviceCommands,
         ...clusterCommands,

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { expect } from 'vitest'
 import { valueAt } from './expected-value.ts'
 import { granteesOf, MACHINES, MARK, type Model, type ModelTask, type TaskEnd } from './model.ts'
@@ -39,6 +40,7 @@ export function checkAlways(model: Model, system: System): void {
     const isUnread = versions.every(({ granted }) => granted.length === 0)
     if (secret.restoredVersion !== undefined && isUnread) secret.restoredVersion = valueVersion
   }
+  expect(new Set(manager.identities.list().map(({ zone }) => zone)), 'granted identities').toEqual(model.identityZones)
   const tokens = new Map(manager.tokens.list().map(({ id, state }) => [id, state === 'revoked']))
   for (const [id, isRevoked] of model.tokens) expect(tokens.get(id) ?? isRevoked, 'a revoked token').toBe(isRevoked)
   const nodes = manager.nodes.list().flatMap(({ id, role }) => (role === 'worker' ? [id] : []))
@@ -64,6 +66,15 @@ export function checkAlways(model: Model, system: System): void {
 
 /** The laws that hold some time after the last fault, while all nodes are open and connected. */
 export function checkQuiet(model: Model, system: System): void {
+  for (const { node, zone, options } of model.identityUsers) {
+    const isOpen = MACHINES.some((machine) => system.machines[machine].node === node)
+    if (!isOpen || !model.identityZones.has(zone)) expect(options.cert, 'a certificate without a grant').toBe('')
+    else {
+      const { validTo, issuer } = new X509Certificate(options.cert)
+      expect(Date.parse(validTo), 'the end of a granted certificate').toBeGreaterThan(system.testbed.now())
+      expect(system.openManager?.ca.bundle().bundle, 'the keys of a granted certificate').toContain(issuer.slice(-20))
+    }
+  }
   for (const { name, node, nodeId, isRevoked, watched } of model.grants)
     if (node !== null && MACHINES.some((machine) => system.machines[machine].node === node))
       expect(watched, 'the watch of a node').toEqual(

@@ -77,7 +77,7 @@ export interface ModelService {
 
 /** A backup of the manager, with the model at that time. */
 export interface ModelBackup {
-  readonly copied: Pick<Model, 'drained' | 'entries' | 'secrets' | 'services' | 'tokens'>
+  readonly copied: Pick<Model, 'drained' | 'entries' | 'identityZones' | 'secrets' | 'services' | 'tokens'>
   readonly restore: () => Promise<void>
   readonly nodeIds: readonly string[]
   readonly taskIds: readonly string[]
@@ -90,6 +90,9 @@ export interface Model {
   readonly entries: string[]
   readonly secrets: Map<SecretName, ModelSecret>
   grants: readonly ModelGrant[]
+  /** The zones to which the identity is granted, and the opened nodes that have got it. */
+  readonly identityZones: Set<Zone>
+  readonly identityUsers: { readonly node: Node; readonly zone: Zone; readonly options: { readonly cert: string } }[]
   readonly tasks: ModelTask[]
   readonly services: Map<string, ModelService>
   /** The ids of the drained nodes. */
@@ -106,6 +109,8 @@ export const emptyModel = (): Model => ({
   entries: [],
   secrets: new Map(),
   grants: [],
+  identityZones: new Set(),
+  identityUsers: [],
   tasks: [],
   services: new Map(),
   drained: new Set(),

@@ -59,6 +59,7 @@ export class System implements AsyncDisposable {
     this.openManager ??= await this.testbed.openManager({
       directory: 'manager',
       listen: LISTEN,
+      trustDomain: 'model.example',
       state: { ledger: ledgerDecider() },
       onEvent: (event) => this.told.push(event),
     })

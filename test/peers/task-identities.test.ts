@@ -16,17 +16,16 @@ import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { etcdOptions } from './support/etcd-options.ts'
 import { freePort } from './support/free-port.ts'
-import { startServer } from './support/image-servers.ts'
 import { describePeer, needs, program } from './support/needs.ts'
 import { startPostgres, type TestPostgres } from './support/postgres.ts'
 import { replicasOn } from './support/replicas.ts'
+import { startVault } from './support/vault-logins.ts'
 import { createNginxCertificate, startNginx } from './support/web-proxies.ts'
 
 type RunningTask = Parameters<TaskHandler>[0]
 
 const DOMAIN = { trustDomain: 'prod.example', issuer: 'https://id.example' }
 const identity = { jwt: { 'vault.jwt': 'vault' }, certificate: 'svid.pem' }
-const ROOT_TOKEN = 'the-root-token'
 
 /** Returns a function that starts a task of a service. The task runs until it is stopped. */
 function serveTasks(node: Node) {
@@ -48,46 +47,6 @@ async function untilSignedBy(keyId: string, task: RunningTask): Promise<void> {
       decodeProtectedHeader(String(task.secret('vault.jwt'))).kid === keyId &&
       new X509Certificate(task.secret('svid.pem')).issuer.endsWith(keyId),
   )
-}
-
-/** Starts Vault with a role for the service `shop`, and returns a function that logs in with a JWT. */
-async function startVault(directory: string, issuer: string) {
-  const port = await freePort()
-  const dev = [
-    '-dev',
-    `-dev-root-token-id=${ROOT_TOKEN}`,
-    '-dev-no-store-token',
-    `-dev-listen-address=127.0.0.1:${port}`,
-  ]
-  const server = await startServer(port, [program('vault'), 'server', ...dev], directory)
-  onTestFinished(async () => {
-    await server[Symbol.asyncDispose]()
-  })
-  const post = async (
-    path: string,
-    body: object,
-    headers: Record<string, string> = { 'x-vault-token': ROOT_TOKEN },
-  ) => {
-    const answer = await fetch(`http://127.0.0.1:${port}/v1/${path}`, {
-      method: 'POST',
-      headers,
-      body: JSON.stringify(body),
-    })
-    await answer.arrayBuffer()
-    return answer.ok
-  }
-  await until('Vault', async () => await post('sys/auth/jwt', { type: 'jwt' }))
-  const subject = 'spiffe://prod.example/zone/api/service/shop'
-  const role = {
-    role_type: 'jwt',
-    user_claim: 'sub',
-    bound_audiences: 'vault',
-    bound_subject: subject,
-    token_ttl: '10m',
-  }
-  const configure = async () => await post('auth/jwt/config', { oidc_discovery_url: issuer })
-  expect([await configure(), await post('auth/jwt/role/shop', role)]).toEqual([true, true])
-  return { configure, logIn: async (jwt: string) => await post('auth/jwt/login', { role: 'shop', jwt }, {}) }
 }
 
 describePeer(

@@ -7,14 +7,14 @@ import { type Command, command } from './command.ts'
 import { update } from './secrets.ts'
 import { definitionOf } from './services.ts'
 
-async function backUp(model: Model, system: System): Promise<ModelBackup> {
+export async function backUp(model: Model, system: System): Promise<ModelBackup> {
   await settle(model, system)
   await system.closeManager()
-  const { drained, entries, secrets, services, tokens } = model
+  const { drained, entries, identityZones, secrets, services, tokens } = model
   const nodeIds = MACHINES.map((name) => system.machines[name].id)
   model.backup = {
     restore: await system.testbed.backUp('manager'),
-    copied: structuredClone({ drained, entries, secrets, services, tokens }),
+    copied: structuredClone({ drained, entries, identityZones, secrets, services, tokens }),
     nodeIds,
     taskIds: model.tasks.flatMap(({ id, isRemoved }) => (isRemoved ? [] : id)),
     grants: model.grants.filter(({ isRevoked, nodeId }) => !isRevoked && nodeIds.includes(nodeId)),
@@ -39,7 +39,7 @@ function restoreModel(model: Model, { copied, grants, taskIds }: ModelBackup): v
 }
 
 /** Restores the last backup, and then repeats the removals, as the manual says. */
-const restore = command('restore the last backup', async (model, system) => {
+export const restore = command('restore the last backup', async (model, system) => {
   const backup = model.backup ?? (await backUp(model, system))
   await system.closeManager()
   // A node that has joined since the backup is unknown afterwards, so its machine joins again.
