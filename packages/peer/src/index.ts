@@ -7,6 +7,7 @@ export {
   JOIN_RULE_NAME_PATTERN,
   joinAudienceOf,
   jwtOwnerOf,
+  listAudienceForms,
   MAX_JOIN_JWT_BYTES,
   podUidOf,
   quoteClaim,

@@ -13,6 +13,8 @@ export interface JoinRuleAnswer {
   /** The labels of the nodes that join by the rule. Absent if there are none. */
   readonly labels?: NodeLabels
   readonly maxNodes: number
+  /** Set if one JWT may join many times. */
+  readonly reusableJwts?: true
   /** The number of cluster nodes that have joined by the rule. */
   readonly nodes: number
   /** True if the rule contains the issuer's public keys, so that managers do not fetch keys. */

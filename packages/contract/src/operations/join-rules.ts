@@ -29,8 +29,8 @@ export interface NewJoinRule {
   /** The claim `project_id` of GitLab. */
   readonly gitlabProjectId?: string
   /**
-   * The top-level claims that a JWT must have, with their exact values. `*` is not a wildcard, and a dot is part of a
-   * claim's name.
+   * The claims that a JWT must have, with their exact values. `*` is not a wildcard. A claim that is a list matches by
+   * one of its members. Dots name a nested claim, such as `google.compute_engine.project_id`.
    *
    * Unless `kubernetes`, `githubRepositoryId` or `gitlabProjectId` is set, the claims must include one that names an
    * account, such as `sub`, `client_id`, `organization_id` (Buildkite) or `repositoryUuid` (Bitbucket).
@@ -55,6 +55,11 @@ export interface NewJoinRule {
   readonly labels?: NodeLabels
   /** The maximum number of nodes that have joined by this rule and are still members. The default is 100. */
   readonly maxNodes?: number
+  /**
+   * Lets one JWT join many times, and last up to 24 hours and 10 minutes. Azure needs this, because it gives a machine
+   * the same JWT for a day. A thief of such a JWT can also join, until the JWT expires.
+   */
+  readonly reusableJwts?: boolean
   /**
    * The issuer's public keys as the text of a JWK Set. Use this option if managers cannot reach the issuer. Managers
    * then fetch no keys.
@@ -122,6 +127,12 @@ export const createJoinRule: CallOperation<NewJoinRule, JoinRuleAnswer> = {
     },
     labels: JOIN_LABELS_FIELD,
     maxNodes: { kind: 'count', optional: true, flag: '--max-nodes N', help: 'nodes at once; 100 unless given' },
+    reusableJwts: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--reusable-jwts',
+      help: 'for Azure: one JWT may join many times, also for its thief, and last 24h10m',
+    },
     keys: { kind: 'pem', optional: true, flag: '--keys FILE', help: "the issuer's JWK Set; managers then fetch none" },
     caFile: {
       kind: 'string',

@@ -114,6 +114,12 @@ function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): 
       'JOIN_RULE_EXISTS',
       'a rule of this name has another issuer, other claims or another zone; remove it, or choose another name',
     )
+  // With a later change, the JWT of a node that was already removed would become valid again.
+  if (before.reusableJwts !== rule.reusableJwts)
+    throw new ClusterError(
+      'JOIN_RULE_EXISTS',
+      'a rule of this name differs in reusableJwts (--reusable-jwts); remove it, or choose another name',
+    )
   // The earlier check of GitHub's events stays, even if an older manager has joined since.
   const next = {
     ...rule,

@@ -27,6 +27,7 @@ import {
 import { pinKey, pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import { findNode } from '../nodes/find-node.ts'
+import { buildBanSubjectCommands } from '../nodes/join-rules/reusable-jwts.ts'
 import { buildEvictionCommands } from '../state/eviction-commands.ts'
 import { planRetirement } from '../state/incident-plans.ts'
 import { buildSetLabelsCommand, labelsOf } from '../state/parts/labels.ts'
@@ -50,6 +51,7 @@ export async function removeNodeAndDisconnect(
   const { steps } = planRetirement(store.state(), id, now(), place)
   await store.commit((state) => [
     { part: 'joinRules', command: { type: 'ban', nodeId: id } },
+    ...buildBanSubjectCommands(state, id, now()),
     ...buildEvictionCommands(state, id, reason, now(), place),
   ])
   // `recheck` returns how many connections it has closed, but the membership watcher may have closed some first. So the

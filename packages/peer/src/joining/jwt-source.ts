@@ -6,6 +6,7 @@ import type { JoinOptions } from '@leastwise/swarm/node'
 import {
   JOIN_RULE_NAME_PATTERN,
   joinAudienceOf,
+  listAudienceForms,
   MAX_JOIN_JWT_BYTES,
   quoteClaim,
   readUnverifiedClaims,
@@ -92,7 +93,7 @@ function validateJwt(given: unknown, audience: string): string {
     throw unusableJwtError(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
   const claims = readUnverifiedClaims(jwt)
   if (claims === null) throw unusableJwtError('this is something other than a signed JWT; give one')
-  if (![claims['aud']].flat().includes(audience))
+  if (!listAudienceForms(audience, claims).some((form) => [claims['aud']].flat().includes(form)))
     throw unusableJwtError(
       `the JWT is for another audience, ${quoteClaim(claims['aud'])}; ask the issuer for the audience ${audience}`,
     )

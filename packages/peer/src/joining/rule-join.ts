@@ -19,6 +19,15 @@ export type IdentityStanding = 'lost' | 'member' | 'other-rule' | 'removed'
 /** Returns the audience that the JWT of a joining worker must have. */
 export const joinAudienceOf = (clusterId: string): string => `leastwise:${clusterId}`
 
+/**
+ * Returns the forms in which a JWT may name the audience. Microsoft Entra issues JWTs only for registered URIs, such as
+ * `api://TENANT/NAME`. Both forms name the cluster, so no JWT for another service fits.
+ */
+export function listAudienceForms(audience: string, claims: unknown): string[] {
+  const tenant = readClaim(claims, 'tid')
+  return typeof tenant === 'string' ? [audience, `api://${tenant}/${audience.replace(':', '-')}`] : [audience]
+}
+
 /** Returns the public half of a join token, which is the digest of the cluster's root. */
 export const rootDigestOfToken = (token: string): string => token.split('-')[2] ?? ''
 

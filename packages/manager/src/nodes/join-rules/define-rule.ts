@@ -40,6 +40,13 @@ const OWNER_IDENTIFYING_CLAIMS = [
   'oidc.circleci.com/project-id',
   // Microsoft Entra
   'oid',
+  'xms_mirid',
+  // Google Compute Engine
+  'google.compute_engine.project_id',
+  'google.compute_engine.project_number',
+  // AWS
+  'https://sts.amazonaws.com/.aws_account',
+  'https://sts.amazonaws.com/.org_id',
 ]
 
 const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
@@ -148,6 +155,8 @@ export function buildJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
     throw usageError('every manager reads the CA file and the token file of the issuer; give absolute paths')
   if (keys !== undefined && files.length > 0)
     throw usageError('a rule with keys fetches none; leave out the CA file and the token file')
+  if (rule.reusableJwts === true && (rule.operator === true || rule.kubernetes !== undefined))
+    throw usageError('the JWTs of operators and of pods are never reusable; leave that option out')
   const labels = parseNodeLabels(rule.labels)
   return {
     name,
@@ -158,6 +167,7 @@ export function buildJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
     ...operatorFieldsOf(rule),
     ...(zone === undefined ? {} : { zone: parseZone(zone) }),
     ...(labels === undefined ? {} : { labels }),
+    ...(rule.reusableJwts === true ? { reusableJwts: true } : {}),
     ...(keys === undefined ? {} : { keys: normalizeJwks(keys) }),
     ...(caFile === undefined ? {} : { caFile }),
     ...(tokenFile === undefined ? {} : { tokenFile }),

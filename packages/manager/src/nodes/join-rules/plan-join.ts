@@ -19,6 +19,7 @@ import {
   checkEvictionListHasRoom,
 } from '../temporary/departure.ts'
 import { JoinRefusal } from './refusal.ts'
+import { checkSubjectNotBanned } from './reusable-jwts.ts'
 import { wasRemovedAutomatically } from './standing.ts'
 import type { VerifiedJwt } from './verify-jwt.ts'
 
@@ -65,7 +66,11 @@ const isOfSameWorker = (record: { readonly secretHash?: string } | null, { secre
  * which the new node replaces, or null.
  */
 function checkInstance(state: ClusterState, request: RuleJoinRequest): string | null {
-  const { jwt, admission, awayMsOf } = request
+  const { rule, jwt, admission, awayMsOf } = request
+  if (rule.reusableJwts && !jwt.isPod) {
+    checkSubjectNotBanned(state, rule, jwt)
+    return null
+  }
   const known = lookUpEntry(state.joinRules.instances, jwt.instance)
   if (known === null) return null
   const { nodeId } = known

@@ -1,9 +1,17 @@
 import { createHash } from 'node:crypto'
-import { MAX_JOIN_JWT_BYTES, podUidOf, quoteClaim, readClaim, readUnverifiedClaims } from '@leastwise/peer'
+import {
+  listAudienceForms,
+  MAX_JOIN_JWT_BYTES,
+  podUidOf,
+  quoteClaim,
+  readClaim,
+  readUnverifiedClaims,
+} from '@leastwise/peer'
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from 'jose'
-import { type JoinRule, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/join-rules.ts'
+import { type JoinRule, MAX_ISSUER_CLOCK_AHEAD_MS, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/join-rules.ts'
 import { checkGitHubEvent } from './github-events.ts'
 import { createJwtKeyResolver } from './issuer-keys.ts'
+import { checkClaims, describeDifference } from './match-claims.ts'
 import { JoinRefusal } from './refusal.ts'
 
 /** The data that is taken from a verified JWT. */
@@ -20,8 +28,9 @@ export interface VerifiedJwt {
   readonly issuedAt: number
 }
 
-// Limit (Join rules): lead of the issuer's clock | $ | `JOIN_JWT_REJECTED`
-const MAX_ISSUER_CLOCK_AHEAD_MS = 60_000
+/** A JWT of Azure lasts 24 hours, and its `iat` is 5 minutes in the past. */
+// Limit (Join rules): further lifetime of a JWT, if the rule has `reusableJwts` | $ | `JOIN_JWT_REJECTED`
+const REUSABLE_JWT_EXTRA_MS = 600_000
 const JWT_SUBJECT_PATTERN = /^\P{C}{1,1024}$/u
 
 const jwtExpiredRefusal = (): JoinRefusal => new JoinRefusal('expired', 'the JWT has expired')
@@ -61,12 +70,6 @@ async function verifyWithAnyKey(jwt: string, find: JWTVerifyGetKey, options: JWT
   }
 }
 
-const describeDifference = (name: string, value: unknown, wanted: string): string =>
-  `the claim ${name} of the JWT is ${quoteClaim(value)}, and the rule needs ${quoteClaim(wanted)}`
-
-const claimEquals = (value: unknown, wanted: string): boolean =>
-  (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') && String(value) === wanted
-
 function identifyJoinInstance(
   jwt: string,
   payload: JWTPayload,
@@ -103,7 +106,7 @@ export function createJwtVerifier(now: () => number) {
     finders.set(rule, find)
     const payload = await verifyWithAnyKey(jwt, find, {
       issuer: rule.issuer,
-      audience,
+      audience: listAudienceForms(audience, unverified),
       algorithms: ['RS256', 'ES256'],
       requiredClaims: ['sub', 'iat', 'exp'],
       currentDate: new Date(now()),
@@ -115,12 +118,11 @@ export function createJwtVerifier(now: () => number) {
     const issuedAt = Math.floor(iat * 1000)
     if (exp * 1000 <= now()) throw jwtExpiredRefusal()
     if (issuedAt > now() + MAX_ISSUER_CLOCK_AHEAD_MS) throw jwtNotYetValidRefusal()
-    if (exp * 1000 - issuedAt > MAX_JWT_LIFETIME_MS) throw new JoinRefusal('lifetime', 'the JWT lasts more than a day')
+    if (exp * 1000 - issuedAt > MAX_JWT_LIFETIME_MS + (rule.reusableJwts ? REUSABLE_JWT_EXTRA_MS : 0))
+      throw new JoinRefusal('lifetime', 'the JWT lasts more than a day; a rule for Azure needs --reusable-jwts')
     if (typeof subject !== 'string' || !JWT_SUBJECT_PATTERN.test(subject))
       throw new JoinRefusal('malformed', 'the JWT has no valid claim sub')
-    for (const [name, wanted] of Object.entries(rule.claims))
-      if (!claimEquals(readClaim(payload, name), wanted))
-        throw new JoinRefusal('claims', describeDifference(name, readClaim(payload, name), wanted))
+    checkClaims(payload, rule.claims)
     checkGitHubEvent(rule, payload['event_name'])
     return { subject, issuedAt, ...identifyJoinInstance(jwt, payload, subject) }
   }

@@ -27,6 +27,8 @@ export interface JoinRule {
   readonly tokenFile?: string
   /** Set if the rule refuses GitHub jobs that a stranger can start. A rule that release 0.3 has stored lacks it. */
   readonly checksGitHubEvent?: true
+  /** Set if one JWT may join several times. */
+  readonly reusableJwts?: true
   readonly createdAt: number
 }
 
@@ -49,7 +51,10 @@ export interface JoinRuleNode {
  * is kept after the node and the rule are removed, so that no JWT is used twice.
  */
 export interface JoinInstance {
-  /** A hash of the issuer together with the pod's uid, the `jti`, or else the whole content of the JWT. */
+  /**
+   * A hash of the issuer together with the pod's uid, the `jti`, or else the whole content of the JWT. With
+   * `reusableJwts`, the removal of a node adds a record for its rule and subject.
+   */
   readonly id: string
   /** The last node that has used this pod or `jti`. The node may have been removed since then. */
   readonly nodeId: string
@@ -96,8 +101,13 @@ export type JoinRuleCommand =
 
 export const JOIN_RULES_GENERATION = 3
 
+const REUSABLE_JWTS_GENERATION = 5
+
 /** The first generation whose managers know `checksGitHubEvent`. An older manager would ignore that field. */
 export const GITHUB_EVENT_CHECK_GENERATION = 4
+
+// Limit (Join rules): lead of the issuer's clock | $ | `JOIN_JWT_REJECTED`
+export const MAX_ISSUER_CLOCK_AHEAD_MS = 60_000
 
 // Limit (Join rules): time from `iat` to `exp` of a JWT | $ | `JOIN_JWT_REJECTED`
 export const MAX_JWT_LIFETIME_MS = 86_400_000
@@ -259,6 +269,7 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
         Math.max(
           rule.checksGitHubEvent ? GITHUB_EVENT_CHECK_GENERATION : JOIN_RULES_GENERATION,
           rule.operator ? RIGHTS_GENERATION : 1,
+          rule.reusableJwts ? REUSABLE_JWTS_GENERATION : 1,
           rule.labels ? NODE_LABELS_GENERATION : 1,
         ),
     },
