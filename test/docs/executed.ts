@@ -71,6 +71,7 @@ export const RUN_IN_ORDER: Readonly<Record<string, readonly Program[]>> = {
   'docs/guides/secret-updates.md': [],
   'docs/guides/secrets.md': [],
   'docs/guides/sources.md': ['vault', 'age', 'openssl'],
+  'docs/guides/service-identity.md': ['initdb', 'psql', 'openssl'],
   'docs/guides/spiffe.md': ['jq', 'openssl'],
   'docs/guides/task-identity.md': ['initdb', 'psql', 'openssl', 'nginx', 'curl'],
   'docs/guides/task-jwt.md': ['vault', 'nginx', 'openssl'],
