@@ -47,7 +47,7 @@ describe('a rule with reusable JWTs', () => {
     const exp = Math.floor(bed.now() / 1000) + 86_700
     const [used, unused, ofOther] = [jwtWith({ exp }), jwtWith({ exp }), jwtWith({ exp, sub: 'other' })]
     const [removed, kept] = [await open('a', () => used), await open('b', () => used)]
-    await manager.nodes.evict(removed.id)
+    await manager.as({ name: 'builder', zone: 'ci' }).nodes.evict(removed.id)
     await bed.advance(130 * MINUTE_MS)
     expect([await removed.closed, workers()]).toEqual(['evicted', [kept.id]])
     for (const jwt of [used, unused]) expect(await refusalOf(() => jwt)).toBe('banned')

@@ -14,7 +14,7 @@ const banIdOf = ({ name, createdAt }: JoinRule, subject: string): string =>
 /**
  * Bans all JWTs that the subject of a removed node has got so far. Otherwise the node could join again with its
  * reusable JWT. The ban is forgotten when those JWTs have expired. It covers only the rules of the node's zone, because
- * the operator of a zone can make a rule with any issuer.
+ * the operator of one zone must not block another.
  */
 export function buildBanSubjectCommands(
   { joinRules }: ClusterState,

@@ -96,7 +96,10 @@ const RULES: { readonly [Part in StatePartName]?: (view: CommitView, command: Co
     command.type === 'note-time' || (command.type === 'end' && ownsNode(view, command.nodeId)),
   drains: (view, { nodeId }) => ownsNode(view, nodeId),
   membership: (view, command) => command.type === 'evict' && ownsNode(view, command.nodeId),
-  joinRules: (view, command) => command.type === 'ban' && ownsNode(view, command.nodeId),
+  // The removal of a node bans its pod or its reusable JWTs.
+  joinRules: (view, command) =>
+    (command.type === 'ban' && ownsNode(view, command.nodeId)) ||
+    (command.type === 'use-instance' && ownsNode(view, command.instance.nodeId)),
   recoveries: (view, command) => command.type === 'forget-recovery' && ownsNode(view, command.nodeId),
 }
 
