@@ -25,6 +25,7 @@ export const MAIN_CALLS = {
     ['http.fetch', 'NodeHttp.fetch'],
     ['http.peerOf', 'RequestVerifier.peerOf'],
     ['tls.serve', 'ServiceTls.serve'],
+    ['agent.identity', 'Agent.identity'],
   ],
   'Store and read secrets': [
     ['manager.secrets.create', 'SecretMethods.create'],

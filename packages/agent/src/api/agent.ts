@@ -42,6 +42,23 @@ export interface Agent extends AsyncDisposable {
    * to PostgreSQL, Vault or a cloud without a password.
    *
    * @throws `IDENTITY_NOT_GRANTED`, `MANAGER_UNREACHABLE`, `MANAGER_TOO_OLD`
+   *
+   * @example
+   * ```ts
+   * import { openManager } from 'leastwise'
+   * import { openAgent } from 'leastwise/agent'
+   *
+   * const manager = await openManager({ directory: 'manager', listen: '127.0.0.1:0', trustDomain: 'prod.example' })
+   * await manager.identities.grant({ service: 'shop', zone: 'api' })
+   * const { token } = await manager.tokens.create({ role: 'worker', zone: 'api' })
+   * const agent = await openAgent({ directory: 'agent', managers: [manager.address], token })
+   *
+   * const shop = await agent.identity('shop')
+   * assert.equal(shop.spiffeId, 'spiffe://prod.example/zone/api/service/shop')
+   * assert.match(shop.tls().cert, /BEGIN CERTIFICATE/)
+   * await agent.close()
+   * await manager.close()
+   * ```
    */
   readonly identity: (service: string) => Promise<ServiceIdentity>
   /**
