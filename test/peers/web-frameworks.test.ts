@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
 import { join, resolve } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { openNode } from '@leastwise/cluster'
 import { connectManager } from '@leastwise/cluster/operator'
 import { io } from 'socket.io-client'
@@ -115,6 +116,15 @@ describePeer('the recipes of the guide on web frameworks', needs('setpriv'), () 
       expect(await stopped).toBe(0)
     },
   )
+
+  it.each(['express.mjs', 'other.mjs'])('%s accepts a proven body that is compressed with gzip', async (file) => {
+    const { origin, joinHere } = await startRecipe(file)
+    await using agent = await joinHere()
+    const headers = { ...JSON_TYPE, 'content-encoding': 'gzip' }
+    const body = new Uint8Array(gzipSync('{"state":"done"}'))
+    const response = await agent.http.fetch(`${origin}/api/jobs`, { method: 'POST', headers, body })
+    expect(await response.json()).toEqual({ from: agent.id, state: 'done' })
+  })
 
   const refusalOfWebSocket = async (origin: string): Promise<unknown> => (await once(new WebSocket(origin), 'error'))[0]
   const refusalOfSocketIo = async (origin: string): Promise<unknown> => {
