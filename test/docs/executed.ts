@@ -46,8 +46,12 @@ export const EXECUTED_WITH_PEERS: readonly string[] = [
   'docs/blocks/stores.md',
   'docs/guides/containers.md',
   'docs/guides/image-trust.md',
+  'docs/guides/nestjs.md',
+  'docs/guides/nextjs.md',
   'docs/guides/shared-token.md',
   'docs/guides/web-frameworks.md',
+  'docs/operations/docker.md',
+  'docs/operations/kubernetes.md',
 ]
 
 /** The pages whose files and commands `test/peers/manual-*.test.ts` run in order, each with the programs that it needs. */

@@ -37,7 +37,7 @@ function writePackage(directory: string): void {
 }
 
 /** `launcher` is the command that starts bash, such as `unshare` with its flags. */
-export function openPageShell(launcher: readonly string[] = []): PageShell {
+export function openPageShell(launcher: readonly string[] = [], commandLimitMs = COMMAND_LIMIT_MS): PageShell {
   const scratch = mkdtempSync(join(tmpdir(), 'lw-'))
   writePackage(join(scratch, 'leastwise'))
   const [program, ...args] = [...launcher, 'bash', '--norc']
@@ -61,7 +61,7 @@ export function openPageShell(launcher: readonly string[] = []): PageShell {
       const log = join(scratch, `${count}.log`)
       writeFileSync(log, '')
       child.stdin.write(`code=0; {\n${command}\n} >> ${log} 2>&1 < /dev/null; echo $code\n`)
-      const answer = await Promise.race([answers.next(), pause(COMMAND_LIMIT_MS, null, { ref: false })])
+      const answer = await Promise.race([answers.next(), pause(commandLimitMs, null, { ref: false })])
       return { code: answer?.done === false ? Number(answer.value) : null, printed: () => readFileSync(log, 'utf8') }
     },
     [Symbol.asyncDispose]: async () => {
