@@ -45,7 +45,7 @@ const PACKAGES = {
 } as const
 
 /** Those that Debian has not; conda-forge has them. */
-const ELSEWHERE = ['cosign', 'kube-apiserver', 'traefik', 'vault'] as const
+const ELSEWHERE = ['cosign', 'kube-apiserver', 'kubectl', 'traefik', 'vault'] as const
 
 export type Program = keyof typeof PACKAGES | (typeof ELSEWHERE)[number]
 export type Need = Program | 'root'

@@ -1,0 +1,8 @@
+// The health check. It passes if the manager of this container is unlocked, and reaches its log.
+import { connectManager } from 'leastwise/operator'
+
+const manager = await connectManager({ directory: process.env.LEASTWISE_DATA })
+const { state, conditions = [] } = await manager.status()
+const result = conditions.find(({ kind }) => kind === 'log-unreachable')?.kind ?? state
+console.log(result)
+process.exit(result === 'ready' ? 0 : 1)
