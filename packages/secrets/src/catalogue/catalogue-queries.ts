@@ -99,8 +99,18 @@ export function secretVersions(state: SecretCatalogueState, id: string): readonl
   const secret = partsOf(state).secrets.get(id)
   if (secret === undefined) return []
   return secret.values.versions.toReversed().map((one) => {
-    const { value: _, withdrawn: _withdrawn, at, ...facts } = one
-    return { ...facts, state: versionState(secret.values, one), createdAt: at }
+    // Each update lists all versions. A spread would be several times slower than these assignments.
+    const { valueVersion, sizeBytes, at: createdAt, from, expiresAt, retiredAt } = one
+    const version: { -readonly [Key in keyof SecretVersion]: SecretVersion[Key] } = {
+      valueVersion,
+      sizeBytes,
+      state: versionState(secret.values, one),
+      createdAt,
+    }
+    if (from !== undefined) version.from = from
+    if (expiresAt !== undefined) version.expiresAt = expiresAt
+    if (retiredAt !== undefined) version.retiredAt = retiredAt
+    return version
   })
 }
 

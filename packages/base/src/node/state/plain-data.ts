@@ -64,7 +64,11 @@ function isJson(value: unknown): boolean {
   return true
 }
 
-const stringifyTagged = (value: unknown): string => JSON.stringify(isJson(value) ? value : toJson(value))
+const withTags = (value: unknown): unknown => (isJson(value) ? value : toJson(value))
+
+/** In a list of events, only those that need tags are copied. */
+const stringifyTagged = (value: unknown): string =>
+  JSON.stringify(Array.isArray(value) ? value.map(withTags) : withTags(value))
 
 /** The error class of a package that stores plain data. */
 export type RecordErrorClass = ErrorClass<'JOURNAL_UNREADABLE'>
