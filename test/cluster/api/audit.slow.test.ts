@@ -69,6 +69,31 @@ describe('the audit trail', () => {
     expect(await readRecords(manager)).toEqual(before)
   })
 
+  it('tells the new version of a secret from the retired one, and has its range in the metrics', async () => {
+    const { manager } = await startCluster()
+    await manager.secrets.create({ name: 'db', value: 'one' })
+    await manager.secrets.update('db', 'two', { keep: 0 })
+    expect(await readRecords(manager, { last: 1 })).toMatchObject([{ targets: [{ version: 2, retired: 1 }] }])
+    expect(manager.metrics().match(/^.*"audit".*$/gm)).toEqual([
+      'leastwise_records_first{of="audit"} 1',
+      'leastwise_records_last{of="audit"} 3',
+    ])
+  })
+
+  it('records the tasks of a named user, and its reads of their output', async () => {
+    const { manager, join } = await startCluster()
+    const { node } = await join('node')
+    node.run('report', () => undefined)
+    const { tasks } = manager.as({ name: 'team', zone: 'web' })
+    const { id } = await tasks.create({ handler: 'report', zone: 'web' }, { readyWithinMs: 30_000 })
+    await tasks.ended(id)
+    await tasks.output(id)[Symbol.asyncIterator]().next()
+    expect((await readRecords(manager, { after: 3 })).map(summarize)).toEqual([
+      `team task/run ${id}`,
+      `team task/logs ${id}`,
+    ])
+  })
+
   it('says how each node has joined and left, also when the node is gone', async () => {
     const { manager, bed, join, open, pod } = await startCluster()
     const { node, tokenId } = await join('node')
@@ -147,4 +172,11 @@ it('reports refused reads of secrets, and a node cannot flood the events or the 
   expect(refusalsOf(noisy.id)).toHaveLength(16)
   expect(refusalsOf(quiet.id)).toMatchObject([{ secret: 'db', code: 'SECRET_NOT_GRANTED' }])
   expect(await readRecords(manager)).toEqual(before)
+})
+
+it('records a setting from the options of a manager, and emits no event before ready', async () => {
+  await using bed = createTestbed()
+  const manager = await bed.openManager({ ...MANAGER, trustDomain: 'example.org' })
+  expect((await readRecords(manager)).map(summarize)).toEqual(['manager cluster/update trustDomain'])
+  expect((await manager.events().next()).value).toMatchObject({ event: 'ready' })
 })

@@ -151,6 +151,10 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
       'The keys for tasks were on a disk before autolock was on. A copy of that disk can log in as any task.',
       ['Replace the keys.', command`oidc rotate --all`],
     ],
+    'audit-paused': [
+      html`The audit trail records nothing while a manager or replica runs an older release: ${nodes}`,
+      'Update all managers and replicas.',
+    ],
     'join-rules-open': [
       html`A stranger can start GitHub jobs that these join rules admit: ${listed(some)}`,
       [

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import type { Clock } from '@leastwise/base'
-import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
+import { type AnnounceManagerEvent, errorCodeOf, updateSettings } from '@leastwise/contract'
 import { nodeOf, parseClusterId } from '@leastwise/identity'
 import { connectExternalCa } from '@leastwise/identity/node'
 import { createCertificateIssuing } from '../ca/issuing/issuing.ts'
@@ -12,7 +12,6 @@ import { loadLastSeenRecords } from '../nodes/last-seen.ts'
 import type { ExternalRootKeyAccess, RootSigner } from '../ports/root-signer.ts'
 import type { ManagerSettings } from '../settings/manager-settings.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
-import { announceChanges } from '../state/audit/announce-changes.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import { createPresenceTracker } from '../state/presence-tracker.ts'
@@ -54,7 +53,6 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     },
   })
   announceRemovalsAndTaskEnds(store, announce)
-  announceChanges(store, announce)
   let held = { by: keys.identity(), validity: certificateValidityOf(keys.identity()) }
   const certificate = () => {
     const by = keys.identity()
@@ -76,7 +74,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   if (trustDomain !== null)
     await store.commit(() => [
       { part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } },
-      buildAuditCommand({ kind: 'manager' }, 'cluster/update', now()),
+      buildAuditCommand({ kind: 'manager' }, updateSettings.path, now()),
     ])
   if (settings.issuer !== undefined) await configureJwtIssuer({ store, engine, now }, settings.issuer)
   checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })

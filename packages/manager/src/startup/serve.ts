@@ -15,6 +15,7 @@ import { listenOnAddress } from '../server/listen.ts'
 import { createHttpAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
 import { createServiceReconciler } from '../services/service-reconciler.ts'
+import { announceChanges } from '../state/audit/announce-changes.ts'
 import type { UnlockedManager } from '../stores/disk/unlock-manager.ts'
 import { createClusterTaskOutputReader } from '../tasks/cluster-output.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
@@ -105,6 +106,8 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     return endpoint.server
   }
   tunnels?.serve('operators', operatorServer())
+  // The changes of the start get no event, because scripts expect `ready` as the first one.
+  announceChanges(store, announce)
   return {
     clusterId,
     nodeId,

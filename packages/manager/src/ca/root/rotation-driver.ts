@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
-import { errorCodeOf } from '@leastwise/contract'
+import { errorCodeOf, evictNode } from '@leastwise/contract'
 import {
   clusterAuthority,
   countBehind,
@@ -172,7 +172,7 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
             isLogShared: engine.kind === 'etcd',
           }),
         ),
-        buildAuditCommand({ kind: 'manager' }, 'node/rm', now()),
+        buildAuditCommand({ kind: 'manager' }, evictNode.path, now()),
       ])
     if (due.length > 0) recheck()
     await askNext()

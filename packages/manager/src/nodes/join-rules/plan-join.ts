@@ -1,5 +1,5 @@
 import { lookUpEntry, valuesOfMap } from '@leastwise/base'
-import { JOIN_RULE_NODE_REMOVE_AFTER_MS } from '@leastwise/contract'
+import { evictNode, JOIN_RULE_NODE_REMOVE_AFTER_MS } from '@leastwise/contract'
 import { type MembershipCommand, type NodeRecord, nodeOf, parseZone } from '@leastwise/identity'
 import { inspectSecret } from '@leastwise/secrets'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
@@ -167,7 +167,7 @@ export function planJoinByRule(
     nodeId,
     commands: [
       ...removals,
-      buildAuditCommand({ kind: 'manager' }, 'node/rm', admission.now),
+      buildAuditCommand({ kind: 'manager' }, evictNode.path, admission.now),
       { part: 'membership', command: { type: 'admit', ...admission, ...terms } },
       buildSetLabelsCommand('nodes', nodeId, rule.labels),
       { part: 'joinRules', command: { type: 'add-node', node } },

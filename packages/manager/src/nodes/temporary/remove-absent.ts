@@ -1,4 +1,4 @@
-import { type Job, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
+import { evictNode, type Job, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
@@ -42,7 +42,7 @@ async function commitAbsenceChanges(
       ...batch
         .filter((nodeId) => presence.isCurrent() && isStillAway(nodeId))
         .flatMap((nodeId) => buildNodeRemovalCommands(state, nodeId, AUTOMATIC_REMOVAL_REASONS.away, clock.now())),
-      buildAuditCommand({ kind: 'manager' }, 'node/rm', clock.now()),
+      buildAuditCommand({ kind: 'manager' }, evictNode.path, clock.now()),
     ])
   for (const batch of inBatches(toSave, ABSENCES_PER_LOG_ENTRY))
     await store.commit(({ membership }) => {

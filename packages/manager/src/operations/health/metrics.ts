@@ -22,6 +22,8 @@ interface MetricSample {
   readonly labels?: Readonly<Record<string, string | undefined>>
 }
 
+const HISTORIES = ['audit', 'receipts'] as const
+
 const escapeLabelValue = (word: string): string => word.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
 
 const formatSample = (name: string, { value, labels = {} }: MetricSample): string => {
@@ -153,6 +155,18 @@ export function formatMetrics(context: OperationContext): string {
       'root_rotation_remaining_nodes',
       'Nodes that have yet to come over to the next root.',
       phase === 'idle' ? 0 : remaining,
+    ),
+    formatMetric(
+      'gauge',
+      'records_first',
+      'The number of the oldest audit record or receipt that is kept.',
+      HISTORIES.map((of) => ({ value: state[of].first, labels: { of } })),
+    ),
+    formatMetric(
+      'gauge',
+      'records_last',
+      'The number of the newest audit record or receipt.',
+      HISTORIES.map((of) => ({ value: state[of].next - 1, labels: { of } })),
     ),
     formatMetric('gauge', 'stored_bytes', 'What secrets and tasks take in the log.', state.storedBytes),
     formatMetric('gauge', 'stored_limit_bytes', 'What they may take.', MAX_STORED_BYTES),

@@ -7,6 +7,7 @@ import { hasDuplicatedIdentity } from '../../nodes/duplicated-identity.ts'
 import { admitsJobsOfStrangers } from '../../nodes/join-rules/github-events.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { AUDIT_GENERATION } from '../../state/parts/audit-trail.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { isSecretRotating } from '../../state/parts/secret-steps.ts'
 import { countActiveTasksOnNode, hasTaskEnded, hasTaskStarted, tasksOnNode } from '../../state/parts/task-list.ts'
@@ -146,6 +147,10 @@ export function listStateWarnings(
     ...createWarningIfAny(
       'join-rules-open',
       [...valuesOfMap(state.joinRules.rules)].filter(admitsJobsOfStrangers).map(({ name }) => name),
+    ),
+    ...createWarningIfAny(
+      'audit-paused',
+      [...state.managers].flatMap(([id, { reads }]) => (reads < AUDIT_GENERATION ? id : [])),
     ),
     ...createWarningIfAny('nodes-waiting', late ?? []),
     ...createWarningIfAny(

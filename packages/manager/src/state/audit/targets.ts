@@ -44,8 +44,9 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
         zones: event.zones?.join(','),
         services: event.services?.join(','),
       }
-    if (!('id' in event)) return null
-    return { ...secret(event.id, states), version: 'valueVersion' in event ? event.valueVersion : undefined }
+    if (event.type === 'value-updated') return { ...secret(event.id, states), version: event.valueVersion }
+    if (event.type === 'version-retired') return { ...secret(event.id, states), retired: event.valueVersion }
+    return 'id' in event ? secret(event.id, states) : null
   },
   sealed: (event, states) => secret(event.secretId, states),
   grants: (event, states) =>

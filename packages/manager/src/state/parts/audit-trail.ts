@@ -89,11 +89,12 @@ export function* listAuditRecords(
   const parse = (all: readonly string[], start: number): readonly AuditRecord[] =>
     all.slice(Math.max(0, after + 1 - start)).map((line) => JSON.parse(line) as AuditRecord)
   let start = first
-  for (const page of pages) {
+  const firstLine = next - lines.length
+  for (const page of after + 1 < firstLine ? pages : []) {
     if (start + page.count > after + 1) yield* parse(readPage(page), start)
     start += page.count
   }
-  yield* parse(lines, next - lines.length)
+  yield* parse(lines, firstLine)
 }
 
 export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {

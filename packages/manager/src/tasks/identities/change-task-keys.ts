@@ -1,7 +1,7 @@
 import { generateKeyPair, type JsonWebKey, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { createNotifier } from '@leastwise/base'
-import { ClusterError, errorCodeOf, type Job, parseTaskIdentity } from '@leastwise/contract'
+import { ClusterError, errorCodeOf, type Job, parseTaskIdentity, updateSettings } from '@leastwise/contract'
 import { selfSignedRoot, type TrustDomain } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import type { ManagerComponents } from '../../ports/components.ts'
@@ -152,7 +152,7 @@ export async function configureJwtIssuer(parts: TaskKeyDependencies, issuer: str
   requireTrustDomain(parts.store.state())
   await parts.store.commit(() => [
     { part: 'taskKeys', command: { type: 'set-issuer', issuer } },
-    buildAuditCommand({ kind: 'manager' }, 'cluster/update', parts.now()),
+    buildAuditCommand({ kind: 'manager' }, updateSettings.path, parts.now()),
   ])
   // Only the first keys are created here. Withdrawn keys are replaced by a background job.
   if (parts.store.state().taskKeys.sequence === 0 && parts.engine.isPrivate(parts.store.state().membership))
