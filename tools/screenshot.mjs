@@ -4,13 +4,16 @@
 //   npm run screenshot         write the README's picture
 //   npm run screenshot -- DIR  write every view into DIR: light and dark, wide and on a phone
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { createIdentityFile } from '@leastwise/cluster/operator'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { createConsole } from '@leastwise/console'
 import { chromium } from 'playwright-core'
 
+const identities = mkdtempSync(join(tmpdir(), 'leastwise-'))
 const README_PICTURE = resolve(import.meta.dirname, '../docs/operations/console.webp')
 const DAY_MS = 86_400_000
 const ZONES = [
@@ -58,7 +61,10 @@ async function openFleet(bed) {
     await tasks.ended((await tasks.create({ zone: 'batch', handler: 'report', spec: { fails }, secrets: db })).id)
   await tokens.create({ role: 'worker', zone: 'batch', uses: 20, lifetimeMs: 7 * DAY_MS, labels: { gpu: 'l4' } })
   await joinRules.create({ name: 'ci', issuer: 'https://issuer.example', kubernetes: 'ci/runner', zone: 'ci' })
-  await manager.nodes.drain(nodes.get('web-12').id)
+  const rights = { admin: {}, console: { readOnly: true }, 'team-web': { zone: 'web' } }
+  for (const [name, limit] of Object.entries(rights))
+    await manager.operators.issue({ name, csr: await createIdentityFile(join(identities, name)), ...limit })
+  await manager.as({ name: 'team-web', zone: 'web' }).nodes.drain(nodes.get('web-12').id)
   await nodes.get('batch-07').close()
   await bed.advance(600_000)
   return manager
@@ -89,9 +95,10 @@ try {
     const { data } = await session.send('Page.captureScreenshot', { format: 'webp', quality: 85 })
     writeFileSync(README_PICTURE, data, 'base64')
   } else {
-    const [{ nodeId }] = manager.tasks.list({ state: 'failed' })
+    const [{ id, nodeId }] = manager.tasks.list({ state: 'failed' })
     const routes = { overview: '', node: `nodes/${nodeId}`, secret: 'secrets/db-password', service: 'services/shop' }
-    for (const list of ['nodes', 'secrets', 'services', 'tasks', 'tokens']) routes[list] = list
+    routes.task = `tasks/${id}`
+    for (const list of ['nodes', 'secrets', 'services', 'tasks', 'tokens', 'operators', 'audit']) routes[list] = list
     for (const [name, route] of Object.entries(routes))
       for (const width of [1280, 375])
         for (const scheme of ['light', 'dark']) {
@@ -103,4 +110,5 @@ try {
   await browser.close()
   server.close()
   await bed.close()
+  rmSync(identities, { recursive: true })
 }

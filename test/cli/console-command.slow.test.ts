@@ -65,7 +65,7 @@ describe('leastwise console', () => {
 
   it('limits its cookie to a random path, which it tells to nobody without the key', async () => {
     const { link, setCookie, cookie, nodes } = await logIn()
-    expect(setCookie).toBe(`${cookie}; Path=${link.pathname.slice(0, -1)}; HttpOnly; SameSite=Strict`)
+    expect(setCookie).toBe(`${cookie}; Path=${link.pathname.slice(0, -1)}; HttpOnly; SameSite=Lax`)
     const refused = [
       await get(link.origin),
       await get(nodes),

@@ -14,7 +14,7 @@ beforeAll(async () => {
 })
 afterAll(bed.close)
 
-const ROUTES = ['', '/', '/nodes', '/secrets', '/services', '/tasks', '/tokens']
+const ROUTES = ['', '/', '/nodes', '/secrets', '/services', '/tasks', '/tokens', '/operators', '/audit']
 const allow = (): boolean => true
 const request = (path: string, init?: RequestInit): Request => new Request(`http://app.invalid${path}`, init)
 

@@ -28,3 +28,7 @@ export function createPageReader(manager: ConsoleManager, now = Date.now): (rout
     return { status: response.status, html, text: textOf(html), rows }
   }
 }
+
+/** Returns where the links of a page lead, as a browser at `url` resolves them. */
+export const linksOf = (html: string, url: URL | string): readonly URL[] =>
+  [...html.matchAll(/<a [^>]*href="([^"#]+)"/g)].map(([, link]) => new URL(textOf(link!), url))

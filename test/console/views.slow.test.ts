@@ -8,7 +8,7 @@ import type { describeConditionKinds, describeWarningKinds } from '../../package
 import { CONDITION_KINDS } from '../../packages/contract/src/answers/condition.ts'
 import { until } from '../support/until.ts'
 import { createSealingZone } from '../trust/sealing-support.ts'
-import { createPageReader, type Page } from './page-text.ts'
+import { createPageReader, linksOf, type Page } from './page-text.ts'
 
 const DAY_MS = 86_400_000
 /** No page may show a text that begins with this word. */
@@ -224,9 +224,9 @@ it('shows no value, token, key, argument or result, and changes nothing', async 
     expect(status, route).toBe(200)
     expect(html, route).not.toMatch(new RegExp(`[>\\s=]${HIDDEN}\\b|SWMTKN|-----BEGIN`))
     for (const token of tokens) expect(html).not.toContain(token.slice(-20))
-    for (const [, path] of html.matchAll(/href="(\/[^"?]*)/g)) routes.add(path!)
+    for (const { pathname } of linksOf(html, `http://console.invalid${route}`)) routes.add(pathname)
   }
-  expect(routes.size).toBe(6 + 5 + 1 + 2)
+  expect(routes.size).toBe(8 + 5 + 1 + 2 + manager.tasks.list().length)
   for (const list of ['tasks', 'services']) expect((await read(`/${list}?q=${HIDDEN}`)).rows).toEqual([])
   expect(entries()).toBe(before)
 })

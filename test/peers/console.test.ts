@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
+import { createIdentityFile } from '@leastwise/cluster/operator'
 import axe from 'axe-core'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -54,6 +55,9 @@ async function fillCluster(manager: Manager, sandbox: Sandbox): Promise<Node> {
   })
   const claims = { sub: markup('claim'), [markup('claim-name')]: 'yes' }
   await manager.joinRules.create({ name: 'ci', issuer: markup('issuer'), claims, keys, labels: labels('rule-label') })
+  await manager
+    .as({ name: markup('user') })
+    .operators.issue({ name: 'alice', csr: await createIdentityFile(sandbox.path('alice')) })
   await manager.services.settled('shop')
   await until('a failing service', () => manager.services.inspect('broken').state === 'waiting')
   return node
@@ -117,6 +121,9 @@ describePeer('the console in Chromium', needs('chromium'), () => {
       'services/broken': ['host', 'service-error'],
       'services/image': ['wanted-label'],
       tasks: ['host', 'task-error'],
+      [`tasks/${manager!.tasks.list().find(({ service }) => service === undefined)!.id}`]: ['host', 'task-error'],
+      operators: ['user'],
+      audit: ['user', 'token-label', 'node-label', 'issuer', 'claim'],
       tokens: ['token-label', 'issuer', 'claim', 'claim-name', 'rule-label'],
       [`nodes?${new URLSearchParams({ zone: markup('zone') }).toString()}`]: ['zone'],
       [`tasks?${new URLSearchParams({ q: markup('q'), state: markup('state') }).toString()}`]: [],
@@ -185,6 +192,15 @@ describePeer('the console in Chromium', needs('chromium'), () => {
     await tabTo('db')
     await enter('secrets/db')
     expect(await page.getByRole('heading', { level: 1 }).textContent()).toBe('db')
+  })
+
+  it('can be reloaded after a link on another site has opened it', async () => {
+    const url = String((await sandbox.start(['console', '--data', sandbox.path('manager')]).wait('link'))['url'])
+    const tab = await browser!.newPage()
+    await tab.goto(`data:text/html,<a href="${url}">link</a>`)
+    await tab.click('a')
+    await tab.getByRole('heading', { name: 'Overview' }).waitFor()
+    expect((await tab.reload())?.status()).toBe(200)
   })
 
   it('keeps its cookie from another server on this machine, and the used link from another browser', async () => {

@@ -26,7 +26,7 @@ it("serves the console in Express, with the middleware's request and the path of
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   for (const base of ['/mounted', '/fleet']) {
     const page = await fetch(`${origin}${base}/nodes`, { headers: { 'x-user': 'admin' } })
-    expect(await page.text()).toContain(`href="${base}/nodes/${manager.id}"`)
+    expect(await page.text()).toContain(`href="./nodes/${manager.id}"`)
     expect(await (await fetch(`${origin}${base}/nodes`)).text()).toBe('login')
   }
 })

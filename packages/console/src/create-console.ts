@@ -13,7 +13,10 @@ export interface ConsoleOptions<Incoming = IncomingMessage> {
    * request, or the `Request` of `fetch`. Any result but `true` refuses the request, and so does an exception.
    */
   readonly authorize: (request: Incoming) => Promise<boolean> | boolean
-  /** The path of the pages, such as `/fleet`. The default is the path at which Express has mounted them, or `/`. */
+  /**
+   * The path of the pages as your handler gets it, such as `/fleet`: without a prefix that a proxy or Next.js's
+   * `basePath` removes. The default is the path at which Express has mounted them, or `/`.
+   */
   readonly path?: string
   /** Returns the current time in epoch milliseconds. The default is `Date.now`. With a testbed, give its `now`. */
   readonly now?: () => number
@@ -27,6 +30,8 @@ export interface ConsoleHandler {
 }
 
 const PATH_PATTERN = /^(\/(?!\.\.?(\/|$))[\w.~@%-]+)*\/?$/
+
+const PREFIX_HEADER = 'x-forwarded-prefix'
 
 const TYPES = {
   ...OPTION_TYPES,
@@ -49,12 +54,25 @@ function parseTarget(base: string, target: string): Target | null {
   return { base, route: path.slice(base.length), query: new URLSearchParams(target.slice(path.length)) }
 }
 
+/** Returns the way from a page to the console's root. It is relative, because the browser may see a longer path. */
+function findLinkBase({ headers }: IncomingMessage | Request, { base, route }: Target): string {
+  if (route === '') return `.${base.slice(base.lastIndexOf('/'))}`
+  const depth = route.split('/').length - 2
+  if (depth > 0) return Array.from({ length: depth }, () => '..').join('/')
+  if (base !== '' || route !== '/') return '.'
+  // A proxy may turn both `/fleet` and `/fleet/` into `/`. No relative link is right for both.
+  const prefix: unknown =
+    typeof headers.get === 'function' ? headers.get(PREFIX_HEADER) : Reflect.get(headers, PREFIX_HEADER)
+  return typeof prefix === 'string' && PATH_PATTERN.test(prefix) ? prefix.replace(/\/$/, '') : '.'
+}
+
 /** Whether `server` has another listener that could answer a request. */
 const hasOtherListener = (server: unknown): boolean =>
   ((server as Partial<NodeJS.EventEmitter> | undefined)?.listenerCount?.('request') ?? 0) > 1
 
 /**
- * Creates read-only web pages that show the nodes, secrets, services, tasks and join tokens of a cluster.
+ * Creates read-only web pages that show the nodes, secrets, services, tasks, join tokens, operators and audit trail
+ * of a cluster.
  *
  * @throws TypeError if an option is missing or invalid.
  */
@@ -99,7 +117,12 @@ export function createConsole<Incoming = IncomingMessage>(options: ConsoleOption
     if (!(await isAuthorized(request))) return await renderRefusal(403)
     if (request.method !== 'GET' && request.method !== 'HEAD') return await renderRefusal(405)
     try {
-      return await renderRoute(target.route, { manager, base: target.base, query: target.query, now: now() })
+      return await renderRoute(target.route, {
+        manager,
+        base: findLinkBase(request, target),
+        query: target.query,
+        now: now(),
+      })
     } catch (error) {
       report('The console could not make a page.', error)
       return await renderRefusal(500)

@@ -119,6 +119,10 @@ export interface Task extends Work {
   readonly exitCode: number | null
   readonly message: string
   readonly createdAt: number
+  readonly zone?: string
+  readonly timeoutMs?: number
+  readonly startedAt?: number | null
+  readonly endedAt?: number | null
 }
 
 export interface Service extends Work {
@@ -143,6 +147,7 @@ export interface Token {
   readonly expiresAt: number | null
   readonly uses: number
   readonly maxUses: number | null
+  readonly createdBy?: string
   readonly zone?: string
   readonly labels?: Labels
 }
@@ -156,6 +161,36 @@ export interface JoinRule {
   readonly nodes: number
   readonly maxNodes: number
   readonly warnings?: readonly string[]
+  readonly operator?: true
+  readonly readOnly?: boolean
+  readonly createdBy?: string
+}
+
+export interface Operator {
+  readonly id: string
+  readonly name: string
+  readonly state: string
+  readonly notAfter: number | null
+  readonly zone?: string
+  readonly readOnly?: boolean
+  readonly rule?: string
+  readonly issuedBy?: readonly string[]
+}
+
+export interface AuditTarget {
+  readonly kind: string
+  readonly id?: string | undefined
+  readonly name?: string | undefined
+  readonly [detail: string]: number | string | undefined
+}
+
+export interface AuditRecord {
+  readonly number: number
+  readonly at: number
+  readonly by: { readonly kind: string; readonly id?: string; readonly name?: string }
+  readonly operation: string
+  readonly targets: readonly AuditTarget[]
+  readonly omitted?: number
 }
 
 /** A manager in this process answers at once, and a client of a remote manager answers with a promise. */
@@ -165,19 +200,24 @@ type Answer<Value> = Promise<Value> | Value
 export interface ConsoleManager {
   readonly status: () => Promise<Status>
   readonly nodes: {
-    readonly list: () => Answer<readonly Node[]>
+    readonly list: (filter?: { readonly id?: readonly string[] }) => Answer<readonly Node[]>
     readonly inspect: (id: string) => Answer<Node & { readonly certificatePem?: string }>
     readonly blastRadius: (id: string) => Promise<readonly TheftStep[]>
   }
   readonly secrets: {
-    readonly list: () => Answer<readonly Secret[]>
+    readonly list: (filter?: { readonly name?: readonly string[] }) => Answer<readonly Secret[]>
     readonly inspect: (
       name: string,
     ) => Answer<Secret & { readonly versions: readonly SecretVersion[]; readonly conditions?: readonly Condition[] }>
     readonly explain: (name: string) => Answer<{ readonly readers: readonly Reader[] }>
   }
   readonly tasks: {
-    readonly list: (filter?: { readonly node?: string; readonly secret?: string }) => Answer<readonly Task[]>
+    readonly list: (filter?: {
+      readonly id?: readonly string[]
+      readonly node?: string
+      readonly secret?: string
+    }) => Answer<readonly Task[]>
+    readonly inspect?: (id: string) => Answer<Task>
   }
   readonly services: {
     readonly list: () => Answer<readonly Service[]>
@@ -187,4 +227,6 @@ export interface ConsoleManager {
   }
   readonly tokens: { readonly list: () => Answer<readonly Token[]> }
   readonly joinRules: { readonly list: () => Answer<readonly JoinRule[]> }
+  readonly operators?: { readonly list: () => Answer<readonly Operator[]> }
+  readonly audit?: (range: { readonly after?: number; readonly last?: number }) => AsyncIterable<AuditRecord>
 }

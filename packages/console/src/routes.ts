@@ -1,20 +1,26 @@
 import { asError, errorCodeOf } from '@leastwise/base'
+import { removeDeadLinks } from './dead-links.ts'
 import { type Reply, renderPage, type Section } from './html/document.ts'
 import { html } from './html/markup.ts'
 import { panel } from './html/parts.ts'
 import type { View, ViewContext } from './view.ts'
+import { showAudit } from './views/audit.ts'
 import { showNode } from './views/node.ts'
 import { showNodes } from './views/nodes.ts'
+import { showOperators } from './views/operators.ts'
 import { showOverview } from './views/overview.ts'
 import { showSecret } from './views/secret.ts'
 import { showSecrets } from './views/secrets.ts'
 import { showService, showServices } from './views/services.ts'
+import { showTask } from './views/task.ts'
 import { showTasks } from './views/tasks.ts'
 import { showTokens } from './views/tokens.ts'
 
 interface Route extends Section {
   readonly showAll: (context: ViewContext) => Promise<View>
-  readonly showOne?: (context: ViewContext, name: string) => Promise<View>
+  readonly showOne?: (context: ViewContext, name: string) => Promise<View | undefined>
+  /** The section exists only if the manager has this member. */
+  readonly needs?: 'audit' | 'operators'
 }
 
 const ROUTES: readonly Route[] = [
@@ -22,8 +28,10 @@ const ROUTES: readonly Route[] = [
   { path: 'nodes', label: 'Nodes', showAll: showNodes, showOne: showNode },
   { path: 'secrets', label: 'Secrets', showAll: showSecrets, showOne: showSecret },
   { path: 'services', label: 'Services', showAll: showServices, showOne: showService },
-  { path: 'tasks', label: 'Tasks', showAll: showTasks },
+  { path: 'tasks', label: 'Tasks', showAll: showTasks, showOne: showTask },
   { path: 'tokens', label: 'Joining', showAll: showTokens },
+  { path: 'operators', label: 'Operators', showAll: showOperators, needs: 'operators' },
+  { path: 'audit', label: 'Audit', showAll: showAudit, needs: 'audit' },
 ]
 
 /** A section, and optionally the id or name of one of its items. No id or name has a character that needs escaping. */
@@ -36,12 +44,17 @@ const NOT_FOUND_VIEW = messageView('Not found', 'This page does not exist. Its i
 /** Makes the page of a route. A refusal of the manager becomes a page too. */
 export async function renderRoute(route: string, context: ViewContext): Promise<Reply> {
   const [, path, name] = ROUTE_PATTERN.exec(route) ?? []
-  const found = ROUTES.find((one) => one.path === path)
+  const sections = ROUTES.filter(({ needs }) => needs === undefined || context.manager[needs] !== undefined)
+  const found = sections.find((one) => one.path === path)
   const reply = async (status: number, view: View): Promise<Reply> =>
-    await renderPage(status, view, { ...context, sections: ROUTES, current: found })
+    await renderPage(status, view, { ...context, sections, current: found })
   try {
     const view = await (name === undefined ? found?.showAll(context) : found?.showOne?.(context, name))
-    return await (view === undefined ? reply(404, NOT_FOUND_VIEW) : reply(200, view))
+    if (view === undefined) return await reply(404, NOT_FOUND_VIEW)
+    // The overview names only items of the current status, and has to work while lists get no answer.
+    if (path === '') return await reply(200, view)
+    const content = await removeDeadLinks(context.manager, view.content, name === undefined ? path : undefined)
+    return await reply(200, { ...view, content })
   } catch (error) {
     const code = errorCodeOf(error)
     if (code === null) throw error

@@ -4,7 +4,7 @@ import type { ConsoleManager } from './ports.ts'
 /** The inputs of a view. */
 export interface ViewContext {
   readonly manager: ConsoleManager
-  /** The path of the console, without a final slash. */
+  /** The link from this page to the root of the console, without a final slash. */
   readonly base: string
   readonly query: URLSearchParams
   /** The current time, in epoch milliseconds. */

@@ -46,7 +46,8 @@ export function createConsoleAccess(): ConsoleAccess {
     redeem: (request) => {
       if (request.method !== 'GET' || !isForLoopback(request) || !isSameText(request.url ?? '', link())) return null
       key = createRandomText()
-      return `${cookie}; Path=${path}; HttpOnly; SameSite=Strict`
+      // With `Strict`, a browser withholds the cookie at each reload of a page that a link on another site has opened.
+      return `${cookie}; Path=${path}; HttpOnly; SameSite=Lax`
     },
     hasCookie: (request) =>
       isForLoopback(request) && (request.headers.cookie ?? '').split(';').some((one) => isSameText(one.trim(), cookie)),

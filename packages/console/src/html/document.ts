@@ -28,10 +28,17 @@ const REFUSAL_TEXTS = {
   500: 'This page could not be made. The log of the server has the cause.',
 } as const
 
-/** Control characters, and marks that change the direction of text. A worker could disguise a name with them. */
-const INVISIBLE_CHARACTERS = /[^\P{Cc}\n\t]|\p{Bidi_Control}/gu
+/**
+ * Control characters, characters without width, and marks that change the direction of text. A worker could disguise a
+ * name with them. The selector that gives an emoji its colours stays.
+ */
+const INVISIBLE_CHARACTERS =
+  /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}](?<![\n\t]|\p{Extended_Pictographic}\ufe0f)/gu
 
-const escapeCharacter = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+function escapeCharacter(character: string): string {
+  const code = (character.codePointAt(0) ?? 0).toString(16)
+  return code.length > 4 ? `\\u{${code}}` : `\\u${code.padStart(4, '0')}`
+}
 
 const encoder = new TextEncoder()
 

@@ -14,7 +14,7 @@ export type Content = Markup | number | string | false | null | undefined | read
 /** The template tag of Hono. Its result is never a promise here, because `Content` admits none. */
 export const html = escapingTag as unknown as (parts: TemplateStringsArray, ...values: readonly Content[]) => Markup
 
-/** Marks a constant of this package as HTML. */
+/** Marks a constant of this package, or text that `html` has made, as HTML. */
 export const constantMarkup = raw as unknown as (constant: string) => Markup
 
 /** Puts `separator` between the items. */

@@ -7,7 +7,7 @@ import { type Content, html, joinContent, type Markup } from './markup.ts'
 export type Tone = 'bad' | 'good' | 'plain' | 'warning'
 
 const STATES_BY_TONE: Readonly<Record<Exclude<Tone, 'plain'>, readonly string[]>> = {
-  good: ['ready', 'running', 'settled', 'current'],
+  good: ['ready', 'running', 'settled', 'current', 'active'],
   warning: ['changing', 'degraded', 'disconnected', 'drained', 'next', 'previous', 'updating', 'waiting'],
   bad: ['down', 'duplicated', 'failed', 'locked', 'orphaned', 'read-only', 'rejected', 'update-stopped'],
 }
@@ -52,12 +52,12 @@ type Base = Pick<ViewContext, 'base'>
 export const pathOf = ({ base }: Base, section: string, query?: Readonly<Record<string, string>>): string =>
   `${base}/${section}${query === undefined ? '' : `?${new URLSearchParams(query).toString()}`}`
 
-export const itemLink = (
-  context: Base,
-  section: 'nodes' | 'secrets' | 'services',
-  name: string,
-  label: Content = name,
-): Markup => html`<a href="${pathOf(context, section)}/${encodeURIComponent(name)}">${label}</a>`
+/** The sections whose items have a page of their own. */
+export type ItemSection = 'nodes' | 'secrets' | 'services' | 'tasks'
+
+/** A link to an item. `removeDeadLinks` leaves only the label if the item does not exist. */
+export const itemLink = (context: Base, section: ItemSection, name: string, label: Content = name): Markup =>
+  html`<a href="${pathOf(context, section)}/${encodeURIComponent(name)}">${label}</a>`
 
 export const secretLinks = (context: Base, secrets: readonly { readonly name: string }[]): Content =>
   secrets.length === 0

@@ -106,7 +106,7 @@ function renderReaders(context: ViewContext, readers: readonly Reader[], nodes: 
     if (kind === 'task')
       return [
         itemLink(context, 'nodes', nodeId, nodeNameOf(nodeId, hosts.get(nodeId))),
-        detail(['task ', identifier(id)]),
+        detail(['task ', itemLink(context, 'tasks', id, identifier(id))]),
       ]
     return kind === 'manager' || kind === 'node' ? nodeLink(context, id, hosts.get(id)) : id
   }

@@ -27,14 +27,14 @@ const EXIT_CODE_MEANINGS: ReadonlyMap<number | null, string> = new Map([
 
 export const hasFailed = ({ state }: Pick<Task, 'state'>): boolean => FAILED_STATES.includes(state)
 
-const stateOf = ({ state }: Task): string => (WAITING_STATES.includes(state) ? 'waiting' : state)
+export const stateOf = ({ state }: Task): string => (WAITING_STATES.includes(state) ? 'waiting' : state)
 
 /** Names what runs. Arguments and the input of a function are left out, because they can hold credentials. */
 export const formatWork = ({ image, handler, command: [program] }: Work): string =>
   image ?? program ?? (handler === undefined ? 'unnamed function' : `${handler}()`)
 
 /** Says why a task has failed or waits. The message of any other task is left out, because it is the task's result. */
-function formatReason(task: Task): string | null {
+export function formatReason(task: Task): string | null {
   const { state, nodeState, message, exitCode } = task
   if (state === 'orphaned') return 'Its node was removed before the task ended.'
   if (nodeState !== undefined) return `Its node is ${nodeState === 'unknown' ? 'not connected' : nodeState}.`
@@ -59,7 +59,7 @@ export function renderTasks(
   const columns: Readonly<Record<string, (task: Task) => Content>> = {
     Task: (task) => [
       task.service === undefined ? html`<b>${formatWork(task)}</b>` : itemLink(context, 'services', task.service),
-      detail(identifier(task.id)),
+      detail(itemLink(context, 'tasks', task.id, identifier(task.id))),
     ],
     State: (task) => badge(stateOf(task)),
     Node: ({ nodeId, host }) => nodeLink(context, nodeId, host),

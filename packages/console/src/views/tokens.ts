@@ -8,13 +8,16 @@ import type { View, ViewContext } from '../view.ts'
 /** Whether a token can still let a machine in. */
 export const isLive = ({ state }: Token): boolean => state === 'live'
 
+const renderMaker = ({ createdBy }: JoinRule | Token): Markup | false =>
+  createdBy !== undefined && detail(`made by ${createdBy}`)
+
 const renderTokens = (context: ViewContext, tokens: readonly Token[]): Markup =>
   renderList(context, {
     noun: 'tokens',
     isMain: true,
     items: tokens,
     columns: {
-      'Token id': ({ id }) => identifier(id),
+      'Token id': (token) => [identifier(token.id), renderMaker(token)],
       Role: ({ role }) => badge(role, role === 'manager' ? 'warning' : 'plain'),
       Zone: ({ zone }) => zone ?? NOTHING,
       Labels: ({ labels }) => chips(formatLabels(labels)),
@@ -34,15 +37,15 @@ const renderJoinRules = (context: ViewContext, rules: readonly JoinRule[]): Mark
     noun: 'join rules',
     items: rules,
     columns: {
-      Rule: ({ name, issuer, warnings = [] }) => [html`<b>${name}</b>`, detail(issuer), warnings.map(detail)],
+      Rule: (rule) => [html`<b>${rule.name}</b>`, detail(rule.issuer), renderMaker(rule), rule.warnings?.map(detail)],
       Claims: ({ claims }) => chips(formatLabels(claims)),
       Zone: ({ zone }) => zone ?? NOTHING,
       Labels: ({ labels }) => chips(formatLabels(labels)),
       // A full rule stays in the list, because it admits a machine again when one of its nodes leaves.
-      Nodes: ({ nodes, maxNodes }) => [
-        `${formatNumber(nodes)} of ${formatNumber(maxNodes)}`,
-        nodes >= maxNodes && [' ', badge('full')],
-      ],
+      Nodes: ({ nodes, maxNodes, operator, readOnly }) =>
+        operator
+          ? `none; it admits ${readOnly === true ? 'read-only ' : ''}operators`
+          : [`${formatNumber(nodes)} of ${formatNumber(maxNodes)}`, nodes >= maxNodes && [' ', badge('full')]],
       'To remove it with its nodes': ({ name }) => command`join-rule rm ${name}`,
     },
     textsOf: ({ name, issuer, zone, claims, labels }) => [

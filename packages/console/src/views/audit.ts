@@ -1,0 +1,95 @@
+import { formatInstant, formatNumber } from '../html/format.ts'
+import { renderList } from '../html/list.ts'
+import { type Content, html } from '../html/markup.ts'
+import { detail, type ItemSection, identifier, itemLink, muted, panel, pathOf } from '../html/parts.ts'
+import type { AuditRecord, AuditTarget } from '../ports.ts'
+import type { View, ViewContext } from '../view.ts'
+
+// Limit (Console): audit records that one search looks through | $ | a link leads to the older ones
+const MAX_RECORDS = 2000
+// Limit (Console): targets that are shown for one audit record | $ | a search shows those that match
+const MAX_SHOWN_TARGETS = 5
+
+const SECTIONS: ReadonlyMap<string, ItemSection> = new Map([
+  ['node', 'nodes'],
+  ['secret', 'secrets'],
+  ['service', 'services'],
+  ['task', 'tasks'],
+])
+
+const formatDetails = ({ kind: _kind, id: _id, name: _name, ...details }: AuditTarget): string =>
+  Object.entries(details)
+    .map(([key, value]) => `${key}: ${value}`)
+    .join(' · ')
+
+const textOf = (target: AuditTarget): string => `${target.kind} ${target.name ?? ''} ${formatDetails(target)}`
+
+function renderTarget(context: ViewContext, target: AuditTarget): Content {
+  const { kind, id, name } = target
+  const [section, key, details] = [SECTIONS.get(kind), name ?? id, formatDetails(target)]
+  const label = name ?? (id !== undefined && identifier(id))
+  const item = section === undefined || key === undefined ? label : itemLink(context, section, key, label)
+  return [html`<p>${muted(kind)} ${item}</p>`, details !== '' && detail(details)]
+}
+
+function renderTargets(context: ViewContext, { targets, omitted = 0 }: AuditRecord): Content {
+  const words = context.query.get('q')?.toLowerCase().split(/\s+/, MAX_SHOWN_TARGETS) ?? []
+  const rankOf = (target: AuditTarget): number =>
+    words.filter((word) => `${textOf(target)} ${target.id ?? ''}`.toLowerCase().includes(word)).length
+  const shown = targets.toSorted((a, b) => rankOf(b) - rankOf(a)).slice(0, MAX_SHOWN_TARGETS)
+  const more = targets.length - shown.length + omitted
+  return [shown.map((target) => renderTarget(context, target)), more > 0 && detail(`and ${formatNumber(more)} more`)]
+}
+
+/** Reads the records after a number, or else the newest ones. One more record shows that the trail begins earlier. */
+async function readRecords({ manager }: ViewContext, after: number | null) {
+  const records: AuditRecord[] = []
+  for await (const record of manager.audit?.(
+    after === null ? { last: MAX_RECORDS + 1 } : { after: Math.max(0, after - 1) },
+  ) ?? []) {
+    if (after !== null && record.number > after + MAX_RECORDS) break
+    records.push(record)
+  }
+  const hasOlder = after === null ? records.length > MAX_RECORDS : records[0]?.number === after
+  return { hasOlder, records: records.slice(hasOlder ? 1 : 0) }
+}
+
+export async function showAudit(context: ViewContext): Promise<View> {
+  const [given, q] = [context.query.get('after') ?? '', context.query.get('q') ?? '']
+  const after = /^\d{1,15}$/.test(given) ? Number(given) : null
+  const { records, hasOlder } = await readRecords(context, after)
+  const [first, last] = [records[0]?.number ?? 0, records.at(-1)?.number ?? 0]
+  const older = pathOf(context, 'audit', { q, after: String(Math.max(0, first - 1 - MAX_RECORDS)) })
+  const list = renderList(context, {
+    noun: 'records',
+    isMain: true,
+    items: records.toReversed(),
+    columns: {
+      When: ({ at, number }) => [html`<span class="time">${formatInstant(at)}</span>`, detail(`record ${number}`)],
+      Who: ({ by: { kind, name, id } }) => [
+        html`<b>${name ?? kind}</b>`,
+        name === undefined ? id !== undefined && detail(identifier(id)) : detail(kind),
+      ],
+      What: ({ operation }) => identifier(operation),
+      'On what': (record) => renderTargets(context, record),
+    },
+    textsOf: ({ at, by, operation, targets }) => [
+      formatInstant(at),
+      by.kind,
+      by.name,
+      operation,
+      ...targets.map(textOf),
+    ],
+    idsOf: ({ by, targets }) => [by, ...targets].flatMap(({ id }) => id ?? []),
+    empty: 'There are no records.',
+  })
+  return {
+    title: 'Audit trail',
+    summary: [
+      'Who changed what.',
+      last > 0 && ` Records ${formatNumber(first)} to ${formatNumber(last)}, the newest first.`,
+      hasOlder && html` <a href="${older}">Older records</a>`,
+    ],
+    content: panel(list),
+  }
+}
