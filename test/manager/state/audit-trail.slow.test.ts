@@ -1,0 +1,83 @@
+import { readFileSync } from 'node:fs'
+import { type AuditTarget, INITIAL_CHAIN_HASH, nextChainHash } from '@leastwise/contract'
+import { describe, expect, it } from 'vitest'
+import { verifySignedHistory } from '../../../packages/manager/src/keys/signed-history.ts'
+import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
+import {
+  auditStatePart,
+  buildAuditCommand,
+  listAuditRecords,
+  MAX_AUDIT_RECORDS,
+} from '../../../packages/manager/src/state/parts/audit-trail.ts'
+import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
+import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+import { createSecret } from '../../cluster/support/cluster-support.ts'
+
+const by = { kind: 'socket' } as const
+const withRecord = (state: ClusterState, targets: readonly AuditTarget[]): ClusterState =>
+  decideCluster(state, [createSecret('db'), buildAuditCommand(by, 'secret/create', 1, targets)]).reduce(
+    evolveCluster,
+    state,
+  )
+
+describe('the stored audit trail', () => {
+  it('forgets the oldest records above its limit, keeps the hash chain, and stays small in a snapshot', async () => {
+    let [{ audit }, before] = [emptyCluster, INITIAL_CHAIN_HASH]
+    for (let number = 1; number <= MAX_AUDIT_RECORDS + 600; number += 1) {
+      const record = {
+        at: number,
+        by,
+        operation: 'secret/rm',
+        targets: [{ kind: 'secret', name: `\u4e16\n${number}` }],
+      }
+      audit = auditStatePart.evolve(audit, { type: 'change-recorded', record })
+      if (number <= 500) before = nextChainHash(before, JSON.stringify({ number, ...record }))
+    }
+    const { data } = await encodeClusterSnapshot({ ...emptyCluster, audit }, 1n, 1n)
+    expect(data.length).toBeLessThan(20 * MAX_AUDIT_RECORDS)
+    const restored = decodeClusterSnapshot(data).audit
+    expect([restored.first, restored.before]).toEqual([501, before])
+    const firstAfter = (after: number) => listAuditRecords(restored, after).next().value?.number
+    expect([0, 749, 750, 100_499, 100_500, 100_600].map(firstAfter)).toEqual([
+      501,
+      750,
+      751,
+      100_500,
+      100_501,
+      undefined,
+    ])
+  })
+
+  it('limits the number of targets and the length of their details', () => {
+    const targets = Array.from({ length: 10_000 }, (_, at) => ({
+      kind: 'node',
+      id: `n${at}`,
+      labels: 'x'.repeat(2000),
+    }))
+    const [record] = listAuditRecords(withRecord(emptyCluster, targets).audit)
+    expect([record?.targets.length, record?.omitted, record?.targets[0]?.['labels']]).toEqual([
+      1000,
+      9001,
+      `${'x'.repeat(1024)}...`,
+    ])
+  })
+
+  it('lets a change pass without a record while a manager of release 0.4 is a member', () => {
+    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
+    const state = withRecord(evolveCluster(emptyCluster, { part: 'managers', event }), [])
+    expect([state.storedBytes > 0, [...auditStatePart.history(state.audit)]]).toEqual([true, []])
+  })
+
+  it('of release 0.5 can be read, and has the same hash', async () => {
+    const file = new URL('../../vectors/cluster/audit.json', import.meta.url)
+    const { snapshot, entry, hash, exported, root } = JSON.parse(readFileSync(file, 'utf8')) as Record<
+      'entry' | 'exported' | 'hash' | 'root' | 'snapshot',
+      string
+    >
+    const { audit } = applyEntry(decodeClusterSnapshot(Buffer.from(snapshot)), Buffer.from(entry)).state
+    const lines = [...listAuditRecords(audit)].map((record) => JSON.stringify(record))
+    expect([lines.length, lines.reduce(nextChainHash, audit.before)]).toEqual([252, hash])
+    expect(await verifySignedHistory('audit', exported, root)).toMatchObject({ last: 1 })
+  })
+})
