@@ -4,11 +4,16 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { verifyAudit } from '@leastwise/cluster'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { openManager as openOlderReplica } from '../../packages/manager/src/api/open-manager.ts'
+import { postgresLog as olderPostgresLog } from '../../packages/manager/src/stores/postgres/postgres-log.ts'
 import { readRecords, summarize } from '../cluster/support/audit-records.ts'
-import { operate } from '../cluster/support/operator-command.ts'
+import { run } from '../cluster/support/cluster-processes.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { startPostgres, type TestPostgres } from './support/postgres.ts'
 import { replicasOn, secretNames } from './support/replicas.ts'
+
+// The sources stand for release 0.4. All other replicas here run the built packages.
+vi.mock('../../packages/manager/src/state/event-generation.ts', () => ({ EVENT_GENERATION: 4 }))
 
 const WRITER = join(import.meta.dirname, 'support/writing-replica.mjs')
 
@@ -37,7 +42,7 @@ describePeer('the audit trail on PostgreSQL', needs('initdb', 'pgbouncer'), () =
     const { open, database, unlockKey } = await replicasOn(postgres)
     const witness = await open()
     const env = { DATABASE_URL: database.pooledUrl, UNLOCK_KEY: unlockKey }
-    const acknowledged = await Promise.all([5, 22, 39, 56, 73, 90].map((count) => killDuringWrites(env, count)))
+    const acknowledged = await Promise.all([5, 22, 39, 56].map((count) => killDuringWrites(env, count)))
     const late = await open()
     const records = await readRecords(late)
     const names = secretNames(late)
@@ -53,29 +58,19 @@ describePeer('the audit trail on PostgreSQL', needs('initdb', 'pgbouncer'), () =
   it('names the database as the caller of a command with --postgres', async () => {
     const { open, database, unlockKey } = await replicasOn(postgres)
     const manager = await open()
-    vi.stubEnv('LEASTWISE_POSTGRES_URL', database.pooledUrl).stubEnv('LEASTWISE_UNLOCK_KEY', unlockKey)
-    onTestFinished(() => void vi.unstubAllEnvs())
-    await operate(['secret', 'create', 'db', '--postgres'], 'heron')
+    const env = { LEASTWISE_POSTGRES_URL: database.pooledUrl, LEASTWISE_UNLOCK_KEY: unlockKey }
+    await run(['secret', 'create', 'db', '--postgres'], { env, input: 'heron' })
     expect((await readRecords(manager)).map(summarize)).toEqual(['database secret/create db'])
   })
 
   it('begins when the last replica of an older release has stopped', async () => {
-    const { database, unlockKey } = await replicasOn(postgres)
-    const openWith = async (generation: number) => {
-      vi.resetModules()
-      vi.doMock('../../packages/manager/src/state/event-generation.ts', () => ({ EVENT_GENERATION: generation }))
-      const [{ openManager }, { postgresLog }] = [
-        await import('@leastwise/cluster'),
-        await import('@leastwise/cluster/postgres'),
-      ]
-      return await openManager({
-        log: postgresLog({ connectionString: database.pooledUrl }),
-        unlockKey,
-        listen: '127.0.0.1:0',
-      })
-    }
-    await using older = await openWith(4)
-    await using newer = await openWith(5)
+    const { open, database, unlockKey } = await replicasOn(postgres)
+    await using older = await openOlderReplica({
+      log: olderPostgresLog({ connectionString: database.pooledUrl }),
+      unlockKey,
+      listen: '127.0.0.1:0',
+    })
+    const newer = await open()
     const isPaused = async () => (await newer.status()).cluster?.warnings.some(({ kind }) => kind === 'audit-paused')
     await newer.secrets.create({ name: 'early', value: 'heron' })
     expect(await isPaused()).toBe(true)

@@ -114,7 +114,7 @@ td .bars { grid-template-columns: 5.5rem minmax(3rem, 8rem) max-content; row-gap
 @media (max-width: 40rem) {
   header > div, main, footer { padding-inline: .75rem }
   .brand { width: 100%; padding-top: .75rem }
-  header nav { flex: 1; justify-content: space-between; column-gap: .375rem; font-size: .8125rem }
+  header nav { flex: 1 0 100%; display: grid; grid-template-columns: repeat(4, auto); justify-content: space-between; column-gap: .375rem; font-size: .8125rem }
   main, .counts, .side-by-side { gap: .625rem }
   .panel, .counts a { padding: .75rem }
   .tools form { flex-grow: 1 }
