@@ -134,4 +134,16 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
     await expect(reading).rejects.toMatchObject({ name: 'TimeoutError' })
     await manager.tasks.remove(id)
   })
+
+  it('masks a granted value in the output of a task without secrets', async () => {
+    await manager.secrets.import('GRANTED=plum-and-pepper', { grant: { nodeId: node.id } })
+    const script = `echo "<${String(await node.secrets.get('GRANTED'))}>"`
+    for (const work of [{ spec: script }, { command: ['/bin/sh', '-c', script] }]) {
+      const { id } = await manager.tasks.create({ nodeId: node.id, ...work })
+      await manager.tasks.ended(id)
+      const lines: string[] = []
+      for await (const { text } of manager.tasks.output(id)) lines.push(text)
+      expect(lines).toEqual(['<***>'])
+    }
+  })
 })

@@ -1,5 +1,7 @@
+import { createIdentityFile } from '@leastwise/cluster/operator'
 import { describe, expect, it } from 'vitest'
 import { openAgentBed } from '../../cluster/support/agent-bed.ts'
+import { tempDir } from '../../support/temp-dir.ts'
 
 const says = (text: string): unknown => expect.stringContaining(text)
 const RULE = { issuer: 'https://issuer.example', claims: { sub: 'shop' } }
@@ -25,6 +27,43 @@ describe('secrets.explain', () => {
     expect(ways()).toEqual(expected('get a task'))
     await manager.secrets.grant('licence', { zone: 'edge' })
     expect(ways()).toEqual(expected("the zone's grant"))
+  })
+
+  it('lists operators and their join rules by their rights, and no removed or expired operator', async () => {
+    const { bed, manager } = await openAgentBed()
+    const issue = async (name: string, terms: object) =>
+      await manager.operators.issue({ name, csr: await createIdentityFile(`${tempDir()}/key`), ...terms })
+    for (const [name, rights] of Object.entries({
+      api: { zone: 'api' },
+      web: { zone: 'web' },
+      viewer: { readOnly: true },
+    })) {
+      await issue(name, rights)
+      await manager.joinRules.create({ name, operator: true, ...rights, ...RULE })
+    }
+    for (const name of ['admin', 'removed']) await issue(name, {})
+    await issue('expired', { lifetimeMs: 1000 })
+    await manager.operators.remove('removed')
+    await bed.advance(60_000)
+    await manager.secrets.create({ name: 'own', value: 'heron', zone: 'api' })
+    await manager.secrets.import('SHARED=otter', { grant: { zone: 'web' } })
+    const reasons = (name: string) =>
+      Object.fromEntries(
+        manager.secrets
+          .explain(name)
+          .readers.flatMap((one) =>
+            one.kind === 'operator' || one.kind === 'join-rule' ? [[`${one.kind} ${one.id}`, one.why]] : [],
+          ),
+      )
+    const [prints, byGrant, byTask] = [says('prints'), says("the zone's grant"), says('get a task')]
+    expect(reasons('own')).toEqual({ 'operator admin': prints, 'operator api': prints, 'join-rule api': prints })
+    expect(reasons('SHARED')).toEqual({
+      'operator admin': prints,
+      'operator api': byTask,
+      'join-rule api': byTask,
+      'operator web': byGrant,
+      'join-rule web': byGrant,
+    })
   })
 
   it('lists the source, and a token that leads to another secret with the same path', async () => {

@@ -1,4 +1,4 @@
-import type { Grantee, SecretReader } from '@leastwise/contract'
+import type { Grantee, OperatorRights, SecretReader } from '@leastwise/contract'
 import type { SecretSummary } from '@leastwise/secrets'
 
 /** A secret that has the value in question. Several secrets have one value if they read the same path of a source. */
@@ -44,4 +44,14 @@ export function describeReachOfNewWorker(
   if (granted !== undefined) return `${join}, and read ${granted.what} by the zone's grant`
   const allowed = secrets.find((secret) => reachesTasksOfZone(secret, zone))
   return allowed === undefined ? null : `${join}, and get ${describeTasksOf(allowed)} with ${allowed.what}`
+}
+
+/** Says how an operator with these rights gets the value. Returns null if such an operator cannot get it. */
+export function describeReachOfOperator(question: ReachQuestion, { zone, readOnly }: OperatorRights): string | null {
+  if (question.isSealed || readOnly === true) return null
+  if (zone === undefined) return 'an operator may start a task that prints it'
+  const own = question.secrets.find(({ zones }) => zones?.length === 1 && zones[0] === zone)
+  if (own !== undefined) return `an operator of zone ${zone} may start a task that prints ${own.what}`
+  const ofWorker = describeReachOfNewWorker(question, zone)
+  return ofWorker === null ? null : `with a token that it creates, an operator of zone ${zone} ${ofWorker}`
 }

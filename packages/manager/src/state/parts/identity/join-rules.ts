@@ -7,7 +7,7 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
-import { describeReachOfNewWorker } from '../../reach.ts'
+import { describeReachOfNewWorker, describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { RIGHTS_GENERATION } from './rights.ts'
 
@@ -224,10 +224,12 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
   },
 
   *readers({ rules }, question) {
-    for (const { name, issuer, zone } of valuesOfMap(rules)) {
-      const reach = describeReachOfNewWorker(question, zone)
-      if (reach !== null)
-        yield { kind: 'join-rule', id: name, why: `the holder of a matching JWT of ${issuer} ${reach}` }
+    for (const rule of valuesOfMap(rules)) {
+      const reach = rule.operator
+        ? describeReachOfOperator(question, rule)
+        : describeReachOfNewWorker(question, rule.zone)
+      const holder = `the holder of a matching JWT of ${rule.issuer}${rule.operator ? ' becomes an operator;' : ''}`
+      if (reach !== null) yield { kind: 'join-rule', id: rule.name, why: `${holder} ${reach}` }
     }
   },
 

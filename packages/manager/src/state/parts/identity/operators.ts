@@ -7,7 +7,9 @@ import {
   operatorEvents,
   operators,
 } from '@leastwise/identity'
+import { describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
+import { type OperatorLimits, rightsOf } from './rights.ts'
 
 const listActiveOperators = (state: Operators) => listOperators(state).filter(({ eviction }) => eviction === null)
 
@@ -18,19 +20,25 @@ export interface ForgetOperatorsCommand {
 }
 
 /** The operators and their certificates. */
-export const operatorsStatePart: StatePart<Operators, ForgetOperatorsCommand | OperatorCommand, OperatorEvent> = {
+export const operatorsStatePart: StatePart<
+  Operators,
+  ForgetOperatorsCommand | OperatorCommand,
+  OperatorEvent,
+  { readonly rights: OperatorLimits }
+> = {
   ...operators,
   decide(state, command) {
     if (command.type !== 'forget') return operators.decide(state, command)
     return command.operatorIds.length === 0 ? [] : [{ type: 'operators-pruned', operatorIds: command.operatorIds }]
   },
   history: operatorEvents,
-  readers: (state, { isSealed }) =>
-    (isSealed ? [] : listActiveOperators(state)).map(({ name }) => ({
-      kind: 'operator',
-      id: name,
-      why: 'an operator may start a task that prints it',
-    })),
+  *readers(state, question) {
+    for (const { operatorId, name, certificates } of listActiveOperators(state)) {
+      const why = describeReachOfOperator(question, rightsOf(question.cluster.rights, operatorId))
+      if (why !== null && certificates.some(({ notAfter }) => notAfter >= question.now))
+        yield { kind: 'operator', id: name, why }
+    }
+  },
   incidents: {
     // Operators are not removed automatically, because the operator who recovers the cluster may be one of them.
     breakIn: (state, { isManager }) =>
