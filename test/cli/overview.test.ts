@@ -24,6 +24,7 @@ import { buildOverview, buildOverviewWithLiveWarnings } from '../../packages/man
 import type { OperationContext } from '../../packages/manager/src/operations/operation-context.ts'
 import { createPresenceTracker } from '../../packages/manager/src/state/presence-tracker.ts'
 import { openStore } from '../../packages/manager/src/state/store.ts'
+import { MAX_STORED_BYTES } from '../../packages/manager/src/state/stored-size.ts'
 import { createSecretWithId, runTask } from '../cluster/support/cluster-support.ts'
 import { manualClock } from '../support/manual-clock.ts'
 
@@ -158,6 +159,20 @@ it('the cluster overview warns if the state log is unreachable or certificate si
   expect(page(await seen(store.upToDate))[0]).toBe(
     '! 2 nodes wait for a certificate, which cannot be signed now (EXTERNAL_CA_UNREACHABLE)',
   )
+})
+
+it('the cluster overview warns when secrets and tasks take four fifths of their space', async () => {
+  const store = await openStore(memoryLog())
+  const { orders, nodeId } = await createNewCluster(Date.now())
+  await store.commit(() => orders)
+  const overview = (fraction: number): OverviewAnswer =>
+    buildOverview({
+      ...{ nodeId, presence: createPresenceTracker(), now: Date.now, rootSigner: null },
+      store: { ...store, state: () => ({ ...store.state(), storedBytes: MAX_STORED_BYTES * fraction }) },
+      issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }) },
+    } as unknown as OperationContext)
+  expect(overview(0.79).warnings).toEqual([])
+  expect(page(overview(0.81))[0]).toMatch(/^! Secrets and tasks will soon fill the log/)
 })
 
 it('the status of a root rotation tells the operator what to do next', () => {

@@ -17,7 +17,9 @@ describe('masking of the values that a node holds beside those of a task', () =>
     await manager.secrets.import(`URL=${URL}\nPIN=otter\nSIZE=50`, { grant: { zone: 'api' } })
     await manager.secrets.create({ name: 'other', value: 'correct horse' })
     const text = async () => `${Object.values(await agent.secrets.env()).join(' ')} correct horse`
-    agent.run('wait', async (_task, { signal }) => void (await once(signal, 'abort')))
+    agent.run('wait', async (_task, { signal }) => {
+      await once(signal, 'abort')
+    })
     agent.run('throw', async () => {
       throw new Error(await text())
     })

@@ -143,7 +143,7 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
       await manager.tasks.ended(id)
       const lines: string[] = []
       for await (const { text } of manager.tasks.output(id)) lines.push(text)
-      expect(lines).toEqual(['<***>'])
+      expect(lines).toEqual(['<***>\n'])
     }
   })
 })

@@ -60,7 +60,9 @@ describe('warnings in status and metrics', () => {
   it('a lost worker with a running task has a warning, also after a restart of the manager', async () => {
     const { bed, manager, openManager, join } = await openAgentBed()
     const [busy, idle] = [await join('busy'), await join('idle'), await join('connected')]
-    busy.run('wait', async (_task, { signal }) => void (await once(signal, 'abort')))
+    busy.run('wait', async (_task, { signal }) => {
+      await once(signal, 'abort')
+    })
     await bed.advance(1000)
     await manager.tasks.create({ handler: 'wait' })
     await bed.advance(1000)

@@ -91,6 +91,14 @@ export interface PresenceTracker {
   readonly watchHere: (options: { readonly signal: AbortSignal }) => AsyncGenerator<readonly string[], void, void>
 }
 
+function findHost(reports: Iterable<ReadonlyMap<string, string>>, nodeId: string): string | null {
+  for (const nodes of reports) {
+    const host = nodes.get(nodeId) ?? ''
+    if (host !== '') return host
+  }
+  return null
+}
+
 /**
  * Creates the tracker for the connection states of nodes.
  *
@@ -131,13 +139,6 @@ export function createPresenceTracker(
     [...own].flatMap(([nodeId, presence]) => (presence === 'ready' ? [nodeId] : [])).sort()
   const managerOf = (nodeId: string): string | null => {
     for (const [managerId, nodes] of others) if (nodes.has(nodeId)) return managerId
-    return null
-  }
-  const hostElsewhere = (nodeId: string): string | null => {
-    for (const nodes of others.values()) {
-      const host = nodes.get(nodeId) ?? ''
-      if (host !== '') return host
-    }
     return null
   }
   const get = (nodeId: string): NodePresence | undefined =>
@@ -184,7 +185,7 @@ export function createPresenceTracker(
       await changedAnywhere.wait(signal)
     },
     seen: (nodeId) => ({
-      host: (own.get(nodeId) === 'ready' ? null : hostElsewhere(nodeId)) ?? hosts.get(nodeId) ?? null,
+      host: (own.get(nodeId) === 'ready' ? null : findHost(others.values(), nodeId)) ?? hosts.get(nodeId) ?? null,
       heardAt: get(nodeId) === 'ready' ? null : (lastHeard.get(nodeId) ?? null),
       ...(takingNoTasks.has(nodeId) ? { takesNoTasks: true } : {}),
     }),
