@@ -47,6 +47,11 @@ it('a state part must declare its response to each kind of incident', () => {
   expectTypeOf<Part['incidents']>().toEqualTypeOf<Required<Part['incidents']>>()
 })
 
+it('a state part must declare who can read a secret because of it', () => {
+  type Part = StatePart<null, never, never>
+  expectTypeOf<Omit<Part, 'readers'>>().not.toExtend<Part>()
+})
+
 describe('a manager that was taken over', { timeout: 60_000 }, () => {
   it('loses its tokens, its join rules and their nodes, and all else that it could add is listed', async () => {
     const { root, first, second: stolen, type } = await startTwoManagers()

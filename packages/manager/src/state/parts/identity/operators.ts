@@ -9,6 +9,7 @@ import {
 } from '@leastwise/identity'
 import { describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
+import { isCertificateRevoked, type Makers } from './makers.ts'
 import { type OperatorLimits, rightsOf } from './rights.ts'
 
 const listActiveOperators = (state: Operators) => listOperators(state).filter(({ eviction }) => eviction === null)
@@ -24,7 +25,7 @@ export const operatorsStatePart: StatePart<
   Operators,
   ForgetOperatorsCommand | OperatorCommand,
   OperatorEvent,
-  { readonly rights: OperatorLimits }
+  { readonly rights: OperatorLimits; readonly makers: Makers }
 > = {
   ...operators,
   decide(state, command) {
@@ -33,9 +34,13 @@ export const operatorsStatePart: StatePart<
   },
   history: operatorEvents,
   *readers(state, question) {
+    const { cluster, now } = question
     for (const { operatorId, name, certificates } of listActiveOperators(state)) {
-      const why = describeReachOfOperator(question, rightsOf(question.cluster.rights, operatorId))
-      if (why !== null && certificates.some(({ notAfter }) => notAfter >= question.now))
+      const why = describeReachOfOperator(question, rightsOf(cluster.rights, operatorId))
+      if (
+        why !== null &&
+        certificates.some(({ notAfter, serial }) => notAfter > now && !isCertificateRevoked(cluster.makers, serial))
+      )
         yield { kind: 'operator', id: name, why }
     }
   },
