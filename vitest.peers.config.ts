@@ -25,6 +25,8 @@ const WITH_DOCKER = 'test/peers/docker-*.test.ts'
 const LONGEST = [
   'etcd-orchestrator',
   'postgres-replicas',
+  'next-and-nest',
+  'deployment',
   'docker-rotation',
   'etcd-roles',
   'docker-must-do',
