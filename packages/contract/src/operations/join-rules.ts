@@ -30,7 +30,8 @@ export interface NewJoinRule {
   readonly gitlabProjectId?: string
   /**
    * The claims that a JWT must have, with their exact values. `*` is not a wildcard. A claim that is a list matches by
-   * one of its members. Dots name a nested claim, such as `google.compute_engine.project_id`.
+   * one of its members, unless it names the account. Dots name a nested claim, such as
+   * `google.compute_engine.project_id`.
    *
    * Unless `kubernetes`, `githubRepositoryId` or `gitlabProjectId` is set, the claims must include one that names an
    * account, such as `sub`, `client_id`, `organization_id` (Buildkite) or `repositoryUuid` (Bitbucket).

@@ -19,7 +19,7 @@ const LOOPBACK_HOST_PATTERN = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
  * The claims that identify an account, a repository or a project. A rule with only other claims could admit any
  * customer of the platform that issues the JWTs.
  */
-const OWNER_IDENTIFYING_CLAIMS = [
+export const OWNER_IDENTIFYING_CLAIMS: readonly string[] = [
   'sub',
   'client_id',
   'repository_id',

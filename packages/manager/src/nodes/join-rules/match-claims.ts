@@ -1,4 +1,5 @@
 import { quoteClaim, readClaim } from '@leastwise/peer'
+import { OWNER_IDENTIFYING_CLAIMS } from './define-rule.ts'
 import { JoinRefusal } from './refusal.ts'
 
 /**
@@ -24,7 +25,9 @@ const claimEquals = (value: unknown, wanted: string): boolean =>
 export function checkClaims(claims: object, required: Readonly<Record<string, string>>): void {
   for (const [name, wanted] of Object.entries(required)) {
     const value = findClaim(claims, name)
-    if (![value].flat().some((one) => claimEquals(one, wanted)))
+    // A JWT has one owner. A list could name the accounts that a stranger may only visit.
+    const members = OWNER_IDENTIFYING_CLAIMS.includes(name) ? [value] : [value].flat()
+    if (!members.some((one) => claimEquals(one, wanted)))
       throw new JoinRefusal('claims', describeDifference(name, value, wanted))
   }
 }
