@@ -84,6 +84,8 @@ function buildAdoptionCommands(
     return []
   const service = findService(state.services, name)
   const record = service && findServiceCopy(service, slot)
+  // The task was removed before its node came back, and must stay removed.
+  if (record?.endedTaskIds.includes(id) === true) return []
   const known = service && findKnownVersion(state, parts, service, copy)
   const hasVolume = parts.presence.abilitiesOf(nodeId)?.engine?.volumes.includes(name) === true
   const newer: NewTask = {
