@@ -2,6 +2,7 @@
 // It runs 25 sequences unless given. A failure prints the commands and the law; MODEL_SHRINK=1 shortens it.
 import fc from 'fast-check'
 import { describe, it } from 'vitest'
+import { auditCommands, checkAuditTrail } from './commands/audit.ts'
 import { clusterCommands } from './commands/cluster.ts'
 import { type Command, command } from './commands/command.ts'
 import { grantCommands } from './commands/grants.ts'
@@ -22,6 +23,7 @@ const withLaws = (step: Command): Command =>
   command(step.toString(), async (model, system) => {
     await step.run(model, system)
     checkAlways(model, system)
+    await checkAuditTrail(system)
   })
 
 describe('the host API under random calls, restarts, restores, lost connections and clock steps', () => {
@@ -29,6 +31,7 @@ describe('the host API under random calls, restarts, restores, lost connections 
     'loses and doubles nothing, runs a task at most once, keeps the wanted copies running, delivers the present values and shows none',
     async () => {
       const all = [
+        ...auditCommands,
         ...ownStateCommands,
         ...secretCommands,
         ...grantCommands,

@@ -1,0 +1,46 @@
+import { verifyAudit } from '@leastwise/cluster'
+import fc from 'fast-check'
+import { expect } from 'vitest'
+import { readRecords } from '../../cluster/support/audit-records.ts'
+import { MARK } from '../model.ts'
+import type { System } from '../system.ts'
+import { type Command, command } from './command.ts'
+
+/**
+ * The law of the audit trail: a replay of its records gives exactly the secrets, services and workers that exist. Nothing
+ * is made twice, or removed without having been made.
+ */
+export async function checkAuditTrail({ openManager: manager }: System): Promise<void> {
+  if (manager === null) return
+  const records = await readRecords(manager)
+  expect(
+    records.map(({ number }) => number),
+    'numbers of audit records',
+  ).toEqual(records.map((_, at) => at + 1))
+  expect(JSON.stringify(records), 'audit records').not.toContain(MARK)
+  const replayed = new Set<string>()
+  for (const { operation, targets } of records)
+    for (const { kind, id, name } of targets.filter((one) => operation.startsWith(`${one.kind}/`))) {
+      const item = `${kind} ${id ?? name}`
+      if (/^(secret\/create|node\/join)$/.test(operation)) expect(replayed, 'a repeated record').not.toContain(item)
+      if (/^(secret\/(create|import)|node\/join|service\/apply)$/.test(operation)) replayed.add(item)
+      if (/^(secret|node|service)\/(rm|leave)$/.test(operation))
+        expect(replayed.delete(item), `the record that made ${item}`).toBe(true)
+    }
+  const existing = [
+    ...manager.secrets.list().map(({ id }) => `secret ${id}`),
+    ...manager.services.list().map(({ name }) => `service ${name}`),
+    ...manager.nodes.list({ role: 'worker' }).map(({ id }) => `node ${id}`),
+  ]
+  expect(replayed, 'the replay of the audit trail').toEqual(new Set(existing))
+}
+
+const exportAcrossRestart = command('export the audit trail, restart, and export it again', async (_model, system) => {
+  const before = await system.manager()
+  const { hash } = await verifyAudit(await before.signedAudit(), { trustBundle: before.trustBundle })
+  await system.closeManager()
+  const { signedAudit, trustBundle } = await system.manager()
+  expect(await verifyAudit(await signedAudit(), { trustBundle, after: hash })).toMatchObject({ first: 1, hash })
+})
+
+export const auditCommands: readonly fc.Arbitrary<Command>[] = [fc.constant(exportAcrossRestart)]
