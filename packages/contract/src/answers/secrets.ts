@@ -19,10 +19,14 @@ export interface SecretAnswer extends Reach {
 }
 
 /** A party that can read a secret, with the reason. */
-export type SecretReader = { readonly why: string } & (
-  | { readonly kind: 'manager' | 'node' | 'operator' | 'service'; readonly id: string }
-  /** Whoever has the live join token, a JWT for the join rule, or access to the path of the source. */
-  | { readonly kind: 'join-rule' | 'source' | 'token'; readonly id: string }
+export type SecretReader = {
+  readonly why: string
+} & /** `token`, `join-rule` and `source` stand for anybody with that token, a JWT for that rule, or access to that path. */
+(
+  | {
+      readonly kind: 'join-rule' | 'manager' | 'node' | 'operator' | 'service' | 'source' | 'token'
+      readonly id: string
+    }
   | { readonly kind: 'task'; readonly id: string; readonly nodeId: string }
   /**
    * A group of workers that have a grant for the secret, or could get a task with the secret. The group is all workers
