@@ -31,8 +31,22 @@ export interface Call {
 
 const calls = new AsyncLocalStorage<Call | undefined>()
 
+let runningSteps = 0
+let hadOtherCaller = false
+
 /** Runs a step of an operation. A store from {@link withCallerChecks} knows the call during that step. */
-export const runInCall = <Answer>(call: Call, step: () => Answer): Answer => calls.run(call, step)
+export async function runInCall<Answer>(call: Call, step: () => Answer): Promise<Awaited<Answer>> {
+  hadOtherCaller ||= !isOwnProgram(call.caller)
+  runningSteps += 1
+  try {
+    return await calls.run(call, step)
+  } finally {
+    runningSteps -= 1
+    // Before Node.js 24, an enabled storage slows each promise of the host's process. It stays enabled after any other
+    // caller, so that work which outlives a call keeps the checks of that call.
+    if (runningSteps === 0 && !hadOtherCaller) calls.disable()
+  }
+}
 
 /** Starts work that outlives the running call, and must not act in its name. */
 export const outsideCall = <Answer>(work: () => Answer): Answer => calls.run(undefined, work)
@@ -43,7 +57,7 @@ export const currentCall = (): Call | undefined => calls.getStore()
 /** Runs the rest of an operation that was authorized, even if its caller loses its rights meanwhile. */
 export function withoutFurtherChecks<Answer>(step: () => Answer): Answer {
   const call = currentCall()
-  return call === undefined ? step() : runInCall({ ...call, caller: { by: call.caller.by } }, step)
+  return call === undefined ? step() : calls.run({ ...call, caller: { by: call.caller.by } }, step)
 }
 
 /**
