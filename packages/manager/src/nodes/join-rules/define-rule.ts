@@ -156,7 +156,7 @@ export function buildJoinRule(rule: NewJoinRule, createdAt: number): JoinRule {
   if (keys !== undefined && files.length > 0)
     throw usageError('a rule with keys fetches none; leave out the CA file and the token file')
   if (rule.reusableJwts === true && (rule.operator === true || rule.kubernetes !== undefined))
-    throw usageError('the JWTs of operators and of pods are never reusable; leave that option out')
+    throw usageError('a rule for operators or for pods does not take reusable JWTs; leave that option out')
   const labels = parseNodeLabels(rule.labels)
   return {
     name,

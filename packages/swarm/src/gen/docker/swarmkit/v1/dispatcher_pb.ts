@@ -428,7 +428,7 @@ export const Dispatcher: GenService<{
     output: typeof SessionMessageSchema;
   },
   /**
-   * Keeps the session alive. The answer says when to call next.
+   * Keeps the session alive. The answer says when to call next. With `wants_time` and no session id, it tells only the time.
    *
    * @generated from rpc docker.swarmkit.v1.Dispatcher.Heartbeat
    */
