@@ -51,6 +51,7 @@ export const EXECUTED_WITH_PEERS: readonly string[] = [
   'docs/guides/nextjs.md',
   'docs/guides/shared-token.md',
   'docs/guides/web-frameworks.md',
+  'docs/guides/websockets.md',
   'docs/operations/docker.md',
   'docs/operations/kubernetes.md',
 ]
