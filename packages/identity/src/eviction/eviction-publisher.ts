@@ -12,6 +12,7 @@ import { type ListSigner, signList } from './signed-list.ts'
  * The default lifetime of a signed eviction list, in milliseconds. It is one day, so that the managers can be down
  * overnight.
  */
+// Limit (Members): age of the list of evictions that a node has | $ | `EVICTIONS_STALE`
 export const EVICTION_LIST_LIFETIME_MS = 86_400_000
 
 /**

@@ -33,6 +33,7 @@ export const MAX_INTERMEDIATE_LIFETIME_MS: number = 30 * 24 * 60 * 60 * 1000
  * How long an eviction is kept after the last affected certificate has expired, to tolerate wrong clocks: 7 days, as in
  * Docker Swarm. For a manager, the affected certificates include those that it may have issued.
  */
+// Limit (Members): time for which an eviction outlasts the last certificate | at most $ | it is forgotten
 export const EVICTION_MARGIN_MS = 604_800_000
 
 /**
