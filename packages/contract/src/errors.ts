@@ -241,7 +241,7 @@ export const CLUSTER_ERROR_CODES = [
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
   // downgraded. Remedy: Use a manager that runs the new version, or update this program.
   'STATE_TOO_NEW',
-  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or release 0.2 stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../reference/own-state.md#repair-a-state).
+  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older release](../operations/upgrades.md#from-02-to-03) stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',

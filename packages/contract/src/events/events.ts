@@ -54,8 +54,8 @@ export type ManagerAnnouncement =
   /** A write failed. The manager still answers, and refuses changes until it is started again. */
   | { readonly event: 'log-failed'; readonly code: string }
   /**
-   * A background job failed. `job` is its name; managers before release 0.4 send no name. The event is repeated at most
-   * once a minute, unless the code changes. The job is tried again, unless the event `failed` follows.
+   * A background job failed. `job` is its name. The event is repeated at most once a minute, unless the code changes.
+   * The job is tried again, unless the event `failed` follows.
    */
   | { readonly event: 'background-failed'; readonly job?: string; readonly code: string }
   /** A connection to this manager was refused. `nodeId` is set if the node was authenticated. */
