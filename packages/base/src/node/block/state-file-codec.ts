@@ -7,7 +7,7 @@ import type { Block } from './open-block.ts'
 // - first line | `leastwise-ca` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
 //   separated by spaces
 // - version | `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA.
-//   Release 0.4 refuses that version. A file that is replaced has `1` again if it holds none of these
+//   A file that is replaced has `1` again if it holds none of these
 // - file key | 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
 //   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
 //   `leastwise block ca v1` or `leastwise block tokens v1`
