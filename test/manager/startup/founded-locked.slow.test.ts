@@ -69,6 +69,20 @@ describe('an unlock key at the first start', { timeout: 60_000 }, () => {
     await box.start(start).wait('locked')
     expect(await operate(['unlock', '--data', data], key)).toMatchObject({ code: 0 })
   })
+
+  it.each(['LEASTWISE_UNLOCK_KEY', 'LEASTWISE_UNLOCK_KEY_FILE'])('is ignored in %s, with a warning', async (name) => {
+    await using box = new Sandbox()
+    const [file, key] = [box.path('key'), createUnlockKey()]
+    writeFileSync(file, key, { mode: 0o600 })
+    const env = { [name]: name.endsWith('FILE') ? file : key }
+    const open = await box.manager('open', listen, { env })
+    expect(await open.process.wait('ready')).toMatchObject({ autolock: false })
+    const { stderr } = await open.process.kill('SIGTERM')
+    expect(stderr).toContain(`warning: ${name} has no effect without --postgres`)
+    expect(stderr).not.toContain(key)
+    const locked = await box.manager('locked', listen, { env, more: ['--unlock-key-file', file] })
+    expect((await locked.process.kill('SIGTERM')).stderr).not.toContain(name)
+  })
 })
 
 describe('autolock after the first start', { timeout: 60_000 }, () => {

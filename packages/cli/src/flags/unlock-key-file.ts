@@ -13,3 +13,12 @@ export function readUnlockKeyFileFlag(given: ParsedArguments): { readonly unlock
   content.fill(0)
   return { unlockKey }
 }
+
+/** Returns a warning if the only unlock key is in a variable that this manager does not read, and otherwise null. */
+export function describeIgnoredUnlockKey({ options }: ParsedArguments): string | null {
+  if (options['postgres'] === true || options['unlock-key-file'] !== undefined) return null
+  const name = ['LEASTWISE_UNLOCK_KEY', 'LEASTWISE_UNLOCK_KEY_FILE'].find((each) => (process.env[each] ?? '') !== '')
+  return name === undefined
+    ? null
+    : `${name} has no effect without --postgres, so it neither locks nor unlocks this manager; run autolock on if it has no unlock key yet, and give its key with --unlock-key-file`
+}

@@ -24,7 +24,7 @@ import { readPostgresFlags } from '../flags/postgres-flags.ts'
 import { managerFlags } from '../flags/process-flags.ts'
 import { readSecretSourceFlags } from '../flags/source-flags.ts'
 import { readJoinToken } from '../flags/token-flags.ts'
-import { readUnlockKeyFileFlag } from '../flags/unlock-key-file.ts'
+import { describeIgnoredUnlockKey, readUnlockKeyFileFlag } from '../flags/unlock-key-file.ts'
 import { formatLockedManagerHint, formatNewClusterHint } from '../help/next-steps.ts'
 import { createEventPrinter } from '../output/event-lines.ts'
 import type { CommandName, CommandProfile } from '../profile.ts'
@@ -147,6 +147,8 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
     if (manager.serving() === null) process.stdout.write(formatLockedManagerHint(directory))
     else if (isNew && settings.join === null) process.stdout.write(formatNewClusterHint(directory))
   }
+  const warning = describeIgnoredUnlockKey(given)
+  if (warning !== null) process.stderr.write(`${command}: warning: ${warning}\n`)
   const failure = (await manager?.ended) ?? null
   if (failure !== null) throw failure
   print({ event: 'stopped' })
