@@ -18,7 +18,7 @@ const TYPED = [
 
 describePeer('the Tab key in a terminal', needs('script', 'zsh'), () => {
   it.each([
-    ['bash --norc', 'eval "$(leastwise completion bash)"'],
+    ['bash --norc', 'eval "$(leastwise completion bash)"; complete -F _leastwise lw'],
     ['zsh -f', 'bindkey -e; eval "$(leastwise completion zsh)"'],
     ['zsh -f', 'bindkey -e; leastwise completion zsh > f/_leastwise; fpath+=~/f; autoload compinit; compinit -u'],
   ])('completes commands, flags, values and files in %s after %s', async (shell, setup) => {
@@ -31,13 +31,15 @@ describePeer('the Tab key in a terminal', needs('script', 'zsh'), () => {
     onTestFinished(() => void terminal.kill('SIGKILL'))
     terminal.stdout.resume()
     const noted = (): string => (existsSync(join(cwd, 'noted')) ? readFileSync(join(cwd, 'noted'), 'utf8') : '')
-    terminal.stdin.write(`${setup}; note() { local IFS='|'; echo "$*" > noted; }; note ready\n`)
+    terminal.stdin.write(`${setup}; alias lw=leastwise; note() { local IFS='|'; echo "$*" > noted; }; note ready\n`)
     await expect.poll(noted).toBe('ready\n')
     for (const [keys, result] of TYPED) {
       // Ctrl-A goes to the start of the line.
       terminal.stdin.write(`leastwise ${keys}\u0001note \n`)
       await expect.poll(noted).toBe(`leastwise|${result}\n`)
     }
+    terminal.stdin.write('lw sec\t\u0001note \n')
+    await expect.poll(noted).toBe('lw|secret\n')
     terminal.stdin.write('exit\n')
     await exited
   })

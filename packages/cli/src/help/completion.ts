@@ -10,11 +10,12 @@ const SCRIPTS: ReadonlyMap<string, string> = new Map([
   [
     'bash',
     `_leastwise() {
-  local candidate
+  local candidate program=\${1/#\\~/$HOME}
+  alias -- "$1" &> /dev/null && program=leastwise
   COMPREPLY=()
   while IFS= read -r candidate; do
     COMPREPLY+=("\${candidate%%:*}")
-  done < <(printf %s "\${COMP_LINE:0:COMP_POINT}" | "\${1/#\\~/$HOME}" completion line 2> /dev/null)
+  done < <(printf %s "\${COMP_LINE:0:COMP_POINT}" | "$program" completion line 2> /dev/null)
 }
 complete -o bashdefault -o default -F _leastwise leastwise`,
   ],
