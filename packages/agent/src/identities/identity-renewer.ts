@@ -11,6 +11,7 @@ import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
 import type { AskForTaskIdentity, Task } from '@leastwise/swarm'
 import { identityFileIdAt, isIdentityFileId, readAssignedIdentity } from './identity-files.ts'
 import { type IdentityFileContent, requestIdentityFileContent, wipeIdentityFileContent } from './identity-requests.ts'
+import { renewalPauseMs } from './renewal-pause.ts'
 
 /** The values that a task's files are made from. */
 export interface TaskFileValues {
@@ -152,7 +153,7 @@ export function createTaskIdentityRenewer({
     while (!isOver()) {
       const leftMs = timeUntilRenewal(kept, clock.now())
       if (leftMs > 0) {
-        await wait(leftMs)
+        await wait(renewalPauseMs(clock, leftMs))
         continue
       }
       const [asked, { wantedKeyId }] = [ask, kept]

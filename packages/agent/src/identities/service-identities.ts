@@ -13,6 +13,7 @@ import { type CredentialCache, createCredentialCache } from './credential-cache.
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'
 import type { CredentialName, IdentityLine, IdentitySource } from './identity-source.ts'
 import { notGrantedError } from './manager-source.ts'
+import { renewalPauseMs } from './renewal-pause.ts'
 import { followViews, RETRY_PAUSES, unreachableError, type ViewFollower } from './view-follower.ts'
 
 interface IdentityParts extends ViewFollower {
@@ -65,10 +66,10 @@ async function keepRenewed({ line, cache, view, announce }: IdentityParts, name:
       reportedCode = code
     }
     if (view() !== seen) continue
-    const leftMs = cache.timeUntilRenewal(name)
-    if (leftMs > 0) backoff.reset()
+    const pauseMs = renewalPauseMs(clock, cache.timeUntilRenewal(name))
+    if (pauseMs > 0) backoff.reset()
     const isRevoked = cache.last(name) === null && !cache.isGranted(name)
-    using pause = isRevoked ? joinSignals(closed) : createDeadline(closed, leftMs || backoff.next(), clock)
+    using pause = isRevoked ? joinSignals(closed) : createDeadline(closed, pauseMs || backoff.next(), clock)
     await changed.wait(pause.signal, () => view() !== seen)
   }
 }
