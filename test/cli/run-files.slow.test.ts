@@ -83,6 +83,22 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     expect(readdirSync(directory)).toEqual(['mine'])
   })
 
+  it('are in a new --secrets that a strict umask does not close, and come back after a deletion', async () => {
+    const { commandOf } = await openRunCluster()
+    const parent = join(memoryDir(), 'services')
+    const directory = join(parent, 'shop')
+    const file = join(directory, 'db')
+    const flags = ['--secrets', directory, '--secret', 'source=db,mode=0444']
+    startCommand(['sh', '-c', 'umask 077; exec "$@"', 'sh', ...commandOf(flags)])
+    await untilContent(file, 'amber')
+    for (const deletion of ['rm shop/*', 'chmod -R u+w shop; mv shop old; rm -r old']) {
+      execFileSync('sh', ['-c', deletion], { cwd: parent })
+      await untilContent(file, 'amber')
+      const modes = [parent, directory, join(directory, '..run'), file].map((path) => statSync(path).mode & 0o777)
+      expect(modes).toEqual([0o755, 0o755, 0o711, 0o444])
+    }
+  })
+
   it('stay while the manager is away, and follow it after its restart', async () => {
     const { run, manager, root } = await openRunCluster()
     const { printed } = run('--secret', 'db', '--secret-signal', 'HUP', ...sh(RELOADING))

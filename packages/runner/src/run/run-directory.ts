@@ -1,5 +1,14 @@
-import { existsSync, mkdirSync, readdirSync, readlinkSync, realpathSync, symlinkSync, unlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
 import { acquireSocketLock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import { SecretsError } from '@leastwise/secrets'
@@ -11,12 +20,21 @@ import type { RunPlan } from './run-plan.ts'
 export interface RunDirectory extends AsyncDisposable, Pick<ProcessRoot, 'mount' | 'restore'> {
   /** The directory in which the program finds its files. */
   readonly path: string
+  /** Creates the links in `--secrets` that are missing. */
+  readonly restoreLinks?: () => void
 }
 
 /** The subdirectory that holds the files. The user's directory gets only links, so its other files are never wiped. */
 const ROOT_NAME = '..run'
 // Limit (Secrets and tasks): path of `leastwise run --secrets` | $ | `USAGE`
 const MAX_PATH_BYTES = 93
+
+/** Each new directory gets the mode, whatever the umask is. */
+function createDirectories(path: string, mode: number): void {
+  if (existsSync(path) || dirname(path) === path) return
+  createDirectories(dirname(path), mode)
+  if (mkdirSync(path, { recursive: true, mode }) !== undefined) chmodSync(path, mode)
+}
 
 function removeLinks(path: string): void {
   for (const entry of existsSync(path) ? readdirSync(path, { withFileTypes: true }) : []) {
@@ -26,7 +44,7 @@ function removeLinks(path: string): void {
 }
 
 async function openChosenDirectory(given: string, { files, isShared, service }: RunPlan): Promise<RunDirectory> {
-  const create = (): unknown => mkdirSync(given, { recursive: true, mode: isShared ? 0o755 : 0o700 })
+  const create = (): void => createDirectories(given, isShared ? 0o755 : 0o700)
   create()
   const path = realpathSync(given)
   if (Buffer.byteLength(path) > MAX_PATH_BYTES)
@@ -42,6 +60,11 @@ async function openChosenDirectory(given: string, { files, isShared, service }: 
     ...files.files.map(({ name }) => name),
     ...(service === undefined ? [] : [WORKLOAD_SOCKET_NAME]),
   ]
+  const restoreLinks = (): void => {
+    const present = new Set(readdirSync(path))
+    // The links are relative, because a container may mount the directory at another path.
+    for (const name of names) if (!present.has(name)) symlinkSync(join(ROOT_NAME, files.taskId, name), join(path, name))
+  }
   try {
     removeLinks(path)
     const taken = readdirSync(path).find((name) => names.includes(name))
@@ -55,9 +78,9 @@ async function openChosenDirectory(given: string, { files, isShared, service }: 
         create()
         await root.restore()
         removeLinks(path)
-        // The links are relative, because a container may mount the directory at another path.
-        for (const name of names) symlinkSync(join(ROOT_NAME, files.taskId, name), join(path, name))
+        restoreLinks()
       },
+      restoreLinks,
       [Symbol.asyncDispose]: async () => {
         await root.release()
         removeLinks(path)

@@ -92,7 +92,12 @@ export async function openRunFiles(plan: RunPlan, options: RunFilesOptions): Pro
     })
   // A value may have changed while the files were written.
   tracked.renew()
-  const watcher = createDeletedFileWatcher(mount, announce, clock)
+  const list = async () => {
+    const present = await mount.list()
+    if (present.includes(taskId)) directory.restoreLinks?.()
+    return present
+  }
+  const watcher = createDeletedFileWatcher({ list }, announce, clock)
   watcher.add(taskId, place)
   return {
     env,
