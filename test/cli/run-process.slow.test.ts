@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { chownSync, existsSync, readFileSync } from 'node:fs'
+import { chownSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { NOBODY, noOrdinaryUser } from '../cluster/support/cluster-processes.ts'
 import { isAlive, openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
@@ -27,7 +28,7 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
 
   it('gets signals, and leaves no process and no file behind', async () => {
     const { run } = await openRunCluster()
-    const names = ['HUP', 'INT', 'QUIT', 'USR1', 'USR2'] as const
+    const names = ['HUP', 'INT', 'QUIT', 'USR1', 'USR2', 'ABRT', 'PWR', 'TSTP', 'TTIN', 'TTOU'] as const
     const traps = names.map((name) => `trap 'echo got ${name}' ${name};`).join(' ')
     const { child, ended, printed } = run('--secret', 'db', ...sh(`${traps} ${IDLE}`))
     const [, sleeper = '', directory = ''] = await printed(READY)
@@ -81,11 +82,27 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
     await until('the end of all', () => ![shell, sleeper].some(isAlive))
   })
 
+  it('ends a script of bash at Ctrl-C, after its files are wiped', async () => {
+    const { commandOf } = await openRunCluster()
+    const command = commandOf(['--secret', 'db', ...sh('echo "ready $LEASTWISE_SECRETS_DIR"; read -r line')])
+    const { child, printed } = startCommand(inTerminal(['bash', '-c', '"$@"; exit 3', 'bash', ...command]))
+    const [directory = ''] = await printed(/ready (\S+)\s/)
+    child.stdin.write('\u0003')
+    expect([await printed(/code (\d+)\s/), existsSync(directory)]).toEqual([['130'], false])
+  })
+
+  it('is refused with the cause if it is a script with CRLF', async () => {
+    const { run, root } = await openRunCluster()
+    writeFileSync(join(root, 'start'), '#!/bin/sh\r\n', { mode: 0o755 })
+    const { ended } = run('--', join(root, 'start'))
+    expect(await ended).toMatchObject({ code: 127, stderr: expect.stringContaining('CRLF') as string })
+  })
+
   it.skipIf(spawnSync('unshare', [...NEW_PIDS, 'true']).status !== 0)('runs below process 1', async () => {
     const { commandOf } = await openRunCluster()
     const reaped = 'pid=$(sleep 0.1 >/dev/null & echo $!); while [ -e /proc/$pid ]; do sleep 0.1; done;'
     const variable = 'tr "\\0" "\\n" </proc/$$/environ | grep -e ^node.name -e ^LEASTWISE_CARRIED'
-    const traps = `trap 'exit 9' TERM; trap 'echo got INT' INT`
+    const traps = `trap 'exit 9' TERM; trap 'echo got INT' INT; trap 'echo got TTIN' TTIN`
     const script = `${traps}; cat; ${variable}; ${'execve' in process ? reaped : ''} ${IDLE}`
     const { child, ended, printed } = startCommand([
       'env',
@@ -99,6 +116,8 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
     const first = Number.parseInt(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8'), 10)
     process.kill(first, 'SIGINT')
     await printed(/got INT/)
+    process.kill(first, 'SIGTTIN')
+    await printed(/got TTIN/)
     process.kill(first, 'SIGTERM')
     expect(await ended).toMatchObject({ code: 9, stderr: '' })
   })

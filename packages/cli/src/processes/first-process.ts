@@ -8,10 +8,10 @@ const CARRIED_VARIABLES = 'LEASTWISE_CARRIED_VARIABLES'
  * Runs its arguments, passes signals on, and reaps orphaned processes. The first line leaves out the signals that a
  * terminal sends to all processes. Without descriptor 3, a background command would lose its standard input.
  */
-const INIT_SCRIPT = `if (: </dev/tty) 2>/dev/null; then init_more=; else init_more='INT QUIT WINCH'; fi
+const INIT_SCRIPT = `if (: </dev/tty) 2>/dev/null; then init_more=; else init_more='INT QUIT TSTP TTIN TTOU WINCH'; fi
 exec 3<&0
 "$@" <&3 3<&- &
-for name in ALRM HUP TERM USR1 USR2 $init_more; do trap "again=1; kill -$name $! 2>/dev/null" "$name"; done
+for name in ABRT ALRM HUP PWR TERM USR1 USR2 $init_more; do trap "again=1; kill -$name $! 2>/dev/null" "$name"; done
 [ -n "$init_more" ] || trap again=1 INT QUIT
 while :; do
   again=

@@ -1,4 +1,3 @@
-import { constants } from 'node:os'
 import { awaitUnlessAborted, onAbort, whenAborted } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf, stopGracefully } from '@leastwise/contract'
@@ -7,16 +6,16 @@ import { type RunAgentSettings, startRunAgent } from './run-agent.ts'
 import { openRunDirectory } from './run-directory.ts'
 import { openRunFiles } from './run-files.ts'
 import { planRun, type RunRequest } from './run-plan.ts'
+import { listForwardedSignals, prepareExitBy, STOP_SIGNALS } from './run-signals.ts'
 
-/** These signals end this process while no program runs. */
-const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM']
-const FORWARDED_SIGNALS: readonly NodeJS.Signals[] = [...STOP_SIGNALS, 'SIGALRM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH']
-
-const exitCodeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal]
+const REMEDIES: Readonly<Record<string, string>> = {
+  E2BIG: 'give a large secret as a file, not in a variable',
+  ENOENT: 'check its path; a script also needs its interpreter, and a first line without CRLF',
+}
 
 function refuseProgram(cause: unknown): never {
   const code = errorCodeOf(cause)
-  const remedy = code === 'E2BIG' ? 'give a large secret as a file, not in a variable' : 'check its path and its mode'
+  const remedy = REMEDIES[code ?? ''] ?? 'check its path and its mode'
   throw new ClusterError('PROGRAM_NOT_STARTED', `the program cannot be started (${code}); ${remedy}`, { cause })
 }
 
@@ -41,7 +40,7 @@ export async function runProgram(
   let hasEnded = false
   const fail = (error: unknown): void => (hasEnded ? onLateError(error) : stop.abort(error))
   // The handlers are never removed, so that no signal ends this process before it has wiped the files.
-  for (const name of FORWARDED_SIGNALS)
+  for (const name of listForwardedSignals())
     process.on(name, () => {
       if (program !== null) program.forward(name)
       else if (STOP_SIGNALS.includes(name)) {
@@ -65,11 +64,11 @@ export async function runProgram(
     const exit = await running.exited
     signal.throwIfAborted()
     hasEnded = true
-    return exit.signal === null ? (exit.code ?? 0) : exitCodeOf(exit.signal)
+    return exit.signal === null ? (exit.code ?? 0) : prepareExitBy(exit.signal)
   } catch (error) {
     const stoppedBy = STOP_SIGNALS.find((name) => name === error)
     if (stoppedBy === undefined) throw error
-    return command.length === 0 ? 0 : exitCodeOf(stoppedBy)
+    return command.length === 0 ? 0 : prepareExitBy(stoppedBy)
   } finally {
     stop.abort()
   }
