@@ -75,6 +75,13 @@ describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (r
     expect(seen).toEqual(['proven PUT /jobs a/b done'])
   })
 
+  it('refuses a misspelt `redirect` before it sends', async () => {
+    const { origin, seen, fetch } = await startServer()
+    await expect(fetch(origin, { redirect: 'eror' as never })).rejects.toThrow(TypeError)
+    await fetch(origin, { redirect: 'error' })
+    expect(seen).toEqual(['proven GET /'])
+  })
+
   it('treats an undefined dispatcher as none', async () => {
     const { origin, fetch } = await startServer()
     expect((await fetch(origin, { dispatcher: undefined } as RequestInit)).status).toBe(200)

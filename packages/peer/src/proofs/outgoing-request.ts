@@ -29,7 +29,8 @@ export async function readFetchArguments(input: Request | URL | string, passed: 
   const given = input instanceof Request ? input : null
   const url = new URL(input instanceof Request ? input.url : input)
   const init: RequestInit = { ...passed }
-  init.redirect = (passed.redirect ?? given?.redirect) === 'error' ? 'error' : 'manual'
+  const redirect = passed.redirect ?? given?.redirect ?? 'follow'
+  init.redirect = redirect === 'follow' ? 'manual' : redirect
   if (given !== null || passed instanceof Request)
     for (const name of CARRIED_OPTIONS) Reflect.set(init, name, Reflect.get(passed, name) ?? given?.[name])
   const integrity = passed.integrity ?? given?.integrity ?? ''
