@@ -1,10 +1,11 @@
 import { createServer } from 'node:http'
 import { join } from 'node:path'
+import { systemClock } from '@leastwise/base/node'
 import { type Manager, openManager } from '@leastwise/cluster'
 import { openDialedAgent } from '@leastwise/cluster/agent'
 import { Server, type Socket } from 'socket.io'
 import { io } from 'socket.io-client'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
 import { challengeUrlOf, PROVE_EVENT } from '../../packages/peer/src/sockets/event-socket.ts'
 import { listenForTest } from '../cluster/support/proof-support.ts'
@@ -80,6 +81,23 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect(await dialed.managerOf((await dial(manager)).socket)).not.toBeNull()
   })
 
+  it('ends the pause after a lost session when its manager dials', async () => {
+    const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine()])
+    const { agent, client } = await enrol(manager)
+    const { sleep } = systemClock
+    // The first pause is a random time below 100 ms. Here it lasts an hour.
+    const isPause = (ms: number): boolean => ms < 100 && !Number.isInteger(ms)
+    const spy = vi.spyOn(systemClock, 'sleep')
+    spy.mockImplementation(async (ms, options) => await sleep(isPause(ms) ? 3_600_000 : ms, options))
+    onTestFinished(() => spy.mockRestore())
+    const state = () => manager.nodes.list({ id: agent.id })[0]?.state
+    client.close()
+    await expect.poll(() => state() !== 'ready' && spy.mock.calls.some(([ms]) => isPause(ms)), PATIENT).toBe(true)
+    spy.mockRestore()
+    await dialed.managerOf((await dial(manager)).socket)
+    await expect.poll(state, PATIENT).toBe('ready')
+  })
+
   it('knows its manager after a restart during a root rotation', async () => {
     const [manager, { dialed, open, dial, enrol }] = await Promise.all([startManager(), startMachine()])
     await enrol(manager)
@@ -128,6 +146,8 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     const [first, second, { dialed, dial, enrol }] = await Promise.all([startManager(), startManager(), startMachine()])
     const { agent, socket, token } = await enrol(first)
     await dialed.managerOf(socket)
+    await expect(dialed.join(socket, token.slice(0, 30))).rejects.toMatchObject({ code: 'TOKEN_MALFORMED' })
+    expect(dialed.agent).toBe(agent)
     await expect(dialed.join(socket, token)).rejects.toMatchObject({ code: 'JOIN_TOKEN_REJECTED' })
     expect(dialed.agent?.id).toBe(agent.id)
     expect(await dialed.managerOf(socket)).toMatchObject({ nodeId: first.id })

@@ -41,6 +41,7 @@ export interface AgentProbe {
 }
 
 export interface ProbeOptions extends Pick<Parameters<typeof runAgent>[0], 'findManagers' | 'openLink'> {
+  readonly onRetrier?: (retryNow: () => void) => void
   readonly credentials: NodeCredentials
   readonly managers: readonly [string, ...string[]]
   readonly description?: NodeDescription
@@ -97,6 +98,7 @@ export function probeAgent(options: ProbeOptions): AgentProbe {
       managers: options.managers,
       ...(options.findManagers === undefined ? {} : { findManagers: options.findManagers }),
       ...(options.openLink === undefined ? {} : { openLink: options.openLink }),
+      ...(options.onRetrier === undefined ? {} : { onRetrier: options.onRetrier }),
       description: options.description ?? DESCRIPTION,
       worker,
       saveCredentials: async (credentials) => {

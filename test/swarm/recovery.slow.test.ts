@@ -129,6 +129,31 @@ describe('an agent whose certificate has expired', () => {
     expect(listRecoveryClaims(manager.recoveries())).toEqual([])
   })
 
+  it.each([
+    ['recovery-waits', true],
+    ['renewal-failed', false],
+  ])('retryNow ends the pause after %s', async (event, recovers) => {
+    const manager = await recoveringManager({ recovers })
+    const credentials = await manager.member(expiredSince(8 * DAY_MS))
+    let retryNow = (): void => undefined
+    const agent = probeAgent({
+      credentials,
+      managers: [manager.address],
+      clock: {
+        ...systemClock,
+        sleep: async (ms, options) => await systemClock.sleep(ms > 1000 ? DAY_MS : ms, options),
+      },
+      onRetrier: (given) => {
+        retryNow = given
+      },
+    })
+    const countAfterRetry = (): number => {
+      retryNow()
+      return agent.events.filter(({ type }) => type === event).length
+    }
+    await expect.poll(countAfterRetry, { timeout: 20_000 }).toBeGreaterThanOrEqual(3)
+  })
+
   it('the agent ends with the event "evicted" if the node was removed before the recovery', async () => {
     const manager = await recoveringManager()
     const credentials = await manager.member(expiredSince(DAY_MS))

@@ -152,7 +152,7 @@ export type NodePorts = Pick<NodeSettings, 'clock' | 'kill' | 'openStorage' | 'o
 export async function openAgentWithDependencies(
   call: OpenCall,
   options: AnyNodeOptions,
-  ports: NodePorts & Pick<NodeSettings, 'replacesIdentity'>,
+  ports: NodePorts & Pick<NodeSettings, 'onRetrier' | 'replacesIdentity'>,
 ): Promise<Agent> {
   const { signal, onEvent, multiProcess = false } = validateNodeOptions(call, options)
   const run = multiProcess ? (await import('../processes/run-shared-node.ts')).runMultiProcessNode : runNode

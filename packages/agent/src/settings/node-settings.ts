@@ -100,6 +100,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly knownNodeId?: string | null
   /** Joins even if the directory has an identity. That identity stays if the join fails. */
   readonly replacesIdentity?: boolean
+  /** Receives a function that ends the pause after a failed session, renewal or recovery. */
+  readonly onRetrier?: (retryNow: () => void) => void
   /** Called once, before the first session. */
   readonly onGrants?: (grants: GrantAccess) => void
   readonly observer?: NodeObserver

@@ -47,7 +47,7 @@ export interface SessionsEnd {
 
 /** Keeps a session with a manager for one identity, until the signal aborts or the identity is lost. */
 export async function runSessions(settings: NodeSettings, parts: SessionParts): Promise<SessionsEnd> {
-  const { clock = systemClock, findManagers, kill, onNetworkKeys, openLink } = settings
+  const { clock = systemClock, findManagers, kill, onNetworkKeys, onRetrier, openLink } = settings
   const { member, executor, onEvent, onStop, leaves, signal, ...agentOptions } = parts
   const departure = createDepartureAnnouncer(parts.credentials, clock.now)
   let isLost = false
@@ -74,6 +74,7 @@ export async function runSessions(settings: NodeSettings, parts: SessionParts): 
       saveCredentials: member.saveCredentials,
       saveManagers: member.storage.saveManagers,
       ...(onNetworkKeys === undefined ? {} : { onNetworkKeys }),
+      ...(onRetrier === undefined ? {} : { onRetrier }),
       onDeparture: departure.onDeparture,
       ...restrictLinksToSignedManagers(member.policy, openLink),
       clock,

@@ -1,7 +1,14 @@
 import { joinSignals, onAbort } from '@leastwise/base'
-import { ClusterError, checkArgument, createSharedAbortController, errorCodeOf } from '@leastwise/contract'
+import {
+  ClusterError,
+  checkArgument,
+  createSharedAbortController,
+  errorCodeOf,
+  extractCredential,
+} from '@leastwise/contract'
 import { type CheckedSocket, checkSocket, type EventSocket, type RequestPeer } from '@leastwise/peer'
 import { SwarmError } from '@leastwise/swarm'
+import { parseJoinToken } from '@leastwise/tokens'
 import type { AgentOptions } from '../../settings/node-options.ts'
 import { type Agent, openAgentWithDependencies } from '../agent.ts'
 import { createCarriers } from './carriers.ts'
@@ -25,9 +32,10 @@ export interface DialedAgent extends AsyncDisposable {
   /**
    * Joins the cluster of the caller on this socket. **Authenticate the caller first,** because it becomes this agent's
    * manager. The new identity replaces an earlier one. If the join fails, the earlier one stays. In both cases, the
-   * former object `agent` is closed.
+   * former object `agent` is closed. A malformed token changes nothing.
    *
    * @throws SwarmError `JOIN_TOKEN_REJECTED`, `MANAGER_UNREACHABLE` and the like. ClusterError `NODE_CLOSED`.
+   * TokenError `TOKEN_MALFORMED`.
    */
   readonly join: (socket: CallerSocket, token: string) => Promise<Agent>
   /**
@@ -82,12 +90,18 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
     using opening = joinSignals(over.signal)
     using _watch = joining && onDisconnect(joining.socket, opening.abort)
     if (joining !== undefined) carriers.add(joining.socket, 'proven')
+    let retryNow = (): void => undefined
     const agent = await openAgentWithDependencies(
       'openAgent',
       { ...options, ...(joining && { token: joining.token }), connect: carriers.connect, signal: opening.signal },
-      { replacesIdentity: joining !== undefined },
+      {
+        replacesIdentity: joining !== undefined,
+        onRetrier: (given) => {
+          retryNow = given
+        },
+      },
     )
-    current = { agent, carriers }
+    current = { agent, carriers, retryNow: () => retryNow() }
     const forget = (): void => {
       if (current?.agent === agent) current = null
     }
@@ -138,6 +152,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
     join: async (given, token) => {
       const socket = checkCaller('join', given)
       checkArgument('join', 'token', token, 'a string')
+      parseJoinToken(extractCredential('join token', token))
       const joined = joins.then(async () => {
         // This socket has to outlast the former identity, because it carries the join.
         const wasProven = cuts.get(given)

@@ -23,6 +23,8 @@ const PASSING_CODES: ReadonlySet<unknown> = new Set(['PROOF_CHECK_UNAVAILABLE', 
 export interface CarriedAgent {
   readonly agent: Agent
   readonly carriers: Carriers
+  /** Ends the agent's pauses between its attempts to reach a manager. */
+  readonly retryNow: () => void
 }
 
 async function challenge(
@@ -59,8 +61,13 @@ export async function verifyCaller(
   using deadline = createDeadline(signal, VERIFY_TIMEOUT_MS, systemClock)
   let result: RequestPeer | 'again' | null = null
   try {
-    while ((result = await challenge(carried, socket, deadline.signal)) === 'again')
+    result = await challenge(carried, socket, deadline.signal)
+    // The manager may disconnect before the agent's next attempt is due.
+    if (result !== null) carried.retryNow()
+    while (result === 'again') {
       await systemClock.sleep(RETRY_PAUSE_MS, { signal: deadline.signal })
+      result = await challenge(carried, socket, deadline.signal)
+    }
   } catch {
     // The time is over, the socket has disconnected, or the proof is no valid header.
   }

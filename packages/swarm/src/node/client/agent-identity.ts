@@ -3,6 +3,7 @@ import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } fr
 import { createRenewer, type NextKey, type Renewer, systemVerifier } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
+import type { RetryPauses } from '../../client/retry-pauses.ts'
 import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
 import { buildTlsReport, isSameTlsReport } from '../../client/tls-report.ts'
 import { validateReceivedTrustBundle } from '../../client/validate-issued.ts'
@@ -108,6 +109,7 @@ interface RenewalDependencies {
   /** Returns the address of the current manager. */
   readonly address: () => string
   readonly emit: (event: AgentEvent) => void
+  readonly pauses: RetryPauses
   /** Called when the node was evicted, to end the agent. The renewal loop itself retries after every error. */
   readonly onEvicted: (error: unknown) => void
 }
@@ -122,6 +124,8 @@ export interface CertificateRenewer {
   readonly watch: IdentityWatch
   /** Starts the recovery if the certificate has expired. Timers stand still while a machine is suspended. */
   readonly renewIfExpired: () => void
+  /** Repeats a failed renewal at once. */
+  readonly retryNow: () => void
   /** True if a manager may already have granted an earlier certificate request. */
   readonly wasAsked: () => boolean
   /**
@@ -154,7 +158,7 @@ async function waitForHandshake(
 /** Gets a new certificate with the key of the expired one. */
 async function recoverIdentity(
   { clock, random, renewalJwt }: RunAgentOptions,
-  { identity, address, emit }: Omit<RenewalDependencies, 'onEvicted'>,
+  { identity, address, emit, pauses }: Omit<RenewalDependencies, 'onEvicted'>,
   nextKey: NextKey,
   signal: AbortSignal,
 ): Promise<NodeCredentials> {
@@ -170,8 +174,9 @@ async function recoverIdentity(
     random,
     signal,
     open: () => identity.linkAnonymously(address(), began),
-    onWait: (retryInMs) => {
+    pause: async (retryInMs) => {
       emit({ type: 'recovery-waits', code: 'RECOVERY_AWAITS_APPROVAL', retryInMs })
+      await pauses.sleep(retryInMs, signal)
     },
   })
 }
@@ -182,7 +187,7 @@ async function recoverIdentity(
  */
 export function createCertificateRenewer(
   options: RunAgentOptions,
-  { identity, address, emit, onEvicted }: RenewalDependencies,
+  { identity, address, emit, pauses, onEvicted }: RenewalDependencies,
 ): CertificateRenewer {
   const { clock, random } = options
   const { current, expired, linkTo, learnBridges } = identity
@@ -195,18 +200,20 @@ export function createCertificateRenewer(
   let requested = false
   let clockSkew: ClockSkew | null = null
 
+  const request = (): void => {
+    if (!requested) void renewer.renewNow()
+    requested = true
+  }
   const askForRenewal = (): void => {
     if (renewing) return
     asked = true
-    if (!requested) void renewer.renewNow()
-    requested = true
+    request()
   }
 
   let wokenAt = -Infinity
   const renewIfExpired = (): void => {
     if (renewing || !expired() || readMonotonic(clock) - wokenAt < EXPIRY_WAKE_SPACING_MS) return
-    if (!requested) void renewer.renewNow()
-    requested = true
+    request()
   }
 
   let savedKey = options.recoveryKey ?? null
@@ -258,7 +265,7 @@ export function createCertificateRenewer(
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
       const given = await (reason === 'recovered'
-        ? recoverIdentity(options, { identity, address, emit }, nextKey, signal)
+        ? recoverIdentity(options, { identity, address, emit, pauses }, nextKey, signal)
         : askForNext(nextKey, signal))
       const next = await identity.adopt(given)
       asked = false
@@ -317,6 +324,9 @@ export function createCertificateRenewer(
     askForRenewal,
     watch,
     renewIfExpired,
+    retryNow: () => {
+      if (isFailing && !renewing) request()
+    },
     wasAsked: renewer.wasAsked,
     certified,
     expiryEnded,

@@ -10,6 +10,7 @@ import type { AgentEvent } from '../../client/events.ts'
 import { pickRandomDurationUpTo } from '../../client/heartbeat-pause.ts'
 import { createManagerPool, type ManagerPool } from '../../client/manager-pool.ts'
 import { createRegistrationRateLimit } from '../../client/registration-pace.ts'
+import { createRetryPauses, type RetryPauses } from '../../client/retry-pauses.ts'
 import { type PreparedSession, runSessionsWithHandover } from '../../client/session-handover.ts'
 import { planSessionReconnect } from '../../client/session-move.ts'
 import { createSessionTimeout, RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
@@ -58,11 +59,13 @@ interface SessionDependencies {
   readonly identity: AgentIdentity
   readonly renewal: CertificateRenewer
   readonly notices: SessionNoticeHandler
+  readonly pauses: RetryPauses
   readonly emit: (event: AgentEvent) => void
 }
 
 /** Keeps a session with one manager of the pool. After a failure it waits, and picks a manager again. */
-function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, notices, emit }: SessionDependencies) {
+function createSessionLoop(options: RunAgentOptions, dependencies: SessionDependencies) {
+  const { pool, identity, renewal, notices, pauses, emit } = dependencies
   const { clock, random, worker, description, evictions = null, onManagerTime } = options
   const { current, expired, trustChanged, linkTo, learnBridges } = identity
   const { certified, expiryEnded } = renewal
@@ -192,7 +195,8 @@ function createSessionLoop(options: RunAgentOptions, { pool, identity, renewal, 
               await expiryEnded.wake({ signal: waiting })
             },
           ])
-        else await clock.sleep(retryInMs, { signal })
+        else if (limitMs > 0) await clock.sleep(retryInMs, { signal })
+        else await pauses.sleep(retryInMs, signal)
         pool.add(options.findManagers?.() ?? [])
         address = pool.pick(randomFraction(random))
       }
@@ -234,10 +238,12 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
   const emit = queue.push
   const pool = createManagerPool(options.managers)
   const identity = createAgentIdentity(options)
+  const pauses = createRetryPauses(clock)
   const renewal = createCertificateRenewer(options, {
     identity,
     address: (): string => sessions.address(),
     emit,
+    pauses,
     onEvicted: (error) => {
       scope.abort(error)
     },
@@ -252,7 +258,11 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     clock,
     random,
   })
-  const sessions = createSessionLoop(options, { pool, identity, renewal, notices, emit })
+  const sessions = createSessionLoop(options, { pool, identity, renewal, notices, pauses, emit })
+  options.onRetrier?.(() => {
+    pauses.end()
+    renewal.retryNow()
+  })
   options.onRenewer?.({ renewIfExpired: renewal.renewIfExpired })
   provideDepartureFunctions(options, { identity, pool, address: sessions.address })
 

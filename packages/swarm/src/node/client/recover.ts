@@ -73,13 +73,13 @@ export async function recoverIdentity(link: ManagerLink, options: RecoverOptions
 export interface RecoverWhenApprovedOptions extends RecoverOptions {
   /** Opens a connection to the current manager. Called for each attempt. */
   readonly open: () => ManagerLink
-  /** Called before each pause between two recovery requests. */
-  readonly onWait: (retryInMs: number) => void
+  /** Waits between two recovery requests. */
+  readonly pause: (retryInMs: number) => Promise<void>
 }
 
 /** Calls {@link recoverIdentity} repeatedly until an operator has approved the recovery. */
 export async function recoverWhenApproved(options: RecoverWhenApprovedOptions): Promise<NodeCredentials> {
-  const { open, onWait, clock, random, signal } = options
+  const { open, pause, random } = options
   for (;;) {
     try {
       using link = open()
@@ -87,9 +87,7 @@ export async function recoverWhenApproved(options: RecoverWhenApprovedOptions): 
     } catch (error) {
       if (errorCodeOf(error) !== 'RECOVERY_AWAITS_APPROVAL') throw error
     }
-    const retryInMs = RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
-    onWait(retryInMs)
-    await clock.sleep(retryInMs, { signal })
+    await pause(RECOVERY_POLL_MS * (1 - randomFraction(random) / 2))
   }
 }
 

@@ -49,6 +49,11 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly onRenewer?: (renewer: { readonly renewIfExpired: () => void }) => void
   /**
+   * Called once, at the start. Call `retryNow` when a manager has become reachable. It ends the pause after a failed
+   * session, renewal or recovery.
+   */
+  readonly onRetrier?: (retryNow: () => void) => void
+  /**
    * Called if a manager confirms that it will never accept the node's identity again, as after a restore of the node's
    * disk. The event about the failure follows. Stop the agent then. Without this option the agent keeps trying.
    */
