@@ -37,6 +37,13 @@ spec:
       labels: { app: manager }
     spec:
       serviceAccountName: manager
+      # Prefers different machines, and still runs on a single one.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: manager }
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

@@ -63,6 +63,10 @@ describePeer(
         await expect
           .poll(() => run('docker exec locked node ready.mjs || echo failed'), PATIENCE)
           .toBe('locked\nfailed')
+        await run(
+          'docker exec -e LEASTWISE_DATA=/app locked node ready.mjs || echo failed',
+          'MANAGER_NOT_RUNNING\nfailed',
+        )
         await run('docker rm --force locked')
 
         await run(blocks(running).find(({ text }) => text.startsWith('docker run'))!.text)
