@@ -33,17 +33,23 @@ import { buildIssueCommands, signOperatorRequest, toIdentityAnswer } from './rig
 const MIN_OPERATOR_ID_PREFIX_CHARS = 4
 const REVOCATIONS_PER_LOG_ENTRY = 100
 
-/** @param orRemoved - Whether a name finds a removed operator, if no other one has that name. */
-function findOperator({ operators }: ClusterState, given: string, orRemoved: boolean): OperatorRecord {
+/** @param withRemoved - Whether the removed operators of that name follow. Each change of rights leaves one. */
+function findOperators(
+  { operators }: ClusterState,
+  given: string,
+  withRemoved: boolean,
+): readonly [OperatorRecord, ...OperatorRecord[]] {
   const matching = operatorsIn(operators).filter(
     ({ operatorId, name }) =>
       name === given || (given.length >= MIN_OPERATOR_ID_PREFIX_CHARS && operatorId.startsWith(given)),
   )
   const present = matching.filter(({ operatorId, eviction }) => operatorId === given || eviction === null)
-  const [found, ...others] = present.length === 0 && orRemoved ? matching : present
+  const [found, ...others] = present.length === 0 && withRemoved ? matching : present
+  const removed = matching.filter(({ name, eviction }) => withRemoved && name === given && eviction !== null)
   if (found === undefined) throw new ClusterError('NOT_FOUND', 'there is no such operator; operator ls lists them')
-  if (others.length > 0) throw new ClusterError('NOT_FOUND', 'several operators have this name; give the id')
-  return found
+  if (others.some((one) => !removed.includes(one)))
+    throw new ClusterError('NOT_FOUND', 'several operators have this name; give the id')
+  return [found, ...removed.filter((one) => one !== found)]
 }
 
 function toOperatorAnswer(state: ClusterState, operator: OperatorRecord, now: number): OperatorAnswer {
@@ -63,17 +69,17 @@ function toOperatorAnswer(state: ClusterState, operator: OperatorRecord, now: nu
   }
 }
 
-/** Ends all that an operator has made. Certificates go first, because they can make further credentials. */
+/** Ends all that these operators have made. Certificates go first, because they can make further credentials. */
 async function revokeCredentials(
   context: OperationContext,
-  operatorId: string,
+  operatorIds: readonly string[],
 ): Promise<OperatorRemoval['credentials']> {
   const { store, now } = context
   const ended: OperatorRemoval['credentials'][] = []
   do {
     let some: OperatorRemoval['credentials'] = []
     await store.commit((state) => {
-      some = listMadeBy(state, operatorId, now()).credentials.slice(0, REVOCATIONS_PER_LOG_ENTRY)
+      some = listMadeBy(state, operatorIds, now()).credentials.slice(0, REVOCATIONS_PER_LOG_ENTRY)
       return some.flatMap((credential) => buildRevokeCommands(state, credential, now()))
     })
     ended.push(some)
@@ -126,17 +132,19 @@ export function createOperatorHandlers(context: OperationContext): readonly Oper
       )
     }),
     defineHandler(removeOperator, async ({ operator: given, revoke = false }) => {
-      let id = ''
+      let ids: readonly string[] = []
       await store.commit((state) => {
-        const { operatorId } = findOperator(state, given, revoke)
-        id = operatorId
+        const found = findOperators(state, given, revoke)
+        const [{ operatorId }] = found
+        ids = found.map((one) => one.operatorId)
         return [
           { part: 'operators', command: { type: 'evict', operatorId, reason: 'removed by the operator', now: now() } },
         ]
       })
+      const [id = ''] = ids
       // The call may end the caller's own certificate, and must not stop halfway then.
-      const ended = revoke ? await withoutFurtherChecks(async () => await revokeCredentials(context, id)) : null
-      const { credentials, nodes } = listMadeBy(store.state(), id, now())
+      const ended = revoke ? await withoutFurtherChecks(async () => await revokeCredentials(context, ids)) : null
+      const { credentials, nodes } = listMadeBy(store.state(), ids, now())
       if (ended === null && credentials.length + nodes.length === 0) return { id }
       return { id, credentials: ended ?? credentials, revoked: revoke, nodes }
     }),

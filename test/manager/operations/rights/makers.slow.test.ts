@@ -46,6 +46,19 @@ describe('the credentials of a removed operator', { timeout: 60_000 }, () => {
     expect((await manager.operators.revoke(contractor.id)).credentials).toEqual([])
   })
 
+  it('end by the name after a change of rights, and the call can be repeated', async () => {
+    const { manager, issue } = await openOperatorRig()
+    using _ = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    const { id } = await (await issue('contractor')).tokens.create({ role: 'manager' })
+    await manager.operators.remove('contractor')
+    const second = await issue('contractor', { zone: 'api' })
+    expect((await manager.operators.revoke(second.id)).credentials).toEqual([])
+    const third = await issue('contractor', { readOnly: true })
+    expect(await manager.operators.revoke('contractor')).toMatchObject({ id: third.id, credentials: [{ id }] })
+    expect(manager.tokens.list().find((one) => one.id === id)?.state).toBe('revoked')
+    expect((await manager.operators.revoke('contractor')).credentials).toEqual([])
+  })
+
   it('end in several log entries if they are many', async () => {
     const { manager, issue } = await openOperatorRig()
     const busy = await issue('busy')

@@ -50,28 +50,27 @@ export const listValidCertificates = (
     ({ serial, notAfter }) => eviction === null && notAfter > now && !isCertificateRevoked(makers, serial),
   )
 
-/** Returns what an operator has made and what still works, without the operator's own certificates. */
+/** Returns what removed operators have made and what still works. */
 export function listMadeBy(
   state: ClusterState,
-  operatorId: string,
+  operatorIds: readonly string[],
   now: number,
 ): Pick<OperatorRemoval, 'credentials' | 'nodes'> {
   const working: readonly Credential[] = [
-    ...listOperators(state.operators)
-      .filter((one) => one.operatorId !== operatorId)
-      .flatMap((one) =>
-        listValidCertificates(state, one, now).map(({ serial }) => ({
-          kind: 'certificate' as const,
-          id: serial,
-          operator: one.name,
-        })),
-      ),
+    ...listOperators(state.operators).flatMap((one) =>
+      listValidCertificates(state, one, now).map(({ serial }) => ({
+        kind: 'certificate' as const,
+        id: serial,
+        operator: one.name,
+      })),
+    ),
     ...[...valuesOfMap(state.joinRules.rules)].map(({ name }) => ({ kind: 'join-rule' as const, id: name })),
     ...listTokens(state.tokens, now).flatMap((token) =>
       token.state === 'live' ? { kind: 'token' as const, id: token.id } : [],
     ),
   ]
-  const isMade = (maker: MakerRecord | null): boolean => maker?.operatorIds.includes(operatorId) === true
+  const isMade = (maker: MakerRecord | null): boolean =>
+    maker?.operatorIds.some((id) => operatorIds.includes(id)) === true
   return {
     credentials: working.filter(({ kind, id }) => isMade(makerOf(state.makers, kind, id))),
     nodes: [...valuesOfMap(state.makers)].flatMap((one) => (one.kind === 'node' && isMade(one) ? one.id : [])).sort(),
