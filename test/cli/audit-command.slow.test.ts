@@ -5,6 +5,7 @@ import {
   type ManagerEvent,
   openManager,
   type ReceiptsCheck,
+  verifyAudit,
 } from '@leastwise/cluster'
 import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
 import { expect, it, onTestFinished } from 'vitest'
@@ -42,7 +43,21 @@ it('leastwise audit lists, exports and verifies, also a file that Windows has co
   const converted = Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')
   expect(answerOf(await verify(converted, '--after', hash.toUpperCase()))).toMatchObject({ hash, last: 2 })
   expect(refusalCode(await verify(text.replace('socket', 'program')))).toBe('AUDIT_ALTERED')
+  for (const [content, cause] of [
+    [text.replace('{"signedAt"', '{"number":3,"operation":"secret/rm","signedAt"'), 'fields that are not signed'],
+    [text.replace('{', '{"operation":"secret/rm",'), 'fields that are not signed'],
+    [text + text, 'an export ends at line 4'],
+    [text.replace(/.*\n$/, ''), 'cut off'],
+    [text.replace('\n', '\n\n'), 'line 2 is empty'],
+    [text.replace(':', ': '), 'reformatted'],
+    [(await run('audit', '--after', '0', '--json')).stdout, 'has no signature'],
+  ] as const)
+    expect((await verify(content)).stderr).toMatch(new RegExp(`AUDIT_ALTERED: .*${cause}`))
+  const trustBundle = manager.ca.info().certificate
+  expect(await verifyAudit(text, { trustBundle, after: `${hash}\n` })).toMatchObject({ hash })
   for (const words of [
+    ['--verify', file, '--after', '2'],
+    ['--verify', file, '--after', ''],
     ['--after', hash],
     ['--last', 'x'],
     ['--root', file],

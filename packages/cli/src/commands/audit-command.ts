@@ -58,6 +58,8 @@ export const auditCommand: OperatorCommand = defineCommand<AuditRange, AuditReco
     if (file !== undefined) {
       if ((last ?? follow) !== undefined)
         throw new ClusterError('USAGE', '--verify checks a whole file; leave out --last and --follow')
+      if (typeof after === 'string' && !/^[\da-f]{64}$/i.test(after.trim()))
+        throw new ClusterError('USAGE', 'with --verify, --after takes a hash; give the last line of an earlier check')
       return { parts: (target) => verifyHistoryFile('audit', given, file, target) }
     }
     if (root !== undefined) throw new ClusterError('USAGE', '--root belongs to --verify FILE; name the file')

@@ -27,7 +27,7 @@ export async function* verifyHistoryFile(
   const root =
     readPemOption(given, 'root', 'certificate') ??
     (await callManager<CaAnswer>(await target(), encodeRequest(readCa, {}))).certificate
-  yield await verifySignedHistory(kind, text, root, readStringOption(given, 'after')?.trim().toLowerCase())
+  yield await verifySignedHistory(kind, text, root, readStringOption(given, 'after'))
 }
 
 export const formatHistoryCheck = (

@@ -17,6 +17,9 @@ const HISTORIES = {
   audit: { label: 'leastwise audit v1', code: 'AUDIT_ALTERED', noun: 'record' },
 } as const
 
+const HEADER_FIELD_COUNT = 3
+const SIGNATURE_FIELD_COUNT = 5
+
 type HistoryKind = keyof typeof HISTORIES
 
 const encodeSignedFields = (
@@ -63,7 +66,8 @@ function parseLine(kind: HistoryKind, text: string, number: number): Readonly<Re
   } catch {
     // The parse error is ignored, and the error below is thrown instead.
   }
-  throw alteredError(kind, `line ${number} is damaged or was written anew`)
+  if (text.trim() === '') throw alteredError(kind, `line ${number} is empty`)
+  throw alteredError(kind, `line ${number} is damaged, or a program has reformatted or compressed it`)
 }
 
 const readStringField = (line: Readonly<Record<string, unknown>>, name: string): string => {
@@ -80,11 +84,35 @@ function readClusterId(kind: HistoryKind, head: Readonly<Record<string, unknown>
   }
 }
 
+/** Splits an exported file into its first line, its entries and the line with its signature. */
+function parseFile(kind: HistoryKind, text: string) {
+  const { code, noun } = HISTORIES[kind]
+  // Editors and Windows may add a byte order mark and change the line endings.
+  const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
+  while (lines.at(-1)?.trim() === '') lines.pop()
+  if (lines.length < 2) throw alteredError(kind, `there are no signed ${noun}s in the file`)
+  const [head = {}, ...rest] = lines.map((line, at) => parseLine(kind, line, at + 1))
+  const seal = rest.pop() ?? {}
+  if (!('signature' in seal))
+    throw new ClusterError(
+      code,
+      'clusterId' in head
+        ? 'the file does not end with a signature, so it was cut off or extended; export it again'
+        : 'the file has no signature; export it with --json, and no flag that selects or follows',
+    )
+  const end = rest.findIndex((line) => 'signature' in line)
+  if (end >= 0) throw new ClusterError(code, `an export ends at line ${end + 2}; give each export its own file`)
+  // The signature does not cover further fields. With them, one of these lines could pass for an entry.
+  if (Object.keys(head).length > HEADER_FIELD_COUNT || Object.keys(seal).length > SIGNATURE_FIELD_COUNT)
+    throw alteredError(kind, 'the first or the last line has fields that are not signed')
+  return { head, rest, seal }
+}
+
 /**
  * Verifies an exported file: every line, the hash chain of the lines, and the signature. The signer must be a manager
  * of the cluster whose root is in `trustBundle`.
  *
- * @param known - The hash from an earlier file. This file's hash chain must contain that hash. The signature alone
+ * @param after - The hash from an earlier file. This file's hash chain must contain that hash. The signature alone
  * would not reveal that a manager has rewritten earlier entries.
  * @throws ClusterError `RECEIPTS_ALTERED`, `AUDIT_ALTERED`
  */
@@ -92,16 +120,12 @@ export async function verifySignedHistory(
   kind: HistoryKind,
   text: string,
   trustBundle: string,
-  known?: string,
+  after?: string,
 ): Promise<ReceiptsCheck> {
   const { code, noun } = HISTORIES[kind]
-  // Editors and Windows may add a byte order mark and change the line endings.
-  const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
-  while (lines.at(-1) === '') lines.pop()
-  if (lines.length < 2) throw alteredError(kind, `there are no signed ${noun}s in the file`)
-  const [head = {}, ...rest] = lines.map((line, at) => parseLine(kind, line, at + 1))
-  const seal = rest.pop() ?? {}
+  const { head, rest, seal } = parseFile(kind, text)
   const [clusterId, first, before] = [readClusterId(kind, head), Number(head['first']), readStringField(head, 'before')]
+  const known = after?.trim().toLowerCase()
   let hash = before
   let isKnown = known === undefined || known === before
   for (const [at, entry] of rest.entries()) {
@@ -116,7 +140,7 @@ export async function verifySignedHistory(
     )
   const chain = { signedAt: Number(seal['signedAt']), last: Number(seal['last']), hash: readStringField(seal, 'hash') }
   if (chain.hash !== hash || chain.last !== first + rest.length - 1)
-    throw alteredError(kind, `a ${noun} was changed or is missing, or the end of the file`)
+    throw alteredError(kind, `a ${noun} was changed or is missing, or a program has sorted its fields`)
   const statement = Number.isSafeInteger(chain.signedAt)
     ? encodeSignedFields(kind, { clusterId, first, before }, chain)
     : null
