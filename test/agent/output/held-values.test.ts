@@ -38,6 +38,37 @@ describe('masking of the values that a node holds beside those of a task', () =>
     expect(maskMessage(secretsOf('shop'), `at ${URL}, as shop`, held([`${URL}\n`]).error)).toBe('at ***, as ***')
   })
 
+  it.each([
+    String.raw`a\"b/c\\d\n&é🔑`,
+    String.raw`a\"b\/c\\d\n\u0026\u00E9\ud83d\udd11`,
+    'a%22b%2Fc%5Cd%0A%26%C3%A9%F0%9F%94%91',
+    'a%22b/c%5cd%0a&é🔑',
+  ])('masks a value that is escaped as %s, and leaves the other text as it is', (escaped) => {
+    const values = held(['a"b/c\\d\n&é🔑']).output
+    const other = String.raw`\n %20 100% \u12 \ud83d \q `
+    const bytes = Buffer.from(escaped)
+    expect(maskMessage([], `${other}${escaped}${other}${escaped}`, values)).toBe(`${other}***${other}***`)
+    for (let at = 0; at < bytes.length; at += 1) {
+      const mask = createSecretMask([], values)
+      const chunks = [other, bytes.subarray(0, at), bytes.subarray(at), other]
+      const shown = chunks.map((chunk) => String(Buffer.from(mask.next(Buffer.from(chunk)))))
+      expect(shown).toEqual([other, String(bytes.subarray(0, at)), '***', other])
+    }
+  })
+
+  it("masks a task's own value in the JSON of an error, and not in that of a result", async () => {
+    const { bed, manager, join } = await openAgentBed()
+    const agent = await join('agent', { zone: 'api' })
+    await manager.secrets.create({ name: 'key', value: 'first line\nsecond line' })
+    agent.run('log', (task) => ({ exitCode: Number(task.spec), message: JSON.stringify(String(task.secret('key'))) }))
+    await bed.advance(1000)
+    const run = async (spec: number) => {
+      const { id } = await manager.tasks.create({ handler: 'log', spec, secrets: { key: 'key' } })
+      return (await manager.tasks.ended(id)).message
+    }
+    expect([await run(1), await run(0)]).toEqual(['"***"', '"first line\\nsecond line"'])
+  })
+
   it('a task cannot tell a right beginning of a value from a wrong one', () => {
     for (const value of [URL, URL.repeat(200).concat('!')]) {
       const guess = Buffer.from(value.slice(0, -1))

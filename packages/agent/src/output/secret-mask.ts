@@ -1,6 +1,7 @@
 import { MAX_TASK_MESSAGE_CHARS, truncateTaskMessage } from '@leastwise/contract'
 import type { Secret } from '@leastwise/secrets'
 import { type HeldValues, NO_HELD_VALUES } from './held-values.ts'
+import { listUnescapedViews } from './unescaped-views.ts'
 
 /** Masks secrets in a stream, even when a secret is split across chunks. */
 export interface SecretMask {
@@ -100,15 +101,21 @@ function createWholeValueFinder({ list, minBytes }: HeldValues): (fresh: Buffer,
   let earlier: Uint8Array = EMPTY_BUFFER
   return (fresh, found) => {
     const bytes = Buffer.concat([earlier, fresh])
+    const views = listUnescapedViews(bytes)
     for (const value of list()) {
       const [from, to] = findTrimmedRange(value)
       const length = to - from
       if (from < 0 || length < minBytes || length > bytes.length) continue
       value.expose((whole) => {
         const word = whole.subarray(from, to)
-        const first = Math.max(0, earlier.length - length + 1)
-        for (let at = bytes.indexOf(word, first); at >= 0; at = bytes.indexOf(word, at + length))
-          found(at - earlier.length, at - earlier.length + length)
+        for (const { bytes: text, positionOf } of views) {
+          // Decoding has moved the start of the fresh bytes back by at most the difference of the lengths.
+          const first = Math.max(0, earlier.length - (bytes.length - text.length) - length + 1)
+          for (let at = text.indexOf(word, first); at >= 0; at = text.indexOf(word, at + length)) {
+            const end = positionOf(at + length) - earlier.length
+            if (end > 0) found(positionOf(at) - earlier.length, end)
+          }
+        }
       })
     }
     earlier = new Uint8Array(bytes.subarray(-MAX_SEARCHED_PREFIX_BYTES))
