@@ -32,8 +32,11 @@ describe('the links of the console', () => {
     { removed: '/admin', path: '/fleet', start: '/admin/fleet' },
     { removed: '/admin/fleet', path: '/', start: '/admin/fleet/' },
     { removed: '/fleet', path: '/', start: '/fleet', headers: { 'x-forwarded-prefix': '/fleet' } },
+    { removed: '/fleet', added: '/', path: '/', start: '/fleet/' },
+    { removed: '/ui', added: '/', path: '/', start: '/ui', headers: { 'x-forwarded-prefix': '/ui' } },
     { removed: '', path: '/', start: '/', headers: { 'x-forwarded-prefix': '//other.invalid' } },
-  ])('all lead to pages from $start, if a proxy removes $removed', async ({ removed, path, start, headers = {} }) => {
+  ])('all lead to pages from $start, if a proxy removes $removed', async (proxy) => {
+    const { removed, added = '', path, start, headers = {} } = proxy
     const { fetch } = createConsole({
       manager: manager.as({ name: 'console', readOnly: true }),
       path,
@@ -42,7 +45,7 @@ describe('the links of the console', () => {
     const origin = 'http://app.invalid'
     const urls = new Set([origin + start])
     for (const url of urls) {
-      const response = await fetch(new Request(url.replace(removed, ''), { headers }))
+      const response = await fetch(new Request(url.replace(removed, added), { headers }))
       expect([url.startsWith(origin + removed), response.status], url).toEqual([true, 200])
       for (const { href } of linksOf(await response.text(), url)) urls.add(href)
     }

@@ -51,7 +51,9 @@ interface Target {
 function parseTarget(base: string, target: string): Target | null {
   const [path = ''] = target.split('?', 1)
   if (path !== base && !path.startsWith(`${base}/`)) return null
-  return { base, route: path.slice(base.length), query: new URLSearchParams(target.slice(path.length)) }
+  // With `location /fleet` and a `proxy_pass` that ends in a slash, nginx turns `/fleet/nodes` into `//nodes`.
+  const route = path.slice(base.length).replace(/^\/\//, '/')
+  return { base, route, query: new URLSearchParams(target.slice(path.length)) }
 }
 
 /** Returns the way from a page to the console's root. It is relative, because the browser may see a longer path. */
