@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { verifyAudit } from '@leastwise/cluster'
 import { expect } from 'vitest'
 import { MARK } from '../model.ts'
 import { System } from '../system.ts'
@@ -14,6 +15,9 @@ export class ZoneWorld extends System {
   readonly delivered: string[] = []
   readonly nodeIds: string[] = []
   private outside: unknown
+  private audited = { last: 0, hash: '0'.repeat(64) }
+  /** The names of the secrets that exist according to the audit trail. */
+  private readonly recordedSecrets = new Set<string | undefined>()
 
   async team() {
     return (await this.manager()).as({ name: 'team', zone: ZONE })
@@ -75,7 +79,27 @@ export class ZoneWorld extends System {
     }
   }
 
+  private async checkAuditTrail(): Promise<void> {
+    const manager = await this.manager()
+    let hasGrown = false
+    for await (const { operation, targets } of manager.audit({ after: this.audited.last })) {
+      hasGrown = true
+      for (const { name } of targets.filter(({ kind }) => kind === 'secret')) {
+        if (operation === 'secret/rm') this.recordedSecrets.delete(name)
+        else this.recordedSecrets.add(name)
+      }
+    }
+    expect(this.recordedSecrets, 'the recorded secrets').toEqual(
+      new Set(manager.secrets.list().map(({ name }) => name)),
+    )
+    if (!hasGrown) return
+    const exported = await (await this.team()).signedAudit()
+    this.told.push(exported)
+    this.audited = await verifyAudit(exported, { trustBundle: manager.ca.info().certificate, after: this.audited.hash })
+  }
+
   async checkLaws(): Promise<void> {
+    await this.checkAuditTrail()
     expect(await this.readOutside(), 'what is outside the zone').toEqual(this.outside)
     expect(JSON.stringify([this.delivered, this.told.splice(0)]), 'what the zone has got').not.toContain(MARK)
   }
