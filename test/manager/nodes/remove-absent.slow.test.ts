@@ -123,9 +123,10 @@ describe('the offline time of a temporary node', () => {
 })
 
 describe('the state of a cluster with temporary nodes', () => {
-  it('the cluster state does not keep growing while temporary nodes join and are removed', async () => {
+  it('only the audit trail keeps growing while temporary nodes join and are removed', async () => {
     const { startManager, run, store, now } = await createFleetRig()
     await store.commit(() => [noteTime(now()), { part: 'tasks', command: { type: 'set-history', limit: 20 } }])
+    const { audit } = store.state()
     const [perWave, sizes] = [50, [] as number[]]
     for (let wave = 0; wave < 20; wave += 1) {
       // The manager is replaced twice a day.
@@ -146,7 +147,9 @@ describe('the state of a cluster with temporary nodes', () => {
       expect(isNodeEvicted(evictions.set, idOf(valid), now())).toBe(true)
       expect(isSerialEvicted(evictions.set, serialOf(valid), now())).toBe(true)
       expect(evictions.size).toBeLessThanOrEqual(2 * 5 * perWave)
-      sizes.push((await encodeClusterSnapshot(store.state(), 1n, 1n)).data.length)
+      // Each removal has one record. The trail has a limit of its own.
+      expect(store.state().audit.next - audit.next).toBe((wave + 1) * perWave)
+      sizes.push((await encodeClusterSnapshot({ ...store.state(), audit }, 1n, 1n)).data.length)
     }
     expect(Math.max(...sizes.slice(10))).toBeLessThan(1.02 * Math.max(...sizes.slice(0, 10)))
   })

@@ -49,19 +49,19 @@ describe('stored rights and makers', () => {
     ])
   })
 
-  it('are refused beside a manager of release 0.4, where a caller with all rights gets no record', () => {
+  it('are refused beside a manager of release 0.4, where a caller with all rights gets no record', async () => {
     expect(new Set(events.filter(({ part }) => part !== 'operators').map(requiredGenerationOf))).toEqual(new Set([5]))
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const record = (limit: { zone?: string }) => {
+    const record = async (limit: { zone?: string }) => {
       const call = {
         caller: { by: { kind: 'program', name: 'user' }, ...limit },
         operation: { path: 'token/create' },
       } as const
-      return decideCluster(mixed, runInCall(call, () => planMakerRecord('token', 't1'))(mixed))
+      return decideCluster(mixed, (await runInCall(call, () => planMakerRecord('token', 't1')))(mixed))
     }
-    expect(record({})).toEqual([])
-    expect(() => record({ zone: 'api' })).toThrowCode('MANAGER_TOO_OLD')
+    expect(await record({})).toEqual([])
+    await expect(record({ zone: 'api' })).rejects.toThrowCode('MANAGER_TOO_OLD')
   })
 })
 
