@@ -53,7 +53,7 @@ spec:
       containers:
         - name: manager
           image: registry.example/leastwise:1
-          args: [--postgres, --advertise, 'manager.leastwise.svc:4242', --json]
+          args: [--postgres, --advertise, "manager.leastwise.svc:4242", --json]
           env:
             - { name: LEASTWISE_POSTGRES_URL_FILE, value: /run/manager/postgres-url }
             - { name: LEASTWISE_UNLOCK_KEY_FILE, value: /run/manager/unlock-key }

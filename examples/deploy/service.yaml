@@ -32,8 +32,8 @@ spec:
           image: registry.example/leastwise:1
           command: [node, service.mjs]
           env:
-            - { name: MANAGER, value: 'manager.leastwise.svc:4242' }
-            - { name: CLUSTER, value: 'RULE_CLUSTER' }
+            - { name: MANAGER, value: "manager.leastwise.svc:4242" }
+            - { name: CLUSTER, value: "RULE_CLUSTER" }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -49,4 +49,4 @@ spec:
           projected:
             defaultMode: 0400
             sources:
-              - serviceAccountToken: { path: token, audience: 'RULE_AUDIENCE' }
+              - serviceAccountToken: { path: token, audience: "RULE_AUDIENCE" }

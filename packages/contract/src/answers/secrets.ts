@@ -21,8 +21,7 @@ export interface SecretAnswer extends Reach {
 /** A party that can read a secret, with the reason. */
 export type SecretReader = {
   readonly why: string
-} & /** `token`, `join-rule` and `source` stand for anybody with that token, a JWT for that rule, or access to that path. */
-(
+} /** `token`, `join-rule` and `source` stand for anybody with that token, a JWT for that rule, or access to that path. */ & (
   | {
       readonly kind: 'join-rule' | 'manager' | 'node' | 'operator' | 'service' | 'source' | 'token'
       readonly id: string
