@@ -6,6 +6,7 @@ import { checkEvictionListHasRoom } from '../../../packages/manager/src/nodes/te
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
 import { absenceOf } from '../../../packages/manager/src/state/parts/absences.ts'
+import { listAuditRecords } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import { createFleetRig, idOf, joinCommands, serialOf } from '../../cluster/support/fleet-support.ts'
@@ -147,8 +148,9 @@ describe('the state of a cluster with temporary nodes', () => {
       expect(isNodeEvicted(evictions.set, idOf(valid), now())).toBe(true)
       expect(isSerialEvicted(evictions.set, serialOf(valid), now())).toBe(true)
       expect(evictions.size).toBeLessThanOrEqual(2 * 5 * perWave)
-      // Each removal has one record. The trail has a limit of its own.
-      expect(store.state().audit.next - audit.next).toBe((wave + 1) * perWave)
+      // The trail names each removed node, and has a limit of its own.
+      const targets = [...listAuditRecords(store.state().audit)].flatMap((record) => record.targets)
+      expect(targets.filter(({ kind }) => kind === 'node')).toHaveLength((wave + 1) * perWave)
       sizes.push((await encodeClusterSnapshot({ ...store.state(), audit }, 1n, 1n)).data.length)
     }
     expect(Math.max(...sizes.slice(10))).toBeLessThan(1.02 * Math.max(...sizes.slice(0, 10)))
