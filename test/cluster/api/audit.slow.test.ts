@@ -21,7 +21,9 @@ describe('the audit trail', () => {
     const { manager, join, events } = await startCluster()
     const { secrets, tokens, nodes, services, tasks, joinRules } = manager
     const { node, tokenId } = await join('node')
-    node.run('serve', async (_task, { signal }) => void (await once(signal, 'abort')))
+    node.run('serve', async (_task, { signal }) => {
+      await once(signal, 'abort')
+    })
     const task = await tasks.create({ handler: 'serve', spec: 'hidden' }, { readyWithinMs: 30_000 })
     const changes: Readonly<Record<string, () => Promise<unknown>>> = {
       'secret/create db': () => secrets.create({ name: 'db', value: 'hidden-1' }),
