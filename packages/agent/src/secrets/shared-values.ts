@@ -6,6 +6,7 @@ export interface SecretValuePool {
   readonly share: (secretId: string, value: Secret) => Secret
   /** Releases a shared value. The value is wiped when no task uses it any more. */
   readonly release: (shared: Secret) => void
+  /** Returns the values without rendered templates, whose ids begin with `/`. Only the values in those are secret. */
   readonly list: () => Iterable<Secret>
 }
 
@@ -17,7 +18,9 @@ function createSecretValuePool(): SecretValuePool {
   const valuesOf = new Map<string, Set<Secret>>()
   const usesOf = new Map<Secret, { readonly secretId: string; count: number }>()
   return {
-    list: () => usesOf.keys(),
+    *list() {
+      for (const [value, { secretId }] of usesOf) if (!secretId.startsWith('/')) yield value
+    },
     share: (secretId, value) => {
       const values = valuesOf.get(secretId) ?? new Set()
       const shared = [...values].findLast((one) => one.equals(value)) ?? value
