@@ -1,13 +1,8 @@
-import { rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { join } from 'node:path'
 import { type Manager, openManager } from '@leastwise/cluster'
-import { diskDirectory } from '../disk-directory.ts'
 import { type Contestant, type Effort, race } from '../harness.ts'
-import { type Area, type Row, ratioRow } from '../row.ts'
+import { type Row, ratioRow } from '../row.ts'
 
-const VERSUS = 'release 0.4, without an audit trail'
 const CALLERS = 32
 const FULL_TRAIL = 100_000
 
@@ -21,7 +16,9 @@ async function writeAtOnce(manager: Manager, write: Write, callers: number): Pro
   await Promise.all(Array.from({ length: callers }, async (_, caller) => await write(manager, caller)))
 }
 
-async function* compare(openFormer: typeof openManager, directory: string, effort: Effort): AsyncGenerator<Row> {
+/** @param released - The URL of the release's main module. */
+export async function* compareWrites(released: string, directory: string, effort: Effort): AsyncGenerator<Row> {
+  const { openManager: openFormer } = (await import(released)) as { readonly openManager: typeof openManager }
   await using ours = await openManager({ directory: join(directory, 'a'), listen: '127.0.0.1:0' })
   await using former = await openFormer({ directory: join(directory, 'b'), listen: '127.0.0.1:0' })
   for (const manager of [ours, former]) {
@@ -37,32 +34,11 @@ async function* compare(openFormer: typeof openManager, directory: string, effor
         run: () => writeAtOnce(manager, write, callers),
       })
       // A snapshot falls into one round or another, so the median needs many rounds.
-      const [audited, plain] = await race([contestant('audited', ours), contestant(VERSUS, former)], {
+      const [now, before] = await race([contestant('this checkout', ours), contestant('the release', former)], {
         ...effort,
         rounds: 3 * effort.rounds,
       })
       const job = `${call}, ${callers} at a time, with a full audit trail`
-      yield ratioRow({ job, unit: 'calls/s', atLeast: 0.91 }, audited!, plain!)
+      yield ratioRow({ job, unit: 'calls/s', atLeast: 0.91 }, now!, before!)
     }
-}
-
-/** Writes to a manager on disk. The trail cannot be switched off, so the last release without one takes turns with it. */
-export const audit: Area = async function* (effort) {
-  const project = process.env['BENCH_RELEASE_0_4']
-  if (project === undefined) {
-    yield {
-      job: 'an audited write',
-      versus: VERSUS,
-      absent: 'set BENCH_RELEASE_0_4 to a project that has installed that release',
-    }
-    return
-  }
-  const entry = createRequire(resolve(project, 'package.json')).resolve('leastwise')
-  const former = (await import(pathToFileURL(entry).href)) as { readonly openManager: typeof openManager }
-  const directory = diskDirectory()
-  try {
-    yield* compare(former.openManager, directory, effort)
-  } finally {
-    rmSync(directory, { recursive: true, force: true })
-  }
 }
