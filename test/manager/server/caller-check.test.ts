@@ -1,7 +1,8 @@
+import { awaitTask, runTask } from '@leastwise/contract'
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { runInCall, withCallerChecks } from '../../../packages/manager/src/operations/caller-check.ts'
+import { currentCall, runInCall, withCallerChecks } from '../../../packages/manager/src/operations/caller-check.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 import { createSecret } from '../../cluster/support/cluster-support.ts'
@@ -50,5 +51,20 @@ describe('authorization of a remote operator', () => {
     await commit(() => [createSecret('one')])
     await upToDate()
     expect(listSecrets((await commit(() => [createSecret('two')])).secrets)).toHaveLength(2)
+  })
+})
+
+describe.each([runTask, awaitTask])('the context of $path', (operation) => {
+  const later = async () => await Promise.resolve().then(currentCall)
+
+  it("is absent for the manager's own program, also within an operator's call", async () => {
+    const own = { caller: { by: { kind: 'program' } }, operation } as const
+    expect(await runInCall(own, later)).toBeUndefined()
+    expect(await runInCall(call, () => runInCall(own, later))).toBeUndefined()
+  })
+
+  it('is kept for an operator, and for a user of manager.as', async () => {
+    for (const caller of [call.caller, { by: { kind: 'program', name: 'shop' } } as const])
+      expect(await runInCall({ caller, operation }, later)).toEqual({ caller, operation })
   })
 })

@@ -1,5 +1,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { Actor, AnyOperation } from '@leastwise/contract'
+import {
+  type Actor,
+  type AnyOperation,
+  awaitTask,
+  readServiceOutput,
+  readTaskOutput,
+  runTask,
+  runTaskToCompletion,
+} from '@leastwise/contract'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'
 
@@ -31,12 +39,21 @@ export interface Call {
 
 const calls = new AsyncLocalStorage<Call | undefined>()
 
+/**
+ * The own program makes these calls without a context, and so without an audit record. A scheduler would fill the trail
+ * with them. Receipts say which secrets its tasks got.
+ */
+const SCHEDULER_PATHS: ReadonlySet<string> = new Set(
+  [runTask, runTaskToCompletion, awaitTask, readTaskOutput, readServiceOutput].map(({ path }) => path),
+)
+
 let runningSteps = 0
 let hadOtherCaller = false
 
 /** Runs a step of an operation. A store from {@link withCallerChecks} knows the call during that step. */
 export async function runInCall<Answer>(call: Call, step: () => Answer): Promise<Awaited<Answer>> {
-  hadOtherCaller ||= !isOwnProgram(call.caller)
+  if (!isOwnProgram(call.caller)) hadOtherCaller = true
+  else if (SCHEDULER_PATHS.has(call.operation.path)) return await outsideCall(step)
   runningSteps += 1
   try {
     return await calls.run(call, step)

@@ -1,36 +1,18 @@
 import { type Clock, createDeadline, whenAborted } from '@leastwise/base'
-import {
-  type AnnounceManagerEvent,
-  type AuditTarget,
-  errorCodeOf,
-  readServiceOutput,
-  readTaskOutput,
-  runTask,
-  runTaskToCompletion,
-} from '@leastwise/contract'
+import { type AnnounceManagerEvent, type AuditTarget, errorCodeOf } from '@leastwise/contract'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { type Call, currentCall, isOwnProgram } from './caller-check.ts'
-
-/** A program that schedules tasks would fill the trail with these calls. Receipts say which secrets its tasks got. */
-const SCHEDULER_PATHS: ReadonlySet<string> = new Set(
-  [runTask, runTaskToCompletion, readTaskOutput, readServiceOutput].map(({ path }) => path),
-)
+import { currentCall } from './caller-check.ts'
 
 // Limit (Audit trail): wait for the record of a call that changes nothing in the log | $ | the call goes on
 const RECORD_TIMEOUT_MS = 2000
-
-function recordedCall(): Call | null {
-  const call = currentCall()
-  return call === undefined || (isOwnProgram(call.caller) && SCHEDULER_PATHS.has(call.operation.path)) ? null : call
-}
 
 /** Wraps the store for operations, so that each commit has one record, in the name of the caller. */
 export const withAuditRecords = (store: ClusterStore, now: () => number): ClusterStore => ({
   ...store,
   commit: async (plan) => {
-    const call = recordedCall()
-    if (call === null) return await store.commit(plan)
+    const call = currentCall()
+    if (call === undefined) return await store.commit(plan)
     return await store.commit((state) => [
       ...plan(state),
       buildAuditCommand(call.caller.by, call.operation.path, now()),
@@ -47,8 +29,8 @@ export type RecordCall = (target: AuditTarget) => Promise<void>
 export const createCallRecorder =
   (store: ClusterStore, clock: Clock, announce: AnnounceManagerEvent): RecordCall =>
   async (target) => {
-    const call = recordedCall()
-    if (call === null) return
+    const call = currentCall()
+    if (call === undefined) return
     const written = store
       .commit(() => [buildAuditCommand(call.caller.by, call.operation.path, clock.now(), [target])])
       .catch((error: unknown) => {
