@@ -179,18 +179,34 @@ describe('an exported receipts file', async () => {
     )
   })
 
+  const note = (number: number) =>
+    ({
+      type: 'receipt-noted',
+      receipt: { at: number, state: 'granted', secretId: 's', secret: 'db', version: 1 },
+    }) as const
+
   it('dropping the oldest receipts does not change the hashes in the hash chain', async () => {
-    const note = (number: number) =>
-      ({
-        type: 'receipt-noted',
-        receipt: { at: number, state: 'granted', secretId: 's', secret: 'db', version: 1 },
-      }) as const
     const two = [0, 1].map(note).reduce(receiptsStatePart.evolve, receiptsStatePart.initial)
     const { hash } = await verifySignedHistory('receipts', fileOf({ receipts: two }), identity.trustBundle)
     // As if all numbers up to the limit had been used.
     const full = { ...two, next: MAX_RECEIPTS + 1 }
     const later = [2, 3].map(note).reduce(receiptsStatePart.evolve, full)
     expect(later).toMatchObject({ first: 3, next: MAX_RECEIPTS + 3, before: hash })
-    expect(later.receipts.size).toBe(2)
+    expect([...listStoredReceipts(later)].map(({ at }) => at)).toEqual([2, 3])
+  })
+
+  it('a full list has exactly the newest receipts, also after a snapshot', () => {
+    const { evolve, history, initial } = receiptsStatePart
+    const fill = (from: typeof initial, count: number) =>
+      Array.from({ length: count }, (_, at) => note(at)).reduce(evolve, from)
+    const full = fill(initial, MAX_RECEIPTS)
+    const later = fill(full, 700)
+    const restored = [...history(later)].reduce(evolve, initial)
+    const numbersOf = (book: typeof initial) => [...listStoredReceipts(book)].map(({ number }) => number).join()
+    const numbersFrom = (first: number) => Array.from({ length: MAX_RECEIPTS }, (_, at) => first + at).join()
+    expect(numbersOf(full)).toBe(numbersFrom(1))
+    expect(numbersOf(later)).toBe(numbersFrom(701))
+    expect(numbersOf(restored)).toBe(numbersFrom(701))
+    expect(fill(restored, 300).before).toBe(fill(later, 300).before)
   })
 })

@@ -22,8 +22,8 @@ import type { TaskEvent } from './task-records.ts'
 
 /** The record of which task got which version of a secret, and of the versions that each task has now. */
 export interface ReceiptsState {
-  /** The receipts by sequence number. */
-  readonly receipts: ImmutableMap<Receipt>
+  /** The receipts in order. They are split into pages, so that a new receipt does not copy all others. */
+  readonly pages: readonly (readonly Receipt[])[]
   /** The numbers of the oldest stored receipt and of the next receipt. */
   readonly first: number
   readonly next: number
@@ -95,6 +95,7 @@ const MAX_TRACKED_REMOVED_TASKS = 10_000
 const MAX_RECEIPT_REASON_CHARS = 200
 /** The number of receipts in one event of a snapshot. */
 const RECEIPTS_PER_EVENT = 1000
+const RECEIPTS_PER_PAGE = 256
 
 /**
  * Returns the key of a secret in a task's record. A task may have a secret twice: as a pinned version, and as the
@@ -104,15 +105,14 @@ export const heldSecretKey = (secretId: string, pinned: boolean): string => (pin
 
 function withReceipt(book: ReceiptsState, receipt: Receipt): ReceiptsState {
   const { next, first } = book
-  const longer = { ...book, receipts: withEntry(book.receipts, String(next), receipt), next: next + 1 }
-  const oldest = lookUpEntry(longer.receipts, String(first))
-  if (next - first < MAX_RECEIPTS || oldest === null) return longer
-  return {
-    ...longer,
-    receipts: withoutEntry(longer.receipts, String(first)),
-    first: first + 1,
-    before: nextChainHash(book.before, JSON.stringify(oldest)),
-  }
+  const last = next % RECEIPTS_PER_PAGE === 0 ? undefined : book.pages.at(-1)
+  const pages = last === undefined ? [...book.pages, [receipt]] : book.pages.with(-1, last.concat(receipt))
+  if (next - first < MAX_RECEIPTS) return { ...book, pages, next: next + 1 }
+  const [oldest = []] = pages
+  if (oldest.length > 1) pages[0] = oldest.slice(1)
+  else pages.shift()
+  const before = nextChainHash(book.before, JSON.stringify(oldest[0]))
+  return { ...book, pages, next: next + 1, first: first + 1, before }
 }
 
 const isRemovedTask = ({ gone }: ReceiptsState, taskId: string): boolean => lookUpEntry(gone.places, taskId) !== null
@@ -183,7 +183,7 @@ export function applyTaskEventToReceipts(
 
 export const receiptsStatePart: StatePart<ReceiptsState, ReceiptCommand, ReceiptEvent> = {
   initial: {
-    receipts: emptyImmutableMap(),
+    pages: [],
     first: 1,
     next: 1,
     before: INITIAL_CHAIN_HASH,
@@ -257,9 +257,6 @@ export const receiptsStatePart: StatePart<ReceiptsState, ReceiptCommand, Receipt
 }
 
 /** Yields the receipts, the oldest first. */
-export function* listStoredReceipts({ receipts, first, next }: ReceiptsState): Generator<Receipt, void, void> {
-  for (let number = first; number < next; number += 1) {
-    const receipt = lookUpEntry(receipts, String(number))
-    if (receipt !== null) yield receipt
-  }
+export function* listStoredReceipts({ pages }: ReceiptsState): Generator<Receipt, void, void> {
+  for (const page of pages) yield* page
 }
