@@ -202,13 +202,17 @@ function collectDifferences<Value>(
         collectDifferences(layout, old[at] ?? EMPTY_LEAF, now[at] ?? EMPTY_LEAF, depth + layout.bitsPerLevel, found)
     return
   }
+  let [expected, shared] = [0, 0]
   before.keys.forEach((key, at) => {
-    const [old, now] = [
-      before.values[at] ?? null,
-      after.keys[at] === key ? (after.values[at] ?? null) : valueInLeaf(after, key),
-    ]
+    // Most keys keep their order, so a search is rare.
+    const place = after.keys[expected] === key ? expected : after.keys.indexOf(key)
+    const [old, now] = [before.values[at] ?? null, place < 0 ? null : (after.values[place] ?? null)]
     if (old !== now) found.push({ key, before: old, after: now })
+    if (place < 0) return
+    expected = place + 1
+    shared += 1
   })
+  if (shared === after.keys.length) return
   after.keys.forEach((key, at) => {
     if (before.keys[at] !== key && !before.keys.includes(key))
       found.push({ key, before: null, after: after.values[at] ?? null })

@@ -127,7 +127,7 @@ function createWholeValueFinder({ list, minBytes }: HeldValues): (fresh: Buffer,
  * that array.
  */
 export function createSecretMask(secrets: readonly Secret[], ofNode: HeldValues = NO_HELD_VALUES): SecretMask {
-  const findValuesOfNode = createWholeValueFinder(ofNode)
+  const findValuesOfNode = ofNode === NO_HELD_VALUES ? null : createWholeValueFinder(ofNode)
   const finders = new WeakMap<Secret, ReturnType<typeof createSecretFinder>>()
   const finderFor = (secret: Secret): ReturnType<typeof createSecretFinder> => {
     const finder = finders.get(secret) ?? createSecretFinder(secret)
@@ -151,7 +151,7 @@ export function createSecretMask(secrets: readonly Secret[], ofNode: HeldValues 
       else ranges.push([before + from, before + to])
     }
     const fresh = bytes.subarray(before)
-    findValuesOfNode(fresh, (from, to) => {
+    findValuesOfNode?.(fresh, (from, to) => {
       found(Math.max(from, -before), to)
     })
     const waiting = secrets.reduce((most, secret) => Math.max(most, finderFor(secret)(fresh, found)), 0)

@@ -99,9 +99,11 @@ export function createEventStream<Told extends Announcement>(
   const makeRoom = (kind: string): void => {
     const isSame = ({ event }: (typeof kept)[number]): boolean => event.event === kind
     const at = (kinds.get(kind) ?? 0) > kept.length / 2 ? kept.findIndex(isSame) : 0
-    // `shift` does not move the other entries, unlike `splice`.
-    const gone = at === 0 ? kept.shift() : kept.splice(at, 1)[0]
+    const gone = kept[at]
     if (gone === undefined) return
+    // `splice` would move all later entries. There are fewer earlier ones, and `shift` moves none.
+    for (let to = at; to > 0; to -= 1) kept[to] = kept[to - 1] ?? gone
+    kept.shift()
     chars -= gone.chars
     tally(gone.event.event, -1)
   }
