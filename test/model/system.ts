@@ -40,9 +40,12 @@ const LISTEN = '127.0.0.1:4242'
 const PATIENCE_MS = 20_000
 const STEP_MS = 500
 
+/** The calls of a testbed that the model uses. */
+export type Bed = Pick<Testbed, 'advance' | 'backUp' | 'close' | 'disconnect' | 'now' | 'openManager' | 'openNode'>
+
 /** A manager and three nodes on a testbed, with a record of all that they told their host. */
 export class System implements AsyncDisposable {
-  readonly testbed: Testbed = createTestbed()
+  readonly testbed: Bed
   readonly runs: Run[] = []
   readonly copies: CopyRun[] = []
   /** Events and errors, which must contain no value of a secret. */
@@ -53,6 +56,10 @@ export class System implements AsyncDisposable {
 
   /** Null while it is closed. */
   openManager: LedgerManager | null = null
+
+  constructor(testbed: Bed = createTestbed()) {
+    this.testbed = testbed
+  }
 
   /** The manager, which is opened if it is closed. */
   async manager(): Promise<LedgerManager> {

@@ -87,10 +87,14 @@ const rotation = fc.tuple(
   fc.constantFrom<Source>('accepts', 'accepts as the network fails', 'refuses'),
 )
 
-export const secretCommands: readonly fc.Arbitrary<Command>[] = [
+export const secretEditCommands: readonly fc.Arbitrary<Command>[] = [
   name.map(createAgain),
   name.map(update),
   name.map(rollBack),
   name.map(remove),
+]
+
+export const secretCommands: readonly fc.Arbitrary<Command>[] = [
+  ...secretEditCommands,
   ...[1, 2, 3].map(() => rotation.map(rotate)),
 ]
