@@ -1,4 +1,4 @@
-import { diffMaps } from '@leastwise/base'
+import { createDeadline, createNotifier, diffMaps } from '@leastwise/base'
 import { NO_LABELS } from '@leastwise/contract'
 import { type Membership, nodeOf } from '@leastwise/identity'
 import {
@@ -11,7 +11,7 @@ import {
   type NodeHttp,
   type Peer,
 } from '@leastwise/peer'
-import { toTlsIdentity } from '../keys/identity-views.ts'
+import { certificateValidityOf, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
 import { listDuplicatedNodes } from '../nodes/duplicated-identity.ts'
 import { labelsOf } from '../state/parts/labels.ts'
@@ -28,6 +28,9 @@ export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' |
   readonly issueTimeTicket: () => string
   readonly adopt: (identity: ManagerIdentity) => void
 }
+
+// Limit (Proofs of requests): wait of a manager's proofs for the renewal of its expired certificate | $ | the expired certificate is used
+const RENEWAL_TIMEOUT_MS = 5000
 
 const defineLabels = createGetterDefiner('labels')
 
@@ -65,6 +68,13 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
     }
   }
   let own = toTlsIdentity(first)
+  let { notAfter } = certificateValidityOf(first)
+  const adopted = createNotifier()
+  let renewal: Promise<void> | null = null
+  const waitForRenewal = async (): Promise<void> => {
+    using deadline = createDeadline(options.signal, RENEWAL_TIMEOUT_MS, options.clock)
+    await adopted.wait(deadline.signal)
+  }
   let ended: Error | null = null
   const complete = <Found extends Peer>(peer: Found | null): Found | null => peer && addLabels(store, peer)
   const services = createServiceTls(own, { door, announce, complete })
@@ -81,6 +91,8 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
       return own
     },
     clock: options.clock,
+    // A manager that was off for long renews its certificate only after it has opened.
+    beforeSigning: () => (options.clock.now() > notAfter ? (renewal ??= waitForRenewal()) : null),
   })
   const proofs = createManagerProofVerifier(options)
   const recheck = (): number => {
@@ -102,6 +114,9 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
     recheck,
     adopt: (identity) => {
       own = toTlsIdentity(identity)
+      notAfter = certificateValidityOf(identity).notAfter
+      renewal = null
+      adopted.notify()
       services.update(own)
       recheck()
     },
