@@ -26,6 +26,10 @@ export interface AcceptMethods {
 
 const isPlainWord = (value: unknown): value is string => typeof value === 'string' && /^[\w-]{16,64}$/.test(value)
 
+/** Such a client holds each event back until the one before is acknowledged, so a join would wait for itself. */
+const hasRetries = (socket: object): boolean =>
+  Boolean((Reflect.get(socket, '_opts') as { readonly retries?: number } | undefined)?.retries)
+
 const acceptedSockets = new WeakSet<EventSocket>()
 
 export function createAcceptMethods({
@@ -48,6 +52,8 @@ export function createAcceptMethods({
       if (labels === undefined) throw new TypeError("acceptSocket: labels is empty; give those of the agent's token")
       if (acceptedSockets.has(given))
         throw new TypeError('acceptSocket: this socket was accepted before; give it once, and not at each reconnect')
+      if (hasRetries(given))
+        throw new TypeError('acceptSocket: this socket sends only one event at a time; remove its option retries')
       acceptedSockets.add(given)
       carryStreams(socket, (stream) => accept(stream, formatLabels(labels)))
       let isProving = false
