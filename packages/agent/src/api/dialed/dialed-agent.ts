@@ -1,4 +1,4 @@
-import { joinSignals, onAbort } from '@leastwise/base'
+import { createNotifier, joinSignals, onAbort } from '@leastwise/base'
 import {
   ClusterError,
   checkArgument,
@@ -41,6 +41,7 @@ export interface DialedAgent extends AsyncDisposable {
   /**
    * Returns the manager that has dialed this socket, or null for any other caller. The agent then keeps its session
    * through that socket. The socket's connection is closed when the result's `signal` aborts, as after an eviction.
+   * The result holds only for this socket, so do not keep it in `socket.data`, which socket.io can restore for another.
    */
   readonly managerOf: (socket: CallerSocket) => Promise<RequestPeer | null>
   readonly close: () => Promise<void>
@@ -80,6 +81,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
   let current: CarriedAgent | null = null
   /** Settles when the last join has ended. Joins run one at a time. */
   let joins: Promise<unknown> = Promise.resolve()
+  const joinRequested = createNotifier()
   const verdicts = new WeakMap<CallerSocket, Promise<RequestPeer | null>>()
   /** For each proven socket, the listener that closes it. */
   const cuts = new WeakMap<CallerSocket, Disposable>()
@@ -114,15 +116,21 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
     })
   }
   const verify = async (given: CallerSocket, socket: CheckedSocket): Promise<RequestPeer | null> => {
-    await joins
+    const awaited = joins
+    await awaited
+    if (awaited !== joins) return await verify(given, socket)
     using waiting = joinSignals(over.signal)
+    using _join = joinRequested.listen(() => waiting.abort(new Error('a join replaces the identity')))
     using _watch = onDisconnect(socket, waiting.abort)
     const peer = current && (await verifyCaller(current, socket, waiting.signal))
+    // The identity that results from the last join decides.
+    if (awaited !== joins) return await verify(given, socket)
     if (peer === null || peer.signal.aborted || waiting.signal.aborted) {
       verdicts.delete(given)
       return null
     }
     const cut = onAbort(peer.signal, () => {
+      cuts.delete(given)
       verdicts.delete(given)
       // After `disconnect()`, the client would not connect again.
       given.conn.close()
@@ -155,9 +163,9 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       parseJoinToken(extractCredential('join token', token))
       const joined = joins.then(async () => {
         // This socket has to outlast the former identity, because it carries the join.
-        const wasProven = cuts.get(given)
-        wasProven?.[Symbol.dispose]()
-        verdicts.delete(given)
+        cuts.get(given)?.[Symbol.dispose]()
+        const wasProven = cuts.delete(given)
+        if (wasProven) verdicts.delete(given)
         await current?.agent.close()
         try {
           return await open({ socket, token })
@@ -165,10 +173,11 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
           await openStored()
           throw error
         } finally {
-          if (wasProven !== undefined) void managerOf(given).then((peer) => peer ?? given.conn.close())
+          if (wasProven) void managerOf(given).then((peer) => peer ?? given.conn.close())
         }
       })
       joins = joined.catch(() => undefined)
+      joinRequested.notify()
       return await joined
     },
     managerOf,
