@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { type Duplex, duplexPair } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Manager, type Node, openManager } from '@leastwise/cluster'
-import { type Agent, openAgent } from '@leastwise/cluster/agent'
+import { type Agent, type AgentOptions, openAgent } from '@leastwise/cluster/agent'
 import { tempDir } from '../support/temp-dir.ts'
 import type { Bed } from './system.ts'
 
@@ -37,13 +37,13 @@ export class StreamBed implements Bed {
     return manager
   }
 
-  readonly openNode: Bed['openNode'] = async ({ directory, token, onEvent }) => {
+  readonly openAgent = async ({ directory, token, onEvent }: Pick<AgentOptions, 'directory' | 'onEvent' | 'token'>) => {
     const line = this.#lines.get(directory) ?? { nodeId: '', isCut: false, ends: new Set() }
     this.#lines.set(directory, line)
     const agent = await openAgent({
       directory: join(this.#root, directory),
-      token,
-      onEvent,
+      ...(token === undefined ? {} : { token }),
+      ...(onEvent === undefined ? {} : { onEvent }),
       connect: async ({ signal }) => {
         while (line.isCut) await pause(POLL_MS, null, { signal })
         const [near, far] = duplexPair()
@@ -56,9 +56,11 @@ export class StreamBed implements Bed {
     })
     line.nodeId = agent.id
     this.#agents.push(agent)
-    // The model starts no programs, so an agent has all that it needs of a node.
-    return agent as Node
+    return agent
   }
+
+  /** The model starts no programs, so an agent has all that it needs of a node. */
+  readonly openNode: Bed['openNode'] = async (options) => (await this.openAgent(options)) as Node
 
   readonly disconnect: Bed['disconnect'] = ({ id }) => {
     const line = [...this.#lines.values()].find(({ nodeId }) => nodeId === id)

@@ -41,7 +41,7 @@ const PATIENCE_MS = 20_000
 const STEP_MS = 500
 
 /** The calls of a testbed that the model uses. */
-export type Bed = Pick<Testbed, 'advance' | 'backUp' | 'close' | 'disconnect' | 'now' | 'openManager' | 'openNode'>
+export type Bed = Omit<Testbed, 'sleep' | typeof Symbol.asyncDispose>
 
 /** A manager and three nodes on a testbed, with a record of all that they told their host. */
 export class System implements AsyncDisposable {
