@@ -13,10 +13,17 @@ import { tempDir } from '../support/temp-dir.ts'
 
 const PATIENT = { timeout: 30_000 }
 
-async function startManager(): Promise<Manager> {
-  const manager = await openManager({ directory: join(tempDir(), 'manager'), listen: 'none' })
+async function startManager(directory = join(tempDir(), 'manager')): Promise<Manager> {
+  const manager = await openManager({ directory, listen: 'none' })
   onTestFinished(manager.close)
   return manager
+}
+
+/** Sets the clock of managers and agents ahead. TLS keeps the machine's clock. */
+function stepClock(ms: number): void {
+  const now = Date.now() + ms
+  vi.useRealTimers().useFakeTimers({ toFake: ['Date'], now, shouldAdvanceTime: true })
+  onTestFinished(() => void vi.useRealTimers())
 }
 
 async function startMachine(transport = 'websocket') {
@@ -48,12 +55,13 @@ async function startMachine(transport = 'websocket') {
     return socket
   }
   const dialed = await open()
+  const tokenOf = async (manager: Manager) => (await manager.tokens.create({ role: 'worker', labels: { url } })).token
   const enrol = async (manager: Manager) => {
     const ends = await dial(manager)
-    const { token } = await manager.tokens.create({ role: 'worker', labels: { url } })
+    const token = await tokenOf(manager)
     return { ...ends, token, agent: await dialed.join(ends.socket, token) }
   }
-  return { dialed, open, dial, dialWith, enrol }
+  return { dialed, open, dial, dialWith, enrol, tokenOf }
 }
 
 describe('an agent that its server dials with socket.io', { timeout: 60_000 }, () => {
@@ -161,11 +169,63 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     await expect(dialed.join(socket, token)).rejects.toMatchObject({ code: 'NODE_CLOSED' })
   })
 
+  it('answers a login that overlaps with joins for the last identity, and keeps the connection', async () => {
+    const [manager, { dialed, dial, enrol, tokenOf }] = await Promise.all([startManager(), startMachine()])
+    await enrol(manager)
+    const { socket } = await dial(manager)
+    for (const count of [1, 2, 1]) {
+      const tokens = await Promise.all(Array.from({ length: count }, async () => await tokenOf(manager)))
+      const login = dialed.managerOf(socket)
+      await Promise.all(tokens.map(async (token) => await dialed.join(socket, token)))
+      expect(await login).toMatchObject({ nodeId: manager.id })
+      expect([(await dialed.managerOf(socket))?.signal.aborted, socket.connected]).toEqual([false, true])
+    }
+    await dialed.close()
+    await expect.poll(() => socket.connected, PATIENT).toBe(false)
+  })
+
+  it('refuses a login without the full wait while it needs an approval', async () => {
+    const directory = join(tempDir(), 'manager')
+    const [first, { dialed, open, dial, enrol }] = await Promise.all([startManager(directory), startMachine()])
+    await first.settings.update({ nodeCertificateLifetimeMs: 3_600_000, recoveryGraceMs: 0 })
+    const { agent } = await enrol(first)
+    await dialed.close()
+    await first.settings.update({ nodeCertificateLifetimeMs: 86_400_000 })
+    await first.close()
+    // The manager renews within the hour by which certificates are dated back, so TLS accepts the new one.
+    stepClock(55 * 60_000)
+    const second = await startManager(directory)
+    for await (const { event } of second.events()) if (event === 'renewed') break
+    await second.close()
+    stepClock(30 * 60_000)
+    const [manager, restarted] = await Promise.all([startManager(directory), open()])
+    const { socket } = await dial(manager)
+    const start = performance.now()
+    expect(await restarted.managerOf(socket)).toBeNull()
+    expect(performance.now() - start).toBeLessThan(29_000)
+    expect(manager.nodes.waiting()).toMatchObject([{ id: agent.id }])
+  })
+
+  it('gets a valid proof from a manager that has just started with an expired certificate', async () => {
+    const directory = join(tempDir(), 'manager')
+    await (await startManager(directory)).close()
+    stepClock(400 * 86_400_000)
+    const { http } = await startManager(directory)
+    const url = challengeUrlOf('node', 'challenge')
+    const request = new Request(url, { headers: await http.headers({ method: 'GET', url }) })
+    const onRefused = vi.fn<() => void>()
+    const peer = await http.peerOf(request, { origin: url.origin, onRefused })
+    expect([peer?.role, onRefused.mock.calls]).toEqual(['manager', []])
+  })
+
   it('refuses wrong arguments', async () => {
     const [manager, { dialed, dial }] = await Promise.all([startManager(), startMachine()])
     const { client, socket } = await dial(manager)
     expect(() => manager.acceptSocket(client, { labels: {} })).toThrow(/labels is empty/)
     expect(() => manager.acceptSocket(client, { labels: { url: 'a' } })).toThrow(/accepted before/)
+    const queueing = io('http://127.0.0.1', { autoConnect: false, retries: 3 })
+    expect(() => manager.acceptSocket(queueing, { labels: { url: 'a' } })).toThrow(/option retries/)
+    await expect(openDialedAgent({ directory: tempDir(), onEvent: 7 as never })).rejects.toThrow(/onEvent is/)
     await expect(dialed.managerOf(null as never)).rejects.toThrow(/no socket/)
     await expect(dialed.join(socket, 7 as never)).rejects.toThrow(/join: token is/)
     await expect(openDialedAgent({ token: '' } as never)).rejects.toThrow(/has no option "token"/)

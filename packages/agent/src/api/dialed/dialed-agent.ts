@@ -77,6 +77,12 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
   const unknown = Object.keys(options).find((name) => !OPTION_NAMES.includes(name))
   if (unknown !== undefined)
     throw new TypeError(`openDialedAgent has no option ${JSON.stringify(unknown)}; it has ${OPTION_NAMES.join(', ')}`)
+  if (options.onEvent !== undefined) checkArgument('openDialedAgent', 'onEvent', options.onEvent, 'a function')
+  const unapproved = createNotifier()
+  const onEvent: AgentOptions['onEvent'] = (event) => {
+    if (event.event === 'recovery-waits') unapproved.notify()
+    return options.onEvent?.(event)
+  }
   const over = createSharedAbortController()
   let current: CarriedAgent | null = null
   /** Settles when the last join has ended. Joins run one at a time. */
@@ -95,7 +101,13 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
     let retryNow = (): void => undefined
     const agent = await openAgentWithDependencies(
       'openAgent',
-      { ...options, ...(joining && { token: joining.token }), connect: carriers.connect, signal: opening.signal },
+      {
+        ...options,
+        ...(joining && { token: joining.token }),
+        onEvent,
+        connect: carriers.connect,
+        signal: opening.signal,
+      },
       {
         replacesIdentity: joining !== undefined,
         onRetrier: (given) => {
@@ -103,7 +115,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
         },
       },
     )
-    current = { agent, carriers, retryNow: () => retryNow() }
+    current = { agent, carriers, unapproved, retryNow: () => retryNow() }
     const forget = (): void => {
       if (current?.agent === agent) current = null
     }

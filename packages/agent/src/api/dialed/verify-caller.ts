@@ -1,4 +1,4 @@
-import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
+import { awaitUnlessAborted, createDeadline, joinSignals, type Notifier } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { systemRandom } from '@leastwise/identity/node'
 import {
@@ -23,6 +23,8 @@ const PASSING_CODES: ReadonlySet<unknown> = new Set(['PROOF_CHECK_UNAVAILABLE', 
 export interface CarriedAgent {
   readonly agent: Agent
   readonly carriers: Carriers
+  /** Fires when a manager answers that the expired certificate still needs an approval. */
+  readonly unapproved: Notifier
   /** Ends the agent's pauses between its attempts to reach a manager. */
   readonly retryNow: () => void
 }
@@ -58,18 +60,20 @@ export async function verifyCaller(
   socket: CheckedSocket,
   signal: AbortSignal,
 ): Promise<RequestPeer | null> {
-  using deadline = createDeadline(signal, VERIFY_TIMEOUT_MS, systemClock)
+  using waiting = joinSignals(signal)
+  using deadline = createDeadline(waiting.signal, VERIFY_TIMEOUT_MS, systemClock)
   let result: RequestPeer | 'again' | null = null
   try {
     result = await challenge(carried, socket, deadline.signal)
     // The manager may disconnect before the agent's next attempt is due.
     if (result !== null) carried.retryNow()
+    using _refusal = carried.unapproved.listen(() => waiting.abort(new Error('the agent needs an approval')))
     while (result === 'again') {
       await systemClock.sleep(RETRY_PAUSE_MS, { signal: deadline.signal })
       result = await challenge(carried, socket, deadline.signal)
     }
   } catch {
-    // The time is over, the socket has disconnected, or the proof is no valid header.
+    // The time is over, an approval is missing, the socket has disconnected, or the proof is no valid header.
   }
   // Such a socket stays a carrier, because the recovery of an expired certificate can take longer.
   if (result === 'again') return null
