@@ -184,6 +184,17 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     await expect.poll(() => socket.connected, PATIENT).toBe(false)
   })
 
+  it('leaves no listener on a socket for a former or failed join', async () => {
+    const [manager, { dialed, enrol, tokenOf }] = await Promise.all([startManager(), startMachine()])
+    const { socket, token } = await enrol(manager)
+    await dialed.managerOf(socket)
+    const before = socket.listenerCount('disconnect')
+    await expect(dialed.join(socket, token)).rejects.toMatchObject({ code: 'JOIN_TOKEN_REJECTED' })
+    await dialed.join(socket, await tokenOf(manager))
+    await dialed.managerOf(socket)
+    expect(socket.listenerCount('disconnect')).toBe(before)
+  })
+
   it('refuses a login without the full wait while it needs an approval', async () => {
     const directory = join(tempDir(), 'manager')
     const [first, { dialed, open, dial, enrol }] = await Promise.all([startManager(directory), startMachine()])

@@ -11,6 +11,8 @@ export interface Carriers {
   readonly add: (socket: CheckedSocket, standing: 'proven' | 'unproven') => void
   /** Removes a socket that is not proven, and ends its streams. */
   readonly refuse: (socket: CheckedSocket) => void
+  /** Removes all sockets. */
+  readonly clear: () => void
 }
 
 interface Carrier {
@@ -58,6 +60,9 @@ export function createCarriers(): Carriers {
       carrier.isProven ||= standing === 'proven'
       carriers.set(socket, carrier)
       added.notify()
+    },
+    clear: () => {
+      for (const { remove } of carriers.values()) remove()
     },
     refuse: (socket) => {
       const carrier = carriers.get(socket)

@@ -89,8 +89,8 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
   let joins: Promise<unknown> = Promise.resolve()
   const joinRequested = createNotifier()
   const verdicts = new WeakMap<CallerSocket, Promise<RequestPeer | null>>()
-  /** For each proven socket, the listener that closes it. */
-  const cuts = new WeakMap<CallerSocket, Disposable>()
+  /** For each proven socket, a function that removes the listener that closes it. */
+  const cuts = new WeakMap<CallerSocket, () => void>()
 
   const open = async (joining?: { readonly socket: CheckedSocket; readonly token: string }): Promise<Agent> => {
     const carriers = createCarriers()
@@ -114,9 +114,13 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
           retryNow = given
         },
       },
-    )
+    ).catch((error: unknown) => {
+      carriers.clear()
+      throw error
+    })
     current = { agent, carriers, unapproved, retryNow: () => retryNow() }
     const forget = (): void => {
+      carriers.clear()
       if (current?.agent === agent) current = null
     }
     agent.closed.then(forget, forget)
@@ -147,8 +151,12 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       // After `disconnect()`, the client would not connect again.
       given.conn.close()
     })
-    cuts.set(given, cut)
-    socket.on('disconnect', () => cut[Symbol.dispose]())
+    const release = (): void => {
+      cut[Symbol.dispose]()
+      socket.off('disconnect', release)
+    }
+    cuts.set(given, release)
+    socket.on('disconnect', release)
     return peer
   }
   const managerOf: DialedAgent['managerOf'] = async (given) => {
@@ -175,7 +183,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       parseJoinToken(extractCredential('join token', token))
       const joined = joins.then(async () => {
         // This socket has to outlast the former identity, because it carries the join.
-        cuts.get(given)?.[Symbol.dispose]()
+        cuts.get(given)?.()
         const wasProven = cuts.delete(given)
         if (wasProven) verdicts.delete(given)
         await current?.agent.close()
