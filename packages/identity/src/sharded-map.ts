@@ -99,7 +99,7 @@ export function perRow<Value, Found>(
       let answer = known.get(row)
       if (answer === undefined) {
         const values: Value[] = []
-        for (const shard of row) if (shard !== null) values.push(...shard.values())
+        for (const shard of row) if (shard !== null) for (const value of shard.values()) values.push(value)
         answer = { found: find(values) }
         known.set(row, answer)
       }

@@ -58,14 +58,20 @@ export function renew(
   return [{ type: 'renewal-received', nodeId, csr, publicKeyHash, ...(by === undefined ? {} : { by: shownBy(by) }) }]
 }
 
-const numbersOf = ({ certificates, accepted = [] }: NodeRecord): readonly string[] =>
-  [...certificates, ...accepted].map(({ serial }) => serial)
-const numbers = perRow((nodes: readonly NodeRecord[]) => new Set(nodes.flatMap(numbersOf)))
+function serialsOf(nodes: readonly NodeRecord[]): ReadonlySet<string> {
+  const serials = new Set<string>()
+  for (const { certificates, accepted = [] } of nodes) {
+    for (const { serial } of certificates) serials.add(serial)
+    for (const { serial } of accepted) serials.add(serial)
+  }
+  return serials
+}
+const serialsPerRow = perRow(serialsOf)
 
 /** Whether another node has a certificate with this serial number. */
 const isOfAnother = ({ nodes }: Membership, serial: string, nodeId: string): boolean =>
-  numbers(nodes).some((row) => row.has(serial)) &&
-  [...valuesOf(nodes)].some((node) => node.nodeId !== nodeId && numbersOf(node).includes(serial))
+  serialsPerRow(nodes).some((row) => row.has(serial)) &&
+  serialsOf([...valuesOf(nodes)].filter((node) => node.nodeId !== nodeId)).has(serial)
 
 /**
  * Creates the error `ISSUED_SERIAL_REPEATED`. Serial numbers must be unique, because an eviction affects every
