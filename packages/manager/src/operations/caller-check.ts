@@ -48,20 +48,21 @@ const SCHEDULER_PATHS: ReadonlySet<string> = new Set(
 )
 
 let runningSteps = 0
-let hadOtherCaller = false
+let hadCheckedCaller = false
 
 /** Runs a step of an operation. A store from {@link withCallerChecks} knows the call during that step. */
 export async function runInCall<Answer>(call: Call, step: () => Answer): Promise<Awaited<Answer>> {
-  if (!isOwnProgram(call.caller)) hadOtherCaller = true
-  else if (SCHEDULER_PATHS.has(call.operation.path)) return await outsideCall(step)
+  const { caller, operation } = call
+  if (isOwnProgram(caller) && SCHEDULER_PATHS.has(operation.path)) return await outsideCall(step)
+  hadCheckedCaller ||= (caller.judge ?? caller.admit) !== undefined
   runningSteps += 1
   try {
     return await calls.run(call, step)
   } finally {
     runningSteps -= 1
-    // Before Node.js 24, an enabled storage slows each promise of the host's process. It stays enabled after any other
-    // caller, so that work which outlives a call keeps the checks of that call.
-    if (runningSteps === 0 && !hadOtherCaller) calls.disable()
+    // Before Node.js 24, an enabled storage slows each promise of the host's process. It stays enabled after a caller
+    // with checks, so that work which outlives a call keeps the checks of that call.
+    if (runningSteps === 0 && !hadCheckedCaller) calls.disable()
   }
 }
 
