@@ -308,6 +308,8 @@ export function severalManagersContract(
       await until('the name of the node', () => listed()?.host ?? null)
       await node.close()
       const heardAt = await until('a disconnected node', () => listed()?.heardAt ?? null)
+      // A manager can hear of the disconnection before it has read the task's end from the log.
+      await second.sync()
       await second.close()
       second = await open('second', { onEvent })
       expect(listed()).toMatchObject({ host: hostname(), heardAt })
