@@ -55,6 +55,7 @@ describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (r
     const init = { method: 'POST', body: 'done', headers: { 'content-type': 'a/b' }, redirect: 'follow' } as const
     const response = await fetch(`${origin}/307?/303?/jobs`, init)
     expect([response.status, response.url, response.redirected]).toEqual([200, `${origin}/jobs`, true])
+    expect(response.clone().clone().redirected).toBe(true)
     await fetch(`${origin}/302?/jobs`, { ...init, method: 'PUT' })
     expect(seen).toEqual([
       'proven POST /307?/303?/jobs a/b done',
@@ -97,6 +98,9 @@ describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (r
     expect(await download(digest('sha512', 'other'), digest('sha512', 'update'))).toBe('update')
     await expect(download(digest('sha256', 'update'), digest('sha384', 'other'))).rejects.toThrow('fetch failed')
     await expect(fetch(`${origin}/update`, { integrity: digest('sha256', 'other') })).rejects.toThrow('fetch failed')
+    await expect(fetch(origin, { integrity: digest('sha256', 'update') })).rejects.toMatchObject({
+      cause: { message: 'integrity mismatch in a response with the status 302' },
+    })
   })
 
   it('makes no proof for a redirect to another origin, and ends a loop', async () => {

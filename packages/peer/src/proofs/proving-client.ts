@@ -29,6 +29,14 @@ export interface SigningHttpClientOptions {
 // Limit (Proofs of requests): redirects that `http.fetch` follows | $ | `TypeError`, as in `fetch`
 const MAX_REDIRECTS = 20
 
+function markRedirected(response: Response): Response {
+  const clone = response.clone.bind(response)
+  return Object.defineProperties(response, {
+    redirected: { value: true },
+    clone: { value: () => markRedirected(clone()), writable: true, configurable: true },
+  })
+}
+
 export function createSigningHttpClient(options: SigningHttpClientOptions): Pick<NodeHttp, 'fetch' | 'headers'> {
   const { identity, clock, beforeSigning } = options
   const signers = new WeakMap<SigningIdentity, SignProof>()
@@ -95,7 +103,7 @@ export function createSigningHttpClient(options: SigningHttpClientOptions): Pick
         const next = init?.redirect === 'follow' ? toRedirectedRequest(request, response) : null
         if (next === null) {
           if (request.integrity !== '') await checkIntegrity(response, request.integrity)
-          return redirects === 0 ? response : Object.defineProperty(response, 'redirected', { value: true })
+          return redirects === 0 ? response : markRedirected(response)
         }
         await response.body?.cancel().catch(() => undefined)
         if (redirects === MAX_REDIRECTS)

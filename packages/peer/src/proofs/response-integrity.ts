@@ -21,6 +21,7 @@ export async function checkIntegrity(response: Response, integrity: string): Pro
   const clone = response.clone()
   clonesByBody.set(response.body ?? response, clone)
   const found = await hashStream(strongest, clone.body)
-  if (!named.some(({ algorithm, digest }) => algorithm === strongest && digest === found))
-    throw new TypeError('fetch failed', { cause: new Error('integrity mismatch') })
+  if (named.some(({ algorithm, digest }) => algorithm === strongest && digest === found)) return
+  const hint = response.ok ? '' : ` in a response with the status ${response.status}`
+  throw new TypeError('fetch failed', { cause: new Error(`integrity mismatch${hint}`) })
 }
