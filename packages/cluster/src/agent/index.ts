@@ -12,3 +12,4 @@ export {
   type ServiceIdentity,
   type StreamAgentOptions,
 } from '@leastwise/agent'
+export type { RequestPeer } from '@leastwise/peer'
