@@ -79,6 +79,51 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect(await dialed.managerOf((await enrol(manager)).socket)).not.toBeNull()
   })
 
+  it.each(['running', 'stopped'])('learns at the next login that it was evicted while it was %s', async (state) => {
+    const [manager, machine] = await Promise.all([startManager(), startMachine()])
+    const { agent, client } = await machine.enrol(manager)
+    await manager.secrets.import('db=heron', { grant: { nodeId: agent.id } })
+    expect(String(await agent.secrets.get('db'))).toBe('heron')
+    client.close()
+    if (state === 'stopped') await machine.dialed.close()
+    await manager.nodes.evict(agent.id)
+    const dialed = state === 'stopped' ? await machine.open() : machine.dialed
+    const evicted = dialed.agent!
+    const start = performance.now()
+    expect(await dialed.managerOf((await machine.dial(manager)).socket)).toBeNull()
+    expect(performance.now() - start).toBeLessThan(29_000)
+    expect(dialed.agent).toBeNull()
+    expect(await evicted.closed).toBe('evicted')
+    await expect(evicted.secrets.get('db')).rejects.toThrowCode('NODE_EVICTED')
+    expect((await machine.open()).agent).toBeNull()
+  })
+
+  it('accepts no login with a proof for an evicted node that another agent has obtained', async () => {
+    const [manager, own, other] = await Promise.all([startManager(), startMachine(), startMachine()])
+    const [{ agent, client }, worker] = await Promise.all([own.enrol(manager), other.enrol(manager)])
+    client.close()
+    await manager.nodes.evict(agent.id)
+    const obtain = async (id: string, challenge: string) =>
+      (await (worker.socket as Socket).emitWithAck(PROVE_EVENT, id, challenge)) as { readonly removed: string }
+    const unwrapped = await own.dialWith(async (id, challenge) => (await obtain(id, challenge)).removed)
+    expect(await own.dialed.managerOf(unwrapped)).toBeNull()
+    let asked = 0
+    const passedOn = await own.dialWith(async (id, challenge) => (++asked < 3 ? await obtain(id, challenge) : null))
+    expect([await own.dialed.managerOf(passedOn), asked]).toEqual([null, 3])
+  })
+
+  it('has a manager that emits an event for a socket with other labels', async () => {
+    const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine()])
+    await enrol(manager)
+    const { client, socket } = await dial()
+    manager.acceptSocket(client, { labels: { url: 'other' } })
+    expect(await dialed.managerOf(socket)).toBeNull()
+    await manager.close()
+    const events = []
+    for await (const event of manager.events()) if (event.event === 'peer-refused') events.push(event)
+    expect(events).toMatchObject([{ code: 'PEER_WRONG_NODE', from: 'url=other' }])
+  })
+
   it('moves its session to another socket, and follows a root rotation', async () => {
     const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine()])
     const { client } = await enrol(manager)

@@ -27,6 +27,7 @@ export { createRequestVerifier, type InternalRequestVerifier } from './proofs/re
 export { isTimeTicket } from './proofs/time-tickets.ts'
 export { createGetterDefiner } from './shared-getter.ts'
 export {
+  type ChallengeAnswer,
   type CheckedSocket,
   challengeUrlOf,
   checkSocket,

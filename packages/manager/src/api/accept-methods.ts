@@ -1,7 +1,15 @@
 import type { Duplex } from 'node:stream'
 import { formatLabels, hasAllLabels, type NodeLabels, parseNodeLabels, validateOptions } from '@leastwise/contract'
 import type { ManagerCalls } from '@leastwise/operator'
-import { carryStreams, challengeUrlOf, checkSocket, type EventSocket, PROOF_HEADER, PROVE_EVENT } from '@leastwise/peer'
+import {
+  type ChallengeAnswer,
+  carryStreams,
+  challengeUrlOf,
+  checkSocket,
+  type EventSocket,
+  PROOF_HEADER,
+  PROVE_EVENT,
+} from '@leastwise/peer'
 import type { ServingManager } from '../startup/serving.ts'
 
 /** The methods of a manager for agents that use the application's own connections. */
@@ -34,13 +42,20 @@ const acceptedSockets = new WeakSet<EventSocket>()
 
 export function createAcceptMethods({
   accept,
+  events,
   http,
   nodes,
-}: Pick<ManagerCalls, 'nodes'> & Pick<ServingManager, 'accept' | 'http'>): AcceptMethods {
-  const prove = async (labels: NodeLabels, id: unknown, challenge: unknown): Promise<string | null> => {
+}: Pick<ManagerCalls, 'nodes'> & Pick<ServingManager, 'accept' | 'events' | 'http'>): AcceptMethods {
+  const prove = async (labels: NodeLabels, id: unknown, challenge: unknown): Promise<ChallengeAnswer> => {
     if (!isPlainWord(id) || !isPlainWord(challenge)) return null
-    if (!nodes.list({ id }).some((node) => node.id === id && hasAllLabels(node.labels ?? {}, labels))) return null
-    return (await http.headers({ method: 'GET', url: challengeUrlOf(id, challenge) }))[PROOF_HEADER] ?? null
+    const node = nodes.list({ id }).find((listed) => listed.id === id)
+    if (node !== undefined && !hasAllLabels(node.labels ?? {}, labels)) {
+      events.announce({ event: 'peer-refused', code: 'PEER_WRONG_NODE', from: formatLabels(labels) })
+      return null
+    }
+    const url = challengeUrlOf(id, challenge, node === undefined)
+    const proof = (await http.headers({ method: 'GET', url }))[PROOF_HEADER] ?? ''
+    return node === undefined ? { removed: proof } : proof
   }
   return {
     accept: (stream, options = {}) => {
@@ -51,7 +66,9 @@ export function createAcceptMethods({
       const labels = parseNodeLabels(validateOptions('acceptSocket', options, { labels: 'strings by names' }).labels)
       if (labels === undefined) throw new TypeError("acceptSocket: labels is empty; give those of the agent's token")
       if (acceptedSockets.has(given))
-        throw new TypeError('acceptSocket: this socket was accepted before; give it once, and not at each reconnect')
+        throw new TypeError(
+          'acceptSocket: this socket was accepted before; give it once, not at each reconnect, and give a new manager a new socket',
+        )
       if (hasRetries(given))
         throw new TypeError('acceptSocket: this socket sends only one event at a time; remove its option retries')
       acceptedSockets.add(given)

@@ -142,7 +142,7 @@ export function toPublicManager<const States extends Deciders>(
   return {
     ...calls,
     oidc: { ...calls.oidc, handler },
-    ...createAcceptMethods({ accept, http, nodes: calls.nodes }),
+    ...createAcceptMethods({ accept, events, http, nodes: calls.nodes }),
     as: (user) => {
       const caller = operations.caller(closed.signal, callerOfUser(user, store.state))
       return { ...createManagerMethods(caller, { clock, closed: closed.signal }), events: events.read }

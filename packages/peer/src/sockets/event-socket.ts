@@ -23,9 +23,15 @@ export function checkSocket(call: string, given: EventSocket): CheckedSocket {
   return given as unknown as CheckedSocket
 }
 
-/** An agent sends this event with its id and a random challenge. The acknowledgement is a proof, or null. */
+/** An agent sends this event with its id and a random challenge. The acknowledgement is a {@link ChallengeAnswer}. */
 export const PROVE_EVENT = 'leastwise:prove'
 
+/**
+ * A proof for a login, or null. An id that is no member gets `removed`, a proof that allows no login. The agent then
+ * connects through the socket, and so learns of its eviction.
+ */
+export type ChallengeAnswer = { readonly removed: string } | string | null
+
 /** The URL for which a manager makes that proof. No server has it, so the proof is useless for anything else. */
-export const challengeUrlOf = (nodeId: string, challenge: string): URL =>
-  new URL(`https://${nodeId}.leastwise.invalid/${challenge}`)
+export const challengeUrlOf = (nodeId: string, challenge: string, isRemoved = false): URL =>
+  new URL(`https://${nodeId}.leastwise.invalid/${challenge}${isRemoved ? '/removed' : ''}`)

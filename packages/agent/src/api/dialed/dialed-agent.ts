@@ -116,12 +116,16 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       },
     ).catch((error: unknown) => {
       carriers.clear()
-      throw error
+      if (joining?.socket.connected !== true || errorCodeOf(error) !== 'MANAGER_UNREACHABLE') throw error
+      const problem = 'no manager has answered on this socket; call acceptSocket before the enrolment'
+      throw new SwarmError('MANAGER_UNREACHABLE', problem, { cause: error })
     })
-    current = { agent, carriers, unapproved, retryNow: () => retryNow() }
+    const stopped = createSharedAbortController()
+    current = { agent, carriers, stopped: stopped.signal, unapproved, retryNow: () => retryNow() }
     const forget = (): void => {
       carriers.clear()
       if (current?.agent === agent) current = null
+      stopped.abort()
     }
     agent.closed.then(forget, forget)
     return agent

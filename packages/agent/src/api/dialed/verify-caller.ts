@@ -23,6 +23,8 @@ const PASSING_CODES: ReadonlySet<unknown> = new Set(['PROOF_CHECK_UNAVAILABLE', 
 export interface CarriedAgent {
   readonly agent: Agent
   readonly carriers: Carriers
+  /** Aborts when the agent has stopped, as after an eviction. */
+  readonly stopped: AbortSignal
   /** Fires when a manager answers that the expired certificate still needs an approval. */
   readonly unapproved: Notifier
   /** Ends the agent's pauses between its attempts to reach a manager. */
@@ -38,11 +40,13 @@ async function challenge(
   const answer = new Promise((resolve) => {
     socket.emit(PROVE_EVENT, agent.id, random, resolve)
   })
-  const proof = await awaitUnlessAborted(answer, signal)
+  const answered = await awaitUnlessAborted(answer, signal)
+  const removed: unknown = Reflect.get(Object(answered) as object, 'removed')
+  const proof = removed ?? answered
   if (typeof proof !== 'string') return null
   // After its start, the agent can check a proof only when it has reached a manager. TLS makes any carrier safe.
   carriers.add(socket, 'unproven')
-  const url = challengeUrlOf(agent.id, random)
+  const url = challengeUrlOf(agent.id, random, proof === removed)
   let refusal: Partial<Refusal> = {}
   const onRefused = (given: unknown): null => {
     refusal = given as Partial<Refusal>
@@ -50,7 +54,9 @@ async function challenge(
   }
   const request = new Request(url, { headers: { [PROOF_HEADER]: proof } })
   const peer = await agent.http.peerOf(request, { origin: url.origin, onRefused }).catch(onRefused)
-  if (peer !== null) return peer.role === 'manager' ? peer : null
+  // A removed agent waits until the manager has told it so inside TLS. A replica may also not know a new node yet.
+  if (peer?.role === 'manager') return proof === removed ? 'again' : peer
+  if (peer !== null) return null
   return refusal.peer?.role === 'manager' && PASSING_CODES.has(refusal.code) ? 'again' : null
 }
 
@@ -60,7 +66,7 @@ export async function verifyCaller(
   socket: CheckedSocket,
   signal: AbortSignal,
 ): Promise<RequestPeer | null> {
-  using waiting = joinSignals(signal)
+  using waiting = joinSignals(signal, carried.stopped)
   using deadline = createDeadline(waiting.signal, VERIFY_TIMEOUT_MS, systemClock)
   let result: RequestPeer | 'again' | null = null
   try {
@@ -73,7 +79,7 @@ export async function verifyCaller(
       result = await challenge(carried, socket, deadline.signal)
     }
   } catch {
-    // The time is over, an approval is missing, the socket has disconnected, or the proof is no valid header.
+    // The time is over, an approval is missing, the agent or the socket has ended, or the proof is no valid header.
   }
   // Such a socket stays a carrier, because the recovery of an expired certificate can take longer.
   if (result === 'again') return null
