@@ -1,3 +1,4 @@
+import { readdirSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { systemClock } from '@leastwise/base/node'
@@ -61,7 +62,7 @@ async function startMachine(transport = 'websocket') {
     const token = await tokenOf(manager)
     return { ...ends, token, agent: await dialed.join(ends.socket, token) }
   }
-  return { dialed, open, dial, dialWith, enrol, tokenOf }
+  return { dialed, directory, open, dial, dialWith, enrol, tokenOf }
 }
 
 describe('an agent that its server dials with socket.io', { timeout: 60_000 }, () => {
@@ -149,6 +150,18 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     spy.mockRestore()
     await dialed.managerOf((await dial(manager)).socket)
     await expect.poll(state, PATIENT).toBe('ready')
+  })
+
+  it('opens at once after an enrolment that ended before the first list of evictions', async () => {
+    const [manager, { dialed, directory, open, dial, enrol }] = await Promise.all([startManager(), startMachine()])
+    await enrol(manager)
+    await dialed.close()
+    const [list] = readdirSync(directory).filter((name) => name.includes('evictions'))
+    rmSync(join(directory, list!))
+    const start = performance.now()
+    const restarted = await open()
+    expect(performance.now() - start).toBeLessThan(9000)
+    expect(await restarted.managerOf((await dial(manager)).socket)).not.toBeNull()
   })
 
   it('knows its manager after a restart during a root rotation', async () => {

@@ -148,11 +148,16 @@ async function waitForFirstEvictionList(evictions: HeldEvictions): Promise<void>
 /** The connections, clock and storage of a node, and its ability to start programs. */
 export type NodePorts = Pick<NodeSettings, 'clock' | 'kill' | 'openStorage' | 'openLink' | 'openPrograms'>
 
+interface AgentDependencies extends NodePorts, Pick<NodeSettings, 'onRetrier' | 'replacesIdentity'> {
+  /** True if the agent can reach no manager before it has opened. It then does not wait for a list of evictions. */
+  readonly opensOffline?: boolean
+}
+
 /** Opens an agent. With the port `openPrograms`, the result is a full node. */
 export async function openAgentWithDependencies(
   call: OpenCall,
   options: AnyNodeOptions,
-  ports: NodePorts & Pick<NodeSettings, 'onRetrier' | 'replacesIdentity'>,
+  { opensOffline = false, ...ports }: AgentDependencies,
 ): Promise<Agent> {
   const { signal, onEvent, multiProcess = false } = validateNodeOptions(call, options)
   const run = multiProcess ? (await import('../processes/run-shared-node.ts')).runMultiProcessNode : runNode
@@ -208,7 +213,7 @@ export async function openAgentWithDependencies(
   // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
   const { credentials, nodeId, evictions, http, identities, secrets, tls } = await Promise.race([joining, tooEarly])
-  await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
+  if (!opensOffline) await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
   const { clusterId } = credentials
   const end = async (): Promise<void> => {
     close()

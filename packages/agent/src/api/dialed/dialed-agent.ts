@@ -110,6 +110,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       },
       {
         replacesIdentity: joining !== undefined,
+        opensOffline: joining === undefined,
         onRetrier: (given) => {
           retryNow = given
         },
