@@ -113,6 +113,19 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect([await own.dialed.managerOf(passedOn), asked]).toEqual([null, 3])
   })
 
+  it('uses no socket of a worker that has obtained a proof with its id in upper case', async () => {
+    const [manager, own, other] = await Promise.all([startManager(), startMachine(), startMachine()])
+    const [, worker] = await Promise.all([own.enrol(manager), other.enrol(manager)])
+    await own.dialed.close()
+    const restarted = await own.open()
+    const relay = await own.dialWith(
+      async (id, challenge): Promise<unknown> =>
+        await (worker.socket as Socket).emitWithAck(PROVE_EVENT, id.toUpperCase(), challenge),
+    )
+    expect(await restarted.managerOf(relay)).toBeNull()
+    expect(await restarted.managerOf((await own.dial(manager)).socket)).not.toBeNull()
+  })
+
   it('has a manager that emits an event for a socket with other labels', async () => {
     const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine()])
     await enrol(manager)

@@ -32,6 +32,9 @@ export const PROVE_EVENT = 'leastwise:prove'
  */
 export type ChallengeAnswer = { readonly removed: string } | string | null
 
-/** The URL for which a manager makes that proof. No server has it, so the proof is useless for anything else. */
+/**
+ * The URL for which a manager makes that proof. No server has it, so the proof is useless for anything else. The id is
+ * in the path, because a host name has several spellings.
+ */
 export const challengeUrlOf = (nodeId: string, challenge: string, isRemoved = false): URL =>
-  new URL(`https://${nodeId}.leastwise.invalid/${challenge}${isRemoved ? '/removed' : ''}`)
+  new URL(`https://leastwise.invalid/${nodeId}/${challenge}${isRemoved ? '/removed' : ''}`)
