@@ -99,7 +99,7 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect((await machine.open()).agent).toBeNull()
   })
 
-  it('accepts no login with a proof for an evicted node that another agent has obtained', async () => {
+  it('refuses a login of a worker that relays the proof for a removed node', async () => {
     const [manager, own, other] = await Promise.all([startManager(), startMachine(), startMachine()])
     const [{ agent, client }, worker] = await Promise.all([own.enrol(manager), other.enrol(manager)])
     client.close()
@@ -113,7 +113,7 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect([await own.dialed.managerOf(passedOn), asked]).toEqual([null, 3])
   })
 
-  it('uses no socket of a worker that has obtained a proof with its id in upper case', async () => {
+  it('accepts its manager after a worker has relayed a challenge with the id in upper case', async () => {
     const [manager, own, other] = await Promise.all([startManager(), startMachine(), startMachine()])
     const [, worker] = await Promise.all([own.enrol(manager), other.enrol(manager)])
     await own.dialed.close()
@@ -126,7 +126,7 @@ describe('an agent that its server dials with socket.io', { timeout: 60_000 }, (
     expect(await restarted.managerOf((await own.dial(manager)).socket)).not.toBeNull()
   })
 
-  it('has a manager that emits an event for a socket with other labels', async () => {
+  it('refuses a socket with other labels, and the manager emits peer-refused', async () => {
     const [manager, { dialed, dial, enrol }] = await Promise.all([startManager(), startMachine()])
     await enrol(manager)
     const { client, socket } = await dial()

@@ -42,11 +42,12 @@ async function challenge(
   })
   const answered = await awaitUnlessAborted(answer, signal)
   const removed: unknown = Reflect.get(Object(answered) as object, 'removed')
-  const proof = removed ?? answered
+  const isRemoved = removed !== undefined
+  const proof = isRemoved ? removed : answered
   if (typeof proof !== 'string') return null
   // After its start, the agent can check a proof only when it has reached a manager. TLS makes any carrier safe.
   carriers.add(socket, 'unproven')
-  const url = challengeUrlOf(agent.id, random, proof === removed)
+  const url = challengeUrlOf(agent.id, random, isRemoved)
   let refusal: Partial<Refusal> = {}
   const onRefused = (given: unknown): null => {
     refusal = given as Partial<Refusal>
@@ -54,8 +55,8 @@ async function challenge(
   }
   const request = new Request(url, { headers: { [PROOF_HEADER]: proof } })
   const peer = await agent.http.peerOf(request, { origin: url.origin, onRefused }).catch(onRefused)
-  // A removed agent waits until the manager has told it so inside TLS. A replica may also not know a new node yet.
-  if (peer?.role === 'manager') return proof === removed ? 'again' : peer
+  // The check repeats until the eviction arrives inside TLS, or until a lagging replica knows this node.
+  if (peer?.role === 'manager') return isRemoved ? 'again' : peer
   if (peer !== null) return null
   return refusal.peer?.role === 'manager' && PASSING_CODES.has(refusal.code) ? 'again' : null
 }
