@@ -30,6 +30,7 @@ export const tunnelFlags: readonly FlagDefinition[] = [
 export const managerFlags: readonly FlagDefinition<AnyManagerOptions>[] = [
   ['--data DIR', 'where it keeps its state and its keys; the directory is made when it is missing'],
   ['--listen HOST:PORT', 'where nodes reach it'],
+  ['--cluster-id ID', 'the cluster that it must find; an empty directory is then refused', { option: 'clusterId' }],
   ['--advertise HOST:PORT', 'the address that nodes are told, where it is another one', { option: 'advertise' }],
   ['--operator-listen HOST:PORT', 'where operators on other machines reach it', { option: 'operatorListen' }],
   ['--unlock-key-file FILE', 'the unlock key: it locks a new manager from its first write, and unlocks it later'],

@@ -3,6 +3,7 @@ import type { Clock } from '@leastwise/base'
 import { retryUntilDirectoryFree } from '@leastwise/base/node'
 import { asError, createEventStream, errorCodeOf, type ManagerAnnouncement } from '@leastwise/contract'
 import {
+  checkMayFoundCluster,
   createMetadataPort,
   type Deciders,
   type ExternalRootKeyAccess,
@@ -89,6 +90,7 @@ export function createManagerOpener({
   ): Promise<InMemoryManagerStorage> => {
     const known = managers.get(path)
     if (known !== undefined) return known
+    checkMayFoundCluster(settings, path)
     const authority = await openNewClusterAuthority({ ...settings, ...key }, clock.now())
     const memory = await withFirstKeyWrapper(
       settings,

@@ -17,6 +17,12 @@ export interface ManagerOptions<States extends Deciders> {
    * works, too. The option is required unless `log` is `postgresLog(…)`.
    */
   readonly directory?: string
+  /**
+   * The id of the cluster that this manager must find, as in {@link Manager.clusterId}. Set it after the first start.
+   * An empty directory or database is then refused with `LOG_MISSING`, and another cluster with `CLUSTER_EXISTS`.
+   * Without this option, a manager that has lost its volume founds a new cluster, which no node trusts.
+   */
+  readonly clusterId?: string
   /** How long to wait while another manager holds the directory, as in an overlapping deploy. The default is 0. */
   readonly waitForDirectoryMs?: number
   /**
@@ -132,6 +138,7 @@ export type AnyManagerOptions = ManagerOptions<Readonly<Record<string, AnyDecide
 
 const MANAGER_OPTION_TYPES = {
   advertise: 'a string?',
+  clusterId: 'an id?',
   directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
   issuer: 'a string?',

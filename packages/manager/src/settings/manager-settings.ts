@@ -119,6 +119,7 @@ export function resolveManagerOptions(options: AnyManagerOptions): ManagerSettin
   const reach = expose === undefined ? {} : { [dangerouslyExposeManagerToTheInternet]: expose }
   return {
     ...given,
+    ...(given.clusterId === undefined ? {} : { clusterId: given.clusterId.trim() }),
     listen:
       given.listen === undefined || given.listen === 'none' ? null : { ...parseHostAndPort(given.listen), ...reach },
     ...(given.url === undefined ? {} : { url: parseManagerUrl(given.url) }),

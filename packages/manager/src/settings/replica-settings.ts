@@ -37,5 +37,6 @@ export function resolveReplicaOptions(options: AnyManagerOptions): ReplicaSettin
   const [first, ...others] = [unlockKey].flat().map((key) => extractCredential('unlock key', key))
   if (first === undefined)
     throw new RaftLogError('KEYS_LOCKED', 'replicas need an unlock key; give each the same one from createUnlockKey')
-  return { log, unlockKeys: [first, ...others], isVisitor: false }
+  const clusterId = log.clusterId ?? options.clusterId?.trim() ?? null
+  return { log: { ...log, clusterId }, unlockKeys: [first, ...others], isVisitor: false }
 }

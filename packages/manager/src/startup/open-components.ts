@@ -10,6 +10,7 @@ import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
 import { certificateValidityOf, toClientIdentity } from '../keys/identity-views.ts'
 import { loadLastSeenRecords } from '../nodes/last-seen.ts'
 import type { ExternalRootKeyAccess, RootSigner } from '../ports/root-signer.ts'
+import { checkIsExpectedCluster } from '../settings/expected-cluster.ts'
 import type { ManagerSettings } from '../settings/manager-settings.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
@@ -43,6 +44,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   const { issueFrom, trustDomain } = settings
   const { engine, keys, nodeId } = opened
   const clusterId = parseClusterId(opened.clusterId)
+  checkIsExpectedCluster(settings, clusterId)
   let isReadOnly = false
   const store = await engine.openStore({
     signal,

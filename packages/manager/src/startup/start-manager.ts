@@ -18,6 +18,7 @@ import type { LocalRootSigner } from '../ports/root-signer.ts'
 import { checkAddressesAvailable } from '../server/listen.ts'
 import { serveOperatorSocket } from '../server/operator-server.ts'
 import { createMetadataPort } from '../server/public-metadata.ts'
+import { checkMayFoundCluster } from '../settings/expected-cluster.ts'
 import type { ManagerJoinSettings, ManagerSettings } from '../settings/manager-settings.ts'
 import { createOrJoinCluster, withFirstKeyWrapper } from '../stores/disk/first-start.ts'
 import { isManagerKeyFileLocked, openManager, type UnlockedManager } from '../stores/disk/unlock-manager.ts'
@@ -155,6 +156,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     if (root?.kind === 'signer') rootSigner = await root.open()
     hadIdentity = hasClusterState(directory)
     if (!hadIdentity) {
+      if (join === null) checkMayFoundCluster(settings, directory)
       await checkAddressesAvailable([listen, operatorListen].filter((address) => address !== null))
       const tokens = await withFirstKeyWrapper(
         settings,

@@ -1,0 +1,27 @@
+import { ClusterError } from '@leastwise/contract'
+import { RaftLogError } from '@leastwise/raftlog'
+import type { AnyManagerOptions } from './manager-options.ts'
+
+type ExpectedCluster = Pick<AnyManagerOptions, 'clusterId'>
+
+/**
+ * Call this before a cluster is founded in an empty directory.
+ *
+ * @throws RaftLogError `LOG_MISSING` if the option `clusterId` names an existing cluster.
+ */
+export function checkMayFoundCluster({ clusterId }: ExpectedCluster, directory: string): void {
+  if (clusterId !== undefined)
+    throw new RaftLogError(
+      'LOG_MISSING',
+      `${directory} holds no cluster, and the cluster ${clusterId} is expected; check the path and its volume, or restore a backup`,
+    )
+}
+
+/** @throws ClusterError `CLUSTER_EXISTS` if the option `clusterId` names another cluster than the stored one. */
+export function checkIsExpectedCluster({ clusterId }: ExpectedCluster, stored: string): void {
+  if (clusterId !== undefined && clusterId !== stored)
+    throw new ClusterError(
+      'CLUSTER_EXISTS',
+      `this manager belongs to the cluster ${stored}, and the cluster ${clusterId} is expected; check where its state is`,
+    )
+}
