@@ -5,7 +5,7 @@ import { createServer as createTcpServer, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { verdictOf } from '../cluster/support/proof-support.ts'
 import { listenForTest, setProxyVariables, startForwardProxy } from '../support/forward-proxy.ts'
 
@@ -39,6 +39,25 @@ async function startServer(otherwise?: RequestListener) {
   if (otherwise === undefined) server.on('request', verify)
   return { origin, seen, fetch: manager.http.fetch }
 }
+
+it('http.fetch works with a stub of the global fetch, which reads the headers in either form and answers without any', async () => {
+  const { origin, seen, fetch } = await startServer()
+  const real = globalThis.fetch
+  onTestFinished(() => {
+    vi.unstubAllGlobals()
+  })
+  for (const answer of [{ status: 200 }, { status: 401, headers: {} }, undefined]) {
+    vi.stubGlobal('fetch', (_url: string, { headers }: { headers: Headers }) => headers.has('dpop') && answer)
+    expect(await fetch(origin)).toBe(answer)
+  }
+  vi.stubGlobal(
+    'fetch',
+    async (url: string, init: { headers: object }) =>
+      await real(url, { ...init, headers: { ...init.headers, 'content-type': 'a/b' } }),
+  )
+  await fetch(`${origin}/jobs`)
+  expect(seen).toEqual(['proven GET /jobs a/b'])
+})
 
 describe.each(['without a proxy', 'behind a forward proxy'])('http.fetch %s', (route) => {
   beforeEach(async () => {

@@ -47,10 +47,22 @@ export async function readFetchArguments(input: Request | URL | string, passed: 
   return { given, init, url, method, headers, body, signal, integrity }
 }
 
+/**
+ * Returns headers that hold only the proof. Code that replaces the global `fetch` may read them as `Headers`, or as a
+ * plain object that it spreads.
+ */
+function toProofHeaders(proof: string): Headers {
+  const headers = new Headers({ [PROOF_HEADER]: proof })
+  // On Node 20, a spread would copy these internal fields, and `fetch` would refuse the copy.
+  for (const field of Object.getOwnPropertySymbols(headers))
+    Object.defineProperty(headers, field, { enumerable: false })
+  return Object.assign(headers, { [PROOF_HEADER]: proof })
+}
+
 export function sendWithProof(request: OutgoingRequest, proof: string): Promise<Response> {
   const { given, init, url, method, headers, body } = request
   headers?.set(PROOF_HEADER, proof)
-  const sent = { ...init, method, headers: headers ?? { [PROOF_HEADER]: proof }, body: body?.content ?? null }
+  const sent = { ...init, method, headers: headers ?? toProofHeaders(proof), body: body?.content ?? null }
   return fetchWithProxy(url, given ?? url.href, sent)
 }
 

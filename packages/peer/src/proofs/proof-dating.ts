@@ -81,6 +81,10 @@ const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 503])
 const msSince = ({ arrivedAt }: HeldTicket, instant: number): number =>
   Math.floor(instant - arrivedAt - Math.abs(instant - arrivedAt) * MAX_DRIFT)
 
+/** A test may replace the global `fetch` by a stub, whose answer has no headers. */
+const readHeader = (response: { readonly headers?: Partial<Headers> } | undefined, name: string): string | null =>
+  response?.headers?.get?.(name) ?? null
+
 /** Whether a verifier whose time was `serverTime` at the signing has refused a proof. */
 const isOutOfTime = ({ now, isUpload }: SentProof, serverTime: number): boolean =>
   now - serverTime > MAX_CLOCK_AHEAD_MS || serverTime - now > (isUpload ? MAX_UPLOAD_AGE_MS : PROOF_LIFETIME_MS)
@@ -107,8 +111,9 @@ export function createProofDating(clock: SignerClock): ProofDating {
       const read = servers.get(origin) ?? []
       return dateAt(readMonotonic(clock), isBlind ? read.filter(isRecent) : read)
     },
-    learn: (origin, { headers, status }) => {
-      const told = parseToldTime(headers.get(TIME_HEADER))
+    learn: (origin, response: Response | undefined) => {
+      const status = response?.status ?? 0
+      const told = parseToldTime(readHeader(response, TIME_HEADER))
       if (told === null) return status === 401
       const { ticket, saidAt } = told
       const others = (servers.get(origin) ?? []).filter((one) => issuerOfTicket(one.ticket) !== issuerOfTicket(ticket))
@@ -116,15 +121,15 @@ export function createProofDating(clock: SignerClock): ProofDating {
       servers.set(origin, [reading, ...others].slice(0, MAX_PROOF_TICKETS - 1))
       return told.isRefusal && REFUSAL_STATUSES.has(status)
     },
-    redate: async (origin, sent, { headers }) => {
-      const told = parseToldTime(headers.get(TIME_HEADER))
+    redate: async (origin, sent, response) => {
+      const told = parseToldTime(readHeader(response, TIME_HEADER))
       const verifier = issuerOfTicket(told?.ticket ?? '')
       if (told === null && sent.refusedBy.length > 0) return null
       if (sent.refusedBy.includes(verifier) || sent.refusedBy.push(verifier) > MAX_REPEATS) return null
       if (told !== null) return dateAt(sent.instant, servers.get(origin) ?? [])
       // The server does not tell its time. Its header `Date` is only a hint, because a proxy may have written it. The
       // manager's time decides.
-      const hinted = Date.parse(headers.get('date') ?? '') - (readMonotonic(clock) - sent.instant)
+      const hinted = Date.parse(readHeader(response, 'date') ?? '') - (readMonotonic(clock) - sent.instant)
       const isDoubted = isOutOfTime(sent, hinted)
       if (isDoubted) servers.delete(origin)
       await clock.settled?.(isDoubted)
