@@ -8,6 +8,7 @@ import { postgresLog } from '@leastwise/cluster/postgres'
 import { memoryAnchor } from '@leastwise/raftlog'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { VERSION } from '../../packages/contract/src/system/version.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 import { type EngineUnderTest, hostApiContract, severalManagersContract } from '../ports/host-api.ts'
 import { until } from '../support/until.ts'
@@ -141,6 +142,34 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     expect(await serialAt(second)).not.toBe(before)
     for (const unlockKey of [old, [old, next]]) await expect(open({ unlockKey })).rejects.toThrowCode('KEYS_WRONG')
     for (const unlockKey of [next, [next, old]]) expect(secretNames(await open({ unlockKey }))).toEqual(['db', 'mail'])
+  })
+
+  it('show the version of each replica and of each node, and count no command as a replica', async () => {
+    const { open, joinWorker, database, unlockKey } = await replicasOn(postgres)
+    const [first, second] = [await open(), await open()]
+    const node = await joinWorker(first)
+    const replicasOf = async ({ status }: Manager) => (await status()).cluster?.replicas ?? []
+    const own = { version: VERSION, host: hostname() }
+    await expect.poll(async () => await replicasOf(first), { timeout: 20_000 }).toMatchObject([own, own])
+    expect((await replicasOf(second)).filter(({ thisReplica }) => thisReplica)).toHaveLength(1)
+    await until('the version of the node', () => second.nodes.inspect(node.id).version === VERSION)
+
+    vi.stubEnv('LEASTWISE_POSTGRES_URL', database.pooledUrl)
+    vi.stubEnv('LEASTWISE_UNLOCK_KEY', unlockKey)
+    onTestFinished(() => {
+      vi.unstubAllEnvs()
+    })
+    const leastwise = async (...args: string[]) => (await operate([...args, '--postgres'], '', 'leastwise')).stdout
+    const rows = /^REPLICAS +HOST +VERSION\n((?:.+\n)+)/m.exec(await leastwise('status'))?.[1]
+    expect(
+      rows
+        ?.trim()
+        .split('\n')
+        .map((row) => row.split(/ +/).at(-1)),
+    ).toEqual([VERSION, VERSION])
+    expect(await leastwise('node', 'inspect', node.id)).toMatch(new RegExp(`^VERSION +${VERSION}$`, 'm'))
+    await second.close()
+    await expect.poll(async () => await replicasOf(first), { timeout: 20_000 }).toMatchObject([{ thisReplica: true }])
   })
 
   it('are operated by a command that runs as a short-lived replica, and founds no cluster', async () => {

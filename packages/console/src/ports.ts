@@ -46,6 +46,7 @@ export interface Node {
   readonly role: string
   readonly state: string
   readonly host: string | null
+  readonly version?: string
   readonly zone?: string
   readonly labels?: Labels
   readonly drained?: true

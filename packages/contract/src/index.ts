@@ -74,6 +74,7 @@ export {
   HANDLER_NAME_RULE,
   isHandlerName,
   MAX_HANDLER_NAMES_CHARS,
+  NODE_VERSION_LABEL,
   type NodeAbilities,
   OLDER_WORKER_ABILITIES,
   parseAbilities,

@@ -1,6 +1,13 @@
 import { createNotifier } from '@leastwise/base'
 import { isWindows } from '@leastwise/base/node'
-import { ABILITIES_LABEL, ENGINE_REPORT_LABEL, formatAbilities, UNNAMED_HANDLER } from '@leastwise/contract'
+import {
+  ABILITIES_LABEL,
+  ENGINE_REPORT_LABEL,
+  formatAbilities,
+  NODE_VERSION_LABEL,
+  UNNAMED_HANDLER,
+} from '@leastwise/contract'
+import { VERSION } from '@leastwise/contract/version'
 import type { TrustRefreshTracker } from '@leastwise/peer'
 import type { Worker } from '@leastwise/swarm'
 import type { NodeSettings } from '../settings/node-settings.ts'
@@ -27,6 +34,7 @@ export function createAbilityLabels(
         ...(readerKey === undefined ? {} : { opensSealed: true }),
         ...refreshes.status(),
       }),
+      [NODE_VERSION_LABEL]: VERSION,
       ...(containers === undefined ? {} : { [ENGINE_REPORT_LABEL]: programs()?.engine?.report() ?? '' }),
     }),
     changed: async ({ signal }) => {

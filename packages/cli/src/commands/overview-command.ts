@@ -84,6 +84,18 @@ function formatWorkerCounts(workers: OverviewAnswer['workers']): string {
   )
 }
 
+const formatReplicas = (replicas: NonNullable<OverviewAnswer['replicas']>): string =>
+  replicas.length === 0
+    ? 'No replica runs.'
+    : formatTable(
+        ['REPLICAS', 'HOST', 'VERSION'],
+        replicas.map(({ id, host, version, thisReplica }) => [
+          thisReplica ? `${id} *` : id,
+          formatHostName(host),
+          version,
+        ]),
+      )
+
 const formatTaskCounts = (tasks: NonNullable<OverviewAnswer['tasks']>): string =>
   formatTable(
     ['TASKS', ...tasks.map(({ state }) => state.toUpperCase())],
@@ -120,6 +132,7 @@ function formatOverview({ state, clusterId, cluster, conditions = [] }: ManagerS
     parts.push(
       withHeading(formatTable(['MANAGERS', 'STATE', 'ADDRESS', 'HOST', 'CERTIFICATE UNTIL', 'VERSION'], managers)),
     )
+    if (cluster.replicas !== undefined) parts.push(withHeading(formatReplicas(cluster.replicas)))
     parts.push(
       cluster.workers.length === 0
         ? 'There is no worker yet. Let one join: leastwise token create worker'

@@ -85,4 +85,5 @@ export const formatNodeDetails = (node: NodeDetails, style: OutputStyle): string
       `${node.activeTasks}${node.runs?.maxTasks === undefined ? '' : `, at most ${node.runs.maxTasks} at once`}`,
     ],
     ['RUNS', formatWhatNodeCanRun(node)],
+    ['VERSION', node.version ?? '-'],
   ])

@@ -104,6 +104,7 @@ export async function showNode(context: ViewContext, given: string): Promise<Vie
     Labels: chips(formatLabels(node.labels)),
     'Can run': renderAbilities(node),
     'Task limit': runs?.maxTasks,
+    Version: node.version,
     'Last contact': renderLastContact(node, now),
     Joined: fullTime(node.admittedAt, now),
     'Joined with': renderOrigin(node),

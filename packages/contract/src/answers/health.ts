@@ -65,11 +65,19 @@ export interface OverviewAnswer {
   readonly warnings: readonly Warning[]
   /** The progress of the root rotation; null if the root is not being rotated. */
   readonly rotation: RootAnswer | null
-  readonly managers: readonly (NodeAnswer & {
-    readonly address: string | null
-    /** The manager's version. Absent if the manager is not running, or is older than release 0.3. */
-    readonly version?: string
-  })[]
+  readonly managers: readonly (NodeAnswer & { readonly address: string | null })[]
+  /**
+   * The running replicas on PostgreSQL, the oldest version first. They share the one entry of `managers`. Absent with
+   * other stores, and in the answer of a replica before release 0.6.
+   */
+  readonly replicas?: readonly {
+    /** A random id, which changes at each start. */
+    readonly id: string
+    readonly version: string
+    /** Null for a replica before release 0.6. */
+    readonly host: string | null
+    readonly thisReplica: boolean
+  }[]
   /**
    * The number of tasks in each state, including the ended tasks that are still stored. States without tasks are left
    * out. Managers before release 0.3 omit this field.

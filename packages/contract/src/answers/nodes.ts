@@ -37,6 +37,12 @@ export interface NodeAnswer {
    */
   readonly heardAt: number | null
   /**
+   * The version of the node's package, according to the node's own report. For replicas on PostgreSQL, it is the oldest
+   * version among them. Absent for a manager that is not running, for a worker before release 0.6, and for a worker
+   * that has not connected since this manager started.
+   */
+  readonly version?: string
+  /**
    * What the node can run, according to the node's own report. Absent for a manager, and for a worker before release
    * 0.3. Also absent if the node has not connected since this manager started. Managers before release 0.4 omit
    * this field in lists.

@@ -3,6 +3,12 @@ import { type EngineReport, formatEngineReport, parseEngineReport } from './engi
 /** The label in a node's description that lists what the node can run. Workers before release 0.3 omit this label. */
 export const ABILITIES_LABEL = 'leastwise.abilities'
 
+/**
+ * The label in a node's description that holds the node's version. It is a label of its own, because the names of a
+ * node's functions can fill the label of its abilities.
+ */
+export const NODE_VERSION_LABEL = 'leastwise.version'
+
 /** The internal name of the task function that the application registered without a name. */
 export const UNNAMED_HANDLER = ''
 
@@ -41,6 +47,8 @@ export interface NodeAbilities {
   /** The error code of the node's last refresh of signed metadata, if that failed. */
   readonly refreshFailure?: string
   readonly engine?: EngineReport
+  /** The version of the node's package. Nodes before release 0.6 report none. */
+  readonly version?: string
 }
 
 /** Completes the message that refuses a command or an image for an agent. */
@@ -74,6 +82,7 @@ export const formatAbilities = ({
   opensSealed,
   refreshFailure,
   engine,
+  version,
 }: NodeAbilities): string =>
   [
     kind,
@@ -84,6 +93,7 @@ export const formatAbilities = ({
     ...(maxTasks === null ? [] : [`max=${maxTasks}`]),
     ...(opensSealed === undefined ? [] : ['sealed']),
     ...(refreshFailure === undefined ? [] : [`stale=${refreshFailure}`]),
+    ...(version === undefined ? [] : [`version=${version}`]),
     ...(engine === undefined ? [] : [formatEngineReport(engine)]),
   ].join(' ')
 
@@ -95,6 +105,7 @@ export function parseAbilities(text: string): NodeAbilities {
   const names = [...words].flatMap((word) => (word.startsWith('=') ? [word.slice(1)] : []))
   const limit = / max=([1-9]\d{0,15})(?: |$)/.exec(text)?.[1]
   const refreshFailure = / stale=(\w{1,64})(?: |$)/.exec(text)?.[1]
+  const version = / version=([\w.+-]{1,64})(?: |$)/.exec(text)?.[1]
   const engine = parseEngineReport([...words])
   return {
     kind: 'worker',
@@ -106,5 +117,6 @@ export function parseAbilities(text: string): NodeAbilities {
     ...(words.has('sealed') ? { opensSealed: true } : {}),
     ...(refreshFailure === undefined ? {} : { refreshFailure }),
     ...(engine === null ? {} : { engine }),
+    ...(version === undefined ? {} : { version }),
   }
 }

@@ -1,4 +1,5 @@
 import type { NodeAnswer, NodeDetails } from '@leastwise/contract'
+import { VERSION } from '@leastwise/contract/version'
 import type { NodeRecord } from '@leastwise/identity'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import { isDrained } from '../state/parts/drains.ts'
@@ -22,11 +23,16 @@ function runsOf({ presence }: NodeAnswerContext, { nodeId, role }: NodeRecord): 
   return maxTasks === null ? runs : { ...runs, maxTasks }
 }
 
+function versionOf({ engine, nodeId: self, presence }: OperationContext, { nodeId, role }: NodeRecord): string | null {
+  if (nodeId === self) return engine.replicas === undefined ? VERSION : (engine.replicas.list()[0]?.version ?? null)
+  return role === 'manager' ? presence.versionOf(nodeId) : (presence.abilitiesOf(nodeId)?.version ?? null)
+}
+
 /**
  * Converts a node's record to its description for operators. A list calls this for each node, and assignments are
  * several times faster than spreads.
  */
-export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): NodeAnswer {
+export function toNodeAnswer(context: OperationContext, node: NodeRecord): NodeAnswer {
   const { nodeId, role, status, serial, notAfter, admittedAt, zone, tokenId, removeAfterMs } = node
   const state = context.store.state()
   const { host, heardAt } = context.presence.seen(nodeId)
@@ -45,6 +51,8 @@ export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): Node
   const { labels } = labelsFieldOf(state.labels, 'nodes', nodeId)
   const joined = joinRuleNodeOf(state.joinRules, nodeId)
   const runs = runsOf(context, node)
+  const version = versionOf(context, node)
+  if (version !== null) answer.version = version
   if (zone !== undefined) answer.zone = zone
   if (labels !== undefined) answer.labels = labels
   if (tokenId !== undefined) answer.tokenId = tokenId
@@ -55,7 +63,7 @@ export function toNodeAnswer(context: NodeAnswerContext, node: NodeRecord): Node
   return answer
 }
 
-export function toNodeDetails(context: NodeAnswerContext, node: NodeRecord): NodeDetails {
+export function toNodeDetails(context: OperationContext, node: NodeRecord): NodeDetails {
   const activeTasks = countActiveTasksOnNode(context.store.state().tasks, node.nodeId)
   const { certificate } = node
   return {

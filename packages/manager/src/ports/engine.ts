@@ -36,6 +36,8 @@ export interface PresenceDependencies {
   readonly manager: Pick<SwarmManager, 'rival'>
   /** Reads the output of tasks from the nodes that are connected here. */
   readonly logs: Pick<LogBroker, 'read'>
+  /** True for a command that opens the database of replicas, and serves no node. */
+  readonly isVisitor?: boolean
 }
 
 /** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */

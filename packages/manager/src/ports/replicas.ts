@@ -1,3 +1,4 @@
+import type { OverviewAnswer } from '@leastwise/contract'
 import type { SnapshotSource } from '@leastwise/raftlog'
 import type { LogBroker } from '@leastwise/swarm'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
@@ -6,6 +7,8 @@ import type { PresenceTracker } from '../state/presence-tracker.ts'
 export interface ReplicaFeatures {
   /** Resolves after this replica's first attempt to exchange lists of connected nodes with the other replicas. */
   readonly introduced: Promise<void>
+  /** Returns the running replicas, the oldest version first. A command that has opened the database is none. */
+  readonly list: () => NonNullable<OverviewAnswer['replicas']>
   /** Whether a replica of an older release runs. */
   readonly hasOlderReplica: () => Promise<boolean>
   /**

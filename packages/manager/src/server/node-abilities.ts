@@ -3,6 +3,7 @@ import {
   AGENT_LIMITS_TEXT,
   DOCKER_ENGINE_ABILITIES,
   ENGINE_REPORT_LABEL,
+  NODE_VERSION_LABEL,
   type NodeAbilities,
   parseAbilities,
 } from '@leastwise/contract'
@@ -22,7 +23,8 @@ export function readAbilitiesFromDescription({ labels, plugins }: NodeDescriptio
   // Only Docker engines report this network driver. Docker engines reject any task that is not a container.
   const isEngine = plugins.some(({ type, name }) => type === 'Network' && name === 'bridge')
   if (isEngine) return DOCKER_ENGINE_ABILITIES
-  return parseAbilities(`${labels[ABILITIES_LABEL] ?? ''} ${labels[ENGINE_REPORT_LABEL] ?? ''}`)
+  const version = `version=${labels[NODE_VERSION_LABEL] ?? ''}`
+  return parseAbilities([labels[ABILITIES_LABEL], labels[ENGINE_REPORT_LABEL], version].join(' '))
 }
 
 const TASK_WITHHELD_MESSAGE =

@@ -38,9 +38,10 @@ interface BackgroundJob {
 function listBackgroundJobs(parts: BackgroundJobComponents): readonly BackgroundJob[] {
   const { nodeId, address, store, engine, keys, identity, issuing, rootSigner, presence, manager, logs } = parts
   const { settings, renewal, recheck, standing, clock, now, sleep, announce } = parts
+  const isVisitor = settings.replicas?.isVisitor === true
   const sharePresence: BackgroundJob['run'] = (job) =>
-    engine.sharePresence({ store, presence, announce, manager, logs }, job)
-  if (settings.replicas?.isVisitor === true) return [{ name: 'presence', run: sharePresence, isAwaited: true }]
+    engine.sharePresence({ store, presence, announce, manager, logs, isVisitor }, job)
+  if (isVisitor) return [{ name: 'presence', run: sharePresence, isAwaited: true }]
   const [hasUrl, isAsked] = [settings.url !== undefined, settings.networkKeys === true]
   const [renewSelf, wake, { beginGrace }] = [renewal.request, renewal.wake, standing]
   return [

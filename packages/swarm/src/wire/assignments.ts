@@ -28,6 +28,7 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 //   container's file with that mode and no owner gets `0444`. Docker engines never get this bit.
 // - abilities | A node lists what it can run in its label `leastwise.abilities`, and sends a change with a heartbeat.
 //   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds).
+// - version | A node names the version of its package in its label `leastwise.version`.
 // - copies | A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
 //   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.
 // - work | A node lists its running copies and the secrets of its own program in its label `leastwise.work`. A manager

@@ -1,6 +1,5 @@
 import { valuesOfMap } from '@leastwise/base'
 import { type NodeAnswer, type OverviewAnswer } from '@leastwise/contract'
-import { VERSION } from '@leastwise/contract/version'
 import { listNodes, type NodeRecord } from '@leastwise/identity'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { TASK_STATES } from '../../state/parts/task-list.ts'
@@ -22,14 +21,10 @@ function countTasks({ tasks }: ClusterState): NonNullable<OverviewAnswer['tasks'
   return [...counts].flatMap(([state, count]) => (count === 0 ? [] : [{ state, count }]))
 }
 
-function describeManager(context: OperationContext, node: NodeRecord): OverviewAnswer['managers'][number] {
-  const version = node.nodeId === context.nodeId ? VERSION : context.presence.versionOf(node.nodeId)
-  return {
-    ...toNodeAnswer(context, node),
-    address: context.store.state().managers.get(node.nodeId)?.address ?? null,
-    ...(version === null ? {} : { version }),
-  }
-}
+const describeManager = (context: OperationContext, node: NodeRecord): OverviewAnswer['managers'][number] => ({
+  ...toNodeAnswer(context, node),
+  address: context.store.state().managers.get(node.nodeId)?.address ?? null,
+})
 
 /** An overview of the whole cluster, according to this manager's state. */
 export function buildOverview(context: OperationContext): OverviewAnswer {
@@ -52,6 +47,7 @@ export function buildOverview(context: OperationContext): OverviewAnswer {
     warnings: listStateWarnings(context, nodes, now),
     rotation: rotation.phase === 'idle' ? null : rotation,
     managers: nodes.filter(({ role }) => role === 'manager').map((node) => describeManager(context, node)),
+    ...(context.engine.replicas === undefined ? {} : { replicas: context.engine.replicas.list() }),
     tasks: countTasks(state),
     workers: [...workers].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group),
   }

@@ -18,7 +18,13 @@ import { answerOutputRequests, createOutputReader } from './output-relay.ts'
 import { hasOlderReplica, raiseGenerationAfterUpgrade } from './replica-generation.ts'
 import { deriveReplicaKey } from './replica-key.ts'
 import { createReplicaKeys, replicasUnsupportedError } from './replica-keys.ts'
-import { type LocalReplica, publishPresence, readOtherReplicas, receivePresence } from './replica-presence.ts'
+import {
+  type LocalReplica,
+  listRunningReplicas,
+  publishPresence,
+  readOtherReplicas,
+  receivePresence,
+} from './replica-presence.ts'
 import { databaseRolledBackError, ROLLBACK_MARKER_ROW_KEY, writeRollbackMarker } from './rollback-marker.ts'
 import { replicaRowKey } from './rows.ts'
 
@@ -101,7 +107,13 @@ export function createReplicaComponents(
   const { client, log, nodeId, turns } = claimed
   let { key } = claimed
   const keys = createReplicaKeys(log, nodeId, () => key.wrapper)
-  const replica: LocalReplica = { client, keys, replicaId: createId(systemRandom), keyId: () => key.id }
+  const replica: LocalReplica = {
+    client,
+    keys,
+    replicaId: createId(systemRandom),
+    keyId: () => key.id,
+    running: new Map(),
+  }
   const closing = new AbortController()
   const { signal: closed } = closing
   const [told, heard] = [createLatch(), createLatch()]
@@ -208,6 +220,7 @@ export function createReplicaComponents(
     },
     replicas: {
       introduced: Promise.all([told.reached, heard.reached]).then(() => undefined),
+      list: () => listRunningReplicas(replica),
       hasOlderReplica: async () => await hasOlderReplica(replica, closed),
       outputThrough: createOutputReader(replica),
       keepOnlyKey: async (unlockKey, snapshot) => {

@@ -1,8 +1,10 @@
+import { hostname } from 'node:os'
 import { systemClock } from '@leastwise/base/node'
 import { VERSION } from '@leastwise/contract/version'
 import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
+import type { ReplicaFeatures } from '../../ports/replicas.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
 import { readTypedFields } from '../../state/log/plain-data.ts'
 import type { PresenceReport } from '../../state/presence-tracker.ts'
@@ -24,12 +26,18 @@ export interface LocalReplica {
   readonly keys: Pick<ManagerKeys, 'identity'>
   /** The id of the unlock key under which this process reads the log. */
   readonly keyId: () => string
+  /** The replicas that serve nodes, by id. The functions of this file keep it up to date. */
+  readonly running: Map<string, Pick<ReplicaPresenceStatement, 'host' | 'version'>>
 }
 
 /** The report that a replica publishes about itself. */
 interface ReplicaPresenceStatement extends PresenceReport {
   readonly keyId: string
   readonly reads: number
+  readonly version: string
+  /** Null for a replica before release 0.6. */
+  readonly host: string | null
+  readonly isVisitor: boolean
   /**
    * The nodes that have disconnected since the previous report. This list gives all replicas the same times of last
    * contact.
@@ -47,11 +55,13 @@ function decryptReplicaPresence(
 ): ReplicaPresenceStatement | null {
   const said = decryptRow(keys.identity().privateKey, key, value)
   const known = readTypedFields(said, { keyId: 'string', version: 'string' })
-  const { abilities, nodes, hosts, left, reads } = Object(said) as Readonly<Record<string, unknown>>
+  const { abilities, nodes, hosts, left, reads, host, isVisitor } = Object(said) as Readonly<Record<string, unknown>>
   if (known === null || !isStringArray(nodes) || !isStringArray(hosts) || !Array.isArray(left)) return null
   return {
     ...known,
     reads: typeof reads === 'number' ? reads : 1,
+    host: typeof host === 'string' ? host : null,
+    isVisitor: isVisitor === true,
     nodes,
     hosts,
     ...(isGroupedNodeAbilities(abilities) ? { abilities } : {}),
@@ -61,11 +71,13 @@ function decryptReplicaPresence(
 
 /** Tells the other replicas which nodes are connected here, until the signal fires or the database fails. */
 export async function publishPresence(
-  { client, replicaId, keys, keyId }: LocalReplica,
-  { presence }: PresenceDependencies,
+  { client, replicaId, keys, keyId, running }: LocalReplica,
+  { presence, isVisitor = false }: PresenceDependencies,
   signal: AbortSignal,
   onTold: () => void,
 ): Promise<void> {
+  const self = { version: VERSION, host: hostname(), isVisitor }
+  if (!isVisitor) running.set(replicaId, self)
   await using lease = await acquireAutoRenewedLease(client, signal)
   const key = PRESENCE_KEY_RANGE.key + replicaId
   let before: readonly string[] = []
@@ -77,7 +89,7 @@ export async function publishPresence(
     before = nodes
     // `reads` is the event format version that this replica can read. A later release uses this field to detect that an
     // older replica still runs.
-    const statement = { nodes, keyId: keyId(), version: VERSION, reads: EVENT_GENERATION }
+    const statement = { ...self, nodes, keyId: keyId(), reads: EVENT_GENERATION }
     const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
     const abilities = groupNodesByAbilities(nodes.map(presence.abilitiesOf))
     let value = seal({ abilities, left, hosts: nodes.map((nodeId) => presence.seen(nodeId).host ?? '') })
@@ -98,10 +110,15 @@ export async function receivePresence(
 ): Promise<void> {
   const heard = new Map<string, Uint8Array>()
   const idOf = (key: string): string => key.slice(PRESENCE_KEY_RANGE.key.length)
+  const forget = (key: string): void => {
+    heard.delete(key)
+    replica.running.delete(idOf(key))
+    presence.elsewhere(idOf(key), null)
+  }
   let isFirst = true
   try {
     for await (const rows of followRows(replica.client, PRESENCE_KEY_RANGE, signal)) {
-      for (const key of heard.keys()) if (!rows.has(key) && heard.delete(key)) presence.elsewhere(idOf(key), null)
+      for (const key of heard.keys()) if (!rows.has(key)) forget(key)
       for (const [key, value] of rows) {
         if (idOf(key) === replica.replicaId || heard.get(key) === value) continue
         heard.set(key, value)
@@ -112,6 +129,7 @@ export async function receivePresence(
           (await store.upToDate().then(() => decryptReplicaPresence(replica, key, value)))
         if (statement === null) continue
         presence.elsewhere(idOf(key), statement)
+        if (!statement.isVisitor) replica.running.set(idOf(key), statement)
         for (const { nodeId, heardAt } of statement.left) presence.recall(nodeId, { host: null, heardAt })
       }
       // After an outage of the database, the other replicas need a moment to publish their lists of connected nodes
@@ -122,9 +140,14 @@ export async function receivePresence(
     }
   } finally {
     presence.currentFrom(Number.POSITIVE_INFINITY)
-    for (const key of heard.keys()) presence.elsewhere(idOf(key), null)
+    for (const key of heard.keys()) forget(key)
   }
 }
+
+export const listRunningReplicas = ({ running, replicaId }: LocalReplica): ReturnType<ReplicaFeatures['list']> =>
+  [...running]
+    .map(([id, { version, host }]) => ({ id, version, host, thisReplica: id === replicaId }))
+    .sort((a, b) => a.version.localeCompare(b.version, 'en', { numeric: true }) || (a.id < b.id ? -1 : 1))
 
 /** Returns the statement of each other running replica, or null for one that cannot be decrypted. */
 export async function readOtherReplicas(
