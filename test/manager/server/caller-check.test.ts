@@ -2,8 +2,9 @@ import { awaitTask, runTask } from '@leastwise/contract'
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
-import { currentCall, runInCall, withCallerChecks } from '../../../packages/manager/src/operations/caller-check.ts'
+import { bindStore } from '../../../packages/manager/src/operations/caller-store.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
+import { listAuditRecords } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { type ClusterStore, openStore } from '../../../packages/manager/src/state/store.ts'
 import { createSecret } from '../../cluster/support/cluster-support.ts'
 
@@ -26,8 +27,8 @@ describe('authorization of a remote operator', () => {
         return await store.commit(plan)
       },
     }
-    const { commit } = withCallerChecks(lagging)
-    await expect(runInCall(call, async () => await commit(() => [createSecret('his')]))).rejects.toThrow('removed')
+    const { commit } = bindStore(lagging, call, Date.now)
+    await expect(commit(() => [createSecret('his')])).rejects.toThrow('removed')
     expect(listSecrets(store.state().secrets)).toHaveLength(1)
   })
 
@@ -41,30 +42,32 @@ describe('authorization of a remote operator', () => {
         caughtUp = await store.commit(() => [createSecret('of-another-manager')])
       },
     }
-    const { upToDate } = withCallerChecks(lagging)
-    await expect(runInCall(call, upToDate)).rejects.toThrow('removed')
+    const { upToDate } = bindStore(lagging, call, Date.now)
+    await expect(upToDate()).rejects.toThrow('removed')
   })
 
-  it("the manager's own commits need no operator authorization", async () => {
+  it('a commit from a timer that began outside the call is judged and recorded', async () => {
     const store = await openStore(memoryLog())
-    const { commit, upToDate } = withCallerChecks(store)
-    await commit(() => [createSecret('one')])
-    await upToDate()
-    expect(listSecrets((await commit(() => [createSecret('two')])).secrets)).toHaveLength(2)
+    const jobs: (() => void)[] = []
+    const timer = setInterval(() => jobs.shift()?.(), 1)
+    const { commit } = bindStore(store, call, Date.now)
+    const later = async (name: string) =>
+      await new Promise((resolve) => jobs.push(() => resolve(commit(() => [createSecret(name)]))))
+    await later('one')
+    await expect(later('two')).rejects.toThrow('removed')
+    clearInterval(timer)
+    expect([...listAuditRecords(store.state().audit)]).toMatchObject([{ by: { kind: 'socket' } }])
   })
 })
 
-describe.each([runTask, awaitTask])('the context of $path', (operation) => {
-  const later = async () => await Promise.resolve().then(currentCall)
-
-  it("is absent for the manager's own program, also within an operator's call", async () => {
-    const own = { caller: { by: { kind: 'program' } }, operation } as const
-    expect(await runInCall(own, later)).toBeUndefined()
-    expect(await runInCall(call, () => runInCall(own, later))).toBeUndefined()
-  })
-
-  it('is kept for an operator, and for a user of manager.as', async () => {
-    for (const caller of [call.caller, { by: { kind: 'program', name: 'shop' } } as const])
-      expect(await runInCall({ caller, operation }, later)).toEqual({ caller, operation })
+describe.each([runTask, awaitTask])('a commit of $path', (operation) => {
+  it.each([
+    [{ kind: 'program' }, 0],
+    [{ kind: 'program', name: 'shop' }, 1],
+    [{ kind: 'socket' }, 1],
+  ] as const)('by %o has %d audit records', async (by, count) => {
+    const store = bindStore(await openStore(memoryLog()), { caller: { by }, operation }, Date.now)
+    const { audit } = await store.commit(() => [createSecret('one')])
+    expect([...listAuditRecords(audit)]).toHaveLength(count)
   })
 })

@@ -61,7 +61,7 @@ describe('a cluster with many tasks', () => {
     }
     const { secrets } = await store.commit(() => [next])
     const version = secretVersions(secrets, 's1')[0]!.valueVersion
-    const context = { store, ...systemClock }
+    const context = { store, ...systemClock } as never
     const progress = callerOf(createSecretRotationHandlers(context)).follow(followSecretRotation, { secret: 'db' })
     const following = (async () => {
       let looks = 0

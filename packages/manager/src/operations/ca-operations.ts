@@ -33,10 +33,12 @@ const MAX_CRL_LIFETIME_MS = 3_650 * DEFAULT_CRL_LIFETIME_MS
  */
 const CRL_BACKDATE_MS = 300_000
 
+/** The number of each manager's last CRL. */
+const lastCrlNumbers = new WeakMap<OperationContext['engine'], number>()
+
 /** Creates the operations that describe the CA, and that serve the trust bundle and the CRL to other software. */
 export function createCaHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, keys, issuing, externalCa, rootSigner, intermediate, now } = context
-  let lastNumber = 0
   return [
     defineHandler(readCa, (): CaAnswer => {
       const state = store.state()
@@ -107,8 +109,8 @@ export function createCaHandlers(context: OperationContext): readonly OperationH
       const [thisUpdate, nextUpdate] = [now() - CRL_BACKDATE_MS, now() + lifeMs]
       // Each CRL gets a unique number (RFC 5280 section 5.2.3), even if two CRLs are issued in one millisecond with no
       // eviction between them.
-      const number = Math.max(thisUpdate, lastNumber + 1)
-      lastNumber = number
+      const number = Math.max(thisUpdate, (lastCrlNumbers.get(context.engine) ?? 0) + 1)
+      lastCrlNumbers.set(context.engine, number)
       const crl = await createCrl(authority, evictionsIn(state.evictions), { number, thisUpdate, nextUpdate })
       return { pem: crl.pem, number, entries: crl.entries, nextUpdate }
     }),

@@ -3,7 +3,6 @@ import {
   type AnnounceManagerEvent,
   type AnyOperation,
   decodeRequest,
-  isStreamedAnswer,
   type OperationCaller,
   type OperationDefinition,
   type RequestResponder,
@@ -12,7 +11,7 @@ import {
   validateMethodInput,
   wipeSecretFields,
 } from '@leastwise/contract'
-import { type Call, type Caller, runInCall } from './caller-check.ts'
+import type { Caller } from './caller-check.ts'
 import type { OperationHandler } from './handler.ts'
 import { describeRefusedCall } from './refused-call.ts'
 
@@ -31,23 +30,6 @@ export interface OperationDispatcher {
 
 const PROGRAM: Caller = { by: { kind: 'program' } }
 
-/** A generator runs in the context of its reader. So each step of a stream has to enter the call again. */
-const streamInCall = (call: Call, answer: StreamedAnswer): StreamedAnswer =>
-  async function* (signal) {
-    const parts = (async function* () {
-      yield* answer(signal)
-    })()
-    try {
-      for (;;) {
-        const part = await runInCall(call, async () => await parts.next())
-        if (part.done === true) return
-        yield part.value
-      }
-    } finally {
-      await runInCall(call, async () => await parts.return())
-    }
-  }
-
 /**
  * Routes requests and method calls to their handlers.
  *
@@ -56,7 +38,7 @@ const streamInCall = (call: Call, answer: StreamedAnswer): StreamedAnswer =>
  */
 export function createDispatcher(
   handlers: readonly OperationHandler[],
-  upToDate: () => Promise<void>,
+  upToDate: (caller: Caller) => Promise<void>,
   announce?: AnnounceManagerEvent,
 ): OperationDispatcher {
   const byPath = new Map(handlers.map((handler) => [handler.operation.path, handler]))
@@ -80,12 +62,10 @@ export function createDispatcher(
   }
   const run = async (caller: Caller, handler: OperationHandler, input: object): Promise<unknown> => {
     const { operation, catchUp = upToDate } = handler
-    const call = { caller, operation }
     try {
-      await runInCall(call, catchUp)
+      await catchUp(caller)
       caller.admit?.(operation, input)
-      const answer = await runInCall(call, () => handler.run(input as never))
-      return isStreamedAnswer(answer) ? streamInCall(call, answer) : answer
+      return await handler.run(input as never, caller)
     } catch (error) {
       throw refused(caller, operation, input, error)
     } finally {
@@ -100,7 +80,7 @@ export function createDispatcher(
   ): Answer => {
     try {
       caller.admit?.(operation, input)
-      return handlerOf(operation).run(input as never) as Answer
+      return handlerOf(operation).run(input as never, caller) as Answer
     } catch (error) {
       throw refused(caller, operation, input, error)
     }

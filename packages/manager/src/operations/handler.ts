@@ -5,16 +5,17 @@ import type {
   OperationHandlerInput,
   StreamedAnswer,
 } from '@leastwise/contract'
+import type { Caller } from './caller-check.ts'
 
 /** The implementation of one operation. The input is validated before the handler runs. */
 export interface OperationHandler {
   readonly operation: AnyOperation
-  readonly run: (input: never) => unknown
+  readonly run: (input: never, caller: Caller) => unknown
   /**
    * Runs before the handler, in place of the default step that reads the log to its end. Set this field if the
    * operation must answer while the log is unreachable.
    */
-  readonly catchUp?: () => Promise<void>
+  readonly catchUp?: (caller: Caller) => Promise<void>
 }
 
 /** The result type of a handler, for each form of operation. */
@@ -31,7 +32,10 @@ interface HandlerResultByForm<Answer> {
  */
 export const defineHandler = <Input, Answer, Form extends AnyOperation['form']>(
   operation: OperationDefinition<Input, Answer> & { readonly form: Form },
-  run: (input: OperationHandlerInput<NoInfer<Input>>) => HandlerResultByForm<NoInfer<Answer>>[NoInfer<Form>],
+  run: (
+    input: OperationHandlerInput<NoInfer<Input>>,
+    caller: Caller,
+  ) => HandlerResultByForm<NoInfer<Answer>>[NoInfer<Form>],
 ): OperationHandler => ({ operation, run })
 
 /** Lets an operation run on the state that this manager already has, without reading the log first. */

@@ -151,7 +151,7 @@ export function createJoinRuleHandlers(context: OperationContext): readonly Oper
       const rule = buildJoinRule(given, now())
       // A problem with a file is only a warning, because the file may be mounted later.
       const fileProblems = await findIssuerFileProblems(rule)
-      const recordMaker = planMakerRecord('join-rule', rule.name)
+      const recordMaker = planMakerRecord(store.caller, 'join-rule', rule.name)
       let reset: readonly string[] = []
       const state = await store.commit((latest) => {
         reset = listResetOptions(lookUpEntry(latest.joinRules.rules, rule.name), rule, given)

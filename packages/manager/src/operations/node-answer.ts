@@ -6,9 +6,9 @@ import { isDrained } from '../state/parts/drains.ts'
 import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
 import { labelsFieldOf } from '../state/parts/labels.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
-import type { OperationContext } from './operation-context.ts'
+import type { SharedContext } from './operation-context.ts'
 
-type NodeAnswerContext = Pick<OperationContext, 'nodeId' | 'presence' | 'store'>
+type NodeAnswerContext = Pick<SharedContext, 'nodeId' | 'presence' | 'store'>
 
 export function nodeStateOf({ nodeId: self, presence, store }: NodeAnswerContext, nodeId: string): NodeAnswer['state'] {
   if (hasDuplicatedIdentity(store.state(), nodeId)) return 'duplicated'

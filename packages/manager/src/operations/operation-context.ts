@@ -1,14 +1,15 @@
-import type { EventStream, ManagerAnnouncement } from '@leastwise/contract'
+import type { AuditTarget, EventStream, ManagerAnnouncement } from '@leastwise/contract'
 import type { LogBroker } from '@leastwise/swarm'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-reconciler.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { CallerStore } from './caller-store.ts'
 import type { RecordCall } from './record-calls.ts'
 
-/** The dependencies of the operations of an unlocked manager. */
-export interface OperationContext extends Omit<ManagerComponents, 'announce' | 'presence'> {
+/** The dependencies of the operations of an unlocked manager, which all calls share. */
+export interface SharedContext extends Omit<ManagerComponents, 'announce' | 'presence'> {
   /** The settings of the external CA; null when the log has the root key. */
   readonly externalCa: ExternalCaSettings | null
   readonly presence: Pick<
@@ -35,4 +36,12 @@ export interface OperationContext extends Omit<ManagerComponents, 'announce' | '
   readonly address: string
   /** Returns the number of open connections of a node. */
   readonly connectionsOf: (nodeId: string) => number
+  /** Waits until nodes that have just connected have reported their first task handler. */
+  readonly waitForFunctions: () => Promise<void>
+}
+
+/** What the handler of one call has. Its store and its records are bound to the caller. */
+export interface OperationContext extends Omit<SharedContext, 'recordCall' | 'store'> {
+  readonly store: CallerStore
+  readonly recordCall: (target: AuditTarget) => Promise<void>
 }

@@ -22,7 +22,6 @@ import { createId } from '@leastwise/tokens'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { makerOf } from '../state/parts/identity/makers.ts'
 import { hasAllRights, jobOf, parseRights, rightsOf } from '../state/parts/identity/rights.ts'
-import { withoutFurtherChecks } from './caller-check.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { removeNodesOfRemovedJoinRules } from './join-rule-operations.ts'
 import { answerUnpagedList } from './lists.ts'
@@ -114,7 +113,7 @@ export function createOperatorHandlers(context: OperationContext): readonly Oper
           'an operator with this name has other rights; remove that operator first, or choose another name',
         )
       const certificate = await signOperatorRequest(context, parseCsr(csr), { operatorId, lifetimeMs })
-      const recordMaker = planMakerRecord('certificate', certificate.serial)
+      const recordMaker = planMakerRecord(store.caller, 'certificate', certificate.serial)
       const after = await store.commit((latest) => [
         ...buildIssueCommands(operatorId, name, certificate, now()),
         ...(hasAllRights(rights)
@@ -143,7 +142,7 @@ export function createOperatorHandlers(context: OperationContext): readonly Oper
       })
       const [id = ''] = ids
       // The call may end the caller's own certificate, and must not stop halfway then.
-      const ended = revoke ? await withoutFurtherChecks(async () => await revokeCredentials(context, ids)) : null
+      const ended = revoke ? await revokeCredentials({ ...context, store: store.withoutFurtherChecks() }, ids) : null
       const { credentials, nodes } = listMadeBy(store.state(), ids, now())
       if (ended === null && credentials.length + nodes.length === 0) return { id }
       return { id, credentials: ended ?? credentials, revoked: revoke, nodes }

@@ -2,35 +2,22 @@ import { type Clock, createDeadline, whenAborted } from '@leastwise/base'
 import { type AnnounceManagerEvent, type AuditTarget, errorCodeOf } from '@leastwise/contract'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import type { ClusterStore } from '../state/store.ts'
-import { currentCall } from './caller-check.ts'
+import type { Call } from './caller-check.ts'
+import { isRecorded } from './caller-store.ts'
 
 // Limit (Audit trail): wait for the record of a call that changes nothing in the log | $ | the call goes on
 const RECORD_TIMEOUT_MS = 2000
 
-/** Wraps the store for operations, so that each commit has one record, in the name of the caller. */
-export const withAuditRecords = (store: ClusterStore, now: () => number): ClusterStore => ({
-  ...store,
-  commit: async (plan) => {
-    const call = currentCall()
-    if (call === undefined) return await store.commit(plan)
-    return await store.commit((state) => [
-      ...plan(state),
-      buildAuditCommand(call.caller.by, call.operation.path, now()),
-    ])
-  },
-})
-
 /**
- * Records the running call, if its effect is outside the log. It never fails: an operator needs backups and the output
+ * Records a call, if its effect is outside the log. It never fails: an operator needs backups and the output
  * of tasks most when the log takes no writes.
  */
-export type RecordCall = (target: AuditTarget) => Promise<void>
+export type RecordCall = (call: Call, target: AuditTarget) => Promise<void>
 
 export const createCallRecorder =
   (store: ClusterStore, clock: Clock, announce: AnnounceManagerEvent): RecordCall =>
-  async (target) => {
-    const call = currentCall()
-    if (call === undefined) return
+  async (call, target) => {
+    if (!isRecorded(call)) return
     const written = store
       .commit(() => [buildAuditCommand(call.caller.by, call.operation.path, clock.now(), [target])])
       .catch((error: unknown) => {

@@ -49,11 +49,7 @@ function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
 }
 
 /** The operations that `rotateSecret` calls. */
-export function createSecretRotationHandlers({
-  store,
-  now,
-  sleep,
-}: Pick<OperationContext, 'now' | 'sleep' | 'store'>): readonly OperationHandler[] {
+export function createSecretRotationHandlers({ store, now, sleep }: OperationContext): readonly OperationHandler[] {
   const change = async (given: string, plan: (id: string, state: ClusterState) => readonly SecretsStateCommand[]) => {
     await store.commit((state) =>
       plan(findSecret(state, given).id, state).map((command) => ({ part: 'secrets', command })),

@@ -1,7 +1,6 @@
 import { errorCodeOf, readServiceOutput, readTaskOutput, toPublicError } from '@leastwise/contract'
 import { requireService } from '../services/define-service.ts'
 import { readTaskLines } from '../tasks/task-lines.ts'
-import { currentCall } from './caller-check.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 import { toServiceDetails } from './service-answer.ts'
@@ -18,7 +17,7 @@ export const createServiceOutputHandlers = (context: OperationContext): readonly
   defineHandler(readServiceOutput, async ({ name }) => {
     const { endedTasks, tasks } = toServiceDetails(context, requireService(context.store.state(), name))
     await context.recordCall({ kind: 'service', name })
-    const admit = currentCall()?.caller.admit
+    const { admit } = context.store.caller
     return async function* (signal) {
       for (const { id: taskId } of [...endedTasks, ...tasks])
         try {

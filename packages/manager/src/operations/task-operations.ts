@@ -29,8 +29,6 @@ import { findTaskOfRepeatedRequest, parseTaskIdempotencyKey } from '../tasks/tas
 import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
-import { createHandlerRegistrationWaiter } from '../tasks/wait-for-functions.ts'
-import { currentCall } from './caller-check.ts'
 import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -63,8 +61,7 @@ function createNodeChooser(
 }
 
 export function createTaskOperationHandlers(context: OperationContext): readonly OperationHandler[] {
-  const { store, now, sleep, presence, logs, sources } = context
-  const waitForFunctions = createHandlerRegistrationWaiter(store, presence, { now, sleep })
+  const { store, now, sleep, presence, logs, sources, waitForFunctions } = context
   const awaited = (task: TaskRecord): TaskWithNodeState => toTaskWithNodeState(context, task)
   const listed = (task: TaskRecord): ListedTask => toListedTask(context, task)
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
@@ -99,7 +96,7 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
     defineHandler(runTaskToCompletion, async (request) => {
       const { id } = await run(request)
       // A request with a key may have found the task of another caller.
-      currentCall()?.caller.admit?.(readTaskOutput, { id })
+      store.caller.admit?.(readTaskOutput, { id })
       return (signal: AbortSignal) => followTaskUntilEnd({ store, logs, now, answerOf: awaited }, id, signal)
     }),
     withoutReadingLogFirst(

@@ -43,7 +43,7 @@ export function createTokenHandlers({ store, now }: OperationContext): readonly 
     const bundle = new TextEncoder().encode(joinBundlesOf(requireFoundedAuthority(store.state()), now())[0])
     const request = { role, ttlMs: lifetimeMs ?? null, maxUses: uses ?? null, overlapMs, ...limit, ...temporary }
     const { order, answer } = prepareJoinToken(bundle, request, now())
-    const recordMaker = planMakerRecord('token', answer.id)
+    const recordMaker = planMakerRecord(store.caller, 'token', answer.id)
     const { managers } = await store.commit((state) => [
       order,
       buildSetLabelsCommand('tokens', answer.id, labels),

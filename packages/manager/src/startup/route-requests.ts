@@ -8,7 +8,6 @@ import {
   unlockManager,
 } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
-import { outsideCall } from '../operations/caller-check.ts'
 import { createDispatcher, type FindResponder } from '../operations/dispatch.ts'
 import { defineHandler } from '../operations/handler.ts'
 import { toStatusAnswer } from '../operations/health-operations.ts'
@@ -56,17 +55,15 @@ export function createOperatorRequestRouter({
           (signal: AbortSignal) =>
             follow === true ? events.read({ signal }) : events.recent(),
       ),
-      defineHandler(unlockManager, async ({ unlockKey }) => {
+      defineHandler(unlockManager, async ({ unlockKey }, caller) => {
         if (serving() !== null) throw new ClusterError('NOT_LOCKED', 'the manager is not locked')
         // Unlock attempts run one at a time, because the log can be opened only once.
         unlocking = unlocking
           .catch(() => undefined)
           .then(async () => {
             if (serving() !== null) return
-            await outsideCall(async () => {
-              await open(unlockKey)
-            })
-            await serving()?.recordCall({ kind: 'node', id: status().nodeId })
+            await open(unlockKey)
+            await serving()?.recordCall({ caller, operation: unlockManager }, { kind: 'node', id: status().nodeId })
           })
         await unlocking
         return status()

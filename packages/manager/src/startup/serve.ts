@@ -3,11 +3,10 @@ import { resolve } from 'node:path'
 import { ClusterError, type EventStream, formatAddress, type ManagerAnnouncement } from '@leastwise/contract'
 import type { OperatorTrust } from '@leastwise/identity/node'
 import { createOperations } from '../operations/all-operations.ts'
-import { withCallerChecks } from '../operations/caller-check.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
 import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'
 import { createLogHealth } from '../operations/health/log-health.ts'
-import { createCallRecorder, withAuditRecords } from '../operations/record-calls.ts'
+import { createCallRecorder } from '../operations/record-calls.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
 import { createJobLogin } from '../server/job-login.ts'
@@ -18,6 +17,7 @@ import { createServiceReconciler } from '../services/service-reconciler.ts'
 import { announceChanges } from '../state/audit/announce-changes.ts'
 import type { UnlockedManager } from '../stores/disk/unlock-manager.ts'
 import { createClusterTaskOutputReader } from '../tasks/cluster-output.ts'
+import { createHandlerRegistrationWaiter } from '../tasks/wait-for-functions.ts'
 import { runBackgroundJobs } from './background-jobs.ts'
 import { type ListenForNodesOptions, listenForNodes } from './listen-for-nodes.ts'
 import { type LocalManagerComponentsOptions, openLocalManagerComponents } from './open-components.ts'
@@ -88,7 +88,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     conditions,
     sources,
     reconciler,
-    store: withCallerChecks(withAuditRecords(store, now)),
+    waitForFunctions: createHandlerRegistrationWaiter(store, presence, { now, sleep }),
     recordCall: createCallRecorder(store, clock, announce),
     believeClock: clock.believe,
     logs:

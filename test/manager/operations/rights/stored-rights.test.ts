@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { parseNodeId } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { runInCall } from '../../../../packages/manager/src/operations/caller-check.ts'
 import { planMakerRecord } from '../../../../packages/manager/src/operations/rights/made-credentials.ts'
 import { staysInZone } from '../../../../packages/manager/src/operations/rights/zone-commands.ts'
 import {
@@ -49,19 +48,14 @@ describe('stored rights and makers', () => {
     ])
   })
 
-  it('are refused beside a manager of release 0.4, where a caller with all rights gets no record', async () => {
+  it('are refused beside a manager of release 0.4, where a caller with all rights gets no record', () => {
     expect(new Set(events.filter(({ part }) => part !== 'operators').map(requiredGenerationOf))).toEqual(new Set([5]))
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 4 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
-    const record = async (limit: { zone?: string }) => {
-      const call = {
-        caller: { by: { kind: 'program', name: 'user' }, ...limit },
-        operation: { path: 'token/create' },
-      } as const
-      return decideCluster(mixed, (await runInCall(call, () => planMakerRecord('token', 't1')))(mixed))
-    }
-    expect(await record({})).toEqual([])
-    await expect(record({ zone: 'api' })).rejects.toThrowCode('MANAGER_TOO_OLD')
+    const record = (limit: { zone?: string }) =>
+      decideCluster(mixed, planMakerRecord({ by: { kind: 'program', name: 'user' }, ...limit }, 'token', 't1')(mixed))
+    expect(record({})).toEqual([])
+    expect(() => record({ zone: 'api' })).toThrowCode('MANAGER_TOO_OLD')
   })
 })
 

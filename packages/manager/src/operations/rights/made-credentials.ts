@@ -6,7 +6,7 @@ import { findManagerWithOlderGeneration } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { isCertificateRevoked, type MakerRecord, makerOf } from '../../state/parts/identity/makers.ts'
 import { jobOf, RIGHTS_GENERATION } from '../../state/parts/identity/rights.ts'
-import { type Caller, currentCall } from '../caller-check.ts'
+import type { Caller } from '../caller-check.ts'
 
 type Credential = OperatorRemoval['credentials'][number]
 
@@ -18,14 +18,14 @@ function listOperatorsBehind({ makers, rights }: ClusterState, { by }: Caller): 
   return [by.id, ...(maker?.operatorIds ?? [])]
 }
 
-/** Returns a plan that records the current caller as the maker of a credential. Call it before the commit. */
+/** Returns a plan that records the caller as the maker of a credential. */
 export function planMakerRecord(
+  caller: Caller,
   kind: Credential['kind'],
   id: string,
 ): (state: ClusterState) => readonly ClusterCommand[] {
-  const caller = currentCall()?.caller
-  const by = caller !== undefined && 'name' in caller.by ? caller.by.name : undefined
-  if (caller === undefined || by === undefined) return () => []
+  const by = 'name' in caller.by ? caller.by.name : undefined
+  if (by === undefined) return () => []
   const { zone } = caller
   return (state) => {
     // Operators with all rights must keep working beside an older manager. For a zone, the record is a guard.

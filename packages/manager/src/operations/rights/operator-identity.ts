@@ -15,10 +15,10 @@ import { openCurrentIssuer, systemCrypto } from '../../ca/root/local-issuer.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { rightsOf } from '../../state/parts/identity/rights.ts'
-import type { OperationContext } from '../operation-context.ts'
+import type { SharedContext } from '../operation-context.ts'
 
 export async function signOperatorRequest(
-  { store, rootSigner, now: readClock }: Pick<OperationContext, 'now' | 'rootSigner' | 'store'>,
+  { store, rootSigner, now: readClock }: Pick<SharedContext, 'now' | 'rootSigner' | 'store'>,
   csr: Csr,
   terms: { readonly operatorId: NodeId; readonly lifetimeMs: number },
 ): Promise<Certificate> {
