@@ -6,7 +6,7 @@ import { isDrained } from '../state/parts/drains.ts'
 import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
 import { labelsFieldOf } from '../state/parts/labels.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
-import type { SharedContext } from './operation-context.ts'
+import type { OperationContext, SharedContext } from './operation-context.ts'
 
 type NodeAnswerContext = Pick<SharedContext, 'nodeId' | 'presence' | 'store'>
 
