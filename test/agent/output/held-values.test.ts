@@ -8,7 +8,7 @@ import { openAgentBed } from '../../cluster/support/agent-bed.ts'
 const URL = 'postgres://shop:plum-and-pepper@db.example/shop'
 const secretsOf = (...texts: readonly string[]) => texts.map((text) => Secret.copyOf(Buffer.from(text)))
 const held = (texts: readonly string[], task = { isFunction: false, hasReaderKey: false }) =>
-  selectHeldValues(() => secretsOf(...texts), task)
+  selectHeldValues(() => secretsOf(...texts).map((value) => ({ value })), { own: [], ...task })
 
 describe('masking of the values that a node holds beside those of a task', () => {
   it("a function's error shows no granted value and no value of another task, and its successful result is unchanged", async () => {
@@ -32,6 +32,44 @@ describe('masking of the values that a node holds beside those of a task', () =>
     expect(await run('throw')).toBe('the handler failed: *** 50 *** ***')
     expect(await run('return', 1)).toBe('*** 50 *** ***')
     expect(await run('return', 0)).toBe(await text())
+  })
+
+  it("an error keeps the settings of an imported file, and shows neither its passwords nor the task's own setting", async () => {
+    const { bed, manager, join } = await openAgentBed()
+    const agent = await join('agent', { zone: 'api' })
+    const file = 'STAGE=production\nBUCKET=shop-invoice-files\nDB=plum-and-pepper\nDB_PASSWORD=swordfish'
+    await manager.secrets.import(file, { grant: { zone: 'api' } })
+    await manager.secrets.create({ name: 'own', value: 'Europe/Berlin' })
+    agent.run('throw', async () => {
+      const { STAGE, BUCKET, DB, DB_PASSWORD } = await agent.secrets.env()
+      throw new Error([STAGE, BUCKET, DB, DB_PASSWORD, 'Europe%2FBerlin'].join(' '))
+    })
+    await bed.advance(1000)
+    const { id } = await manager.tasks.create({ handler: 'throw', secrets: { own: 'own' } })
+    expect((await manager.tasks.ended(id)).message).toBe(
+      'the handler failed: production shop-invoice-files *** *** ***',
+    )
+  })
+
+  it.each([
+    ...['true', 'production\n', 'PRODUCTION', 'Düsseldorf', 'postgresql', '3000', '123456789012', '1.12.3', '30000ms'],
+    ...['eu-central-1', 'us-east-1a', 'shop_production', 'db1.k8s.example', '192.168.100.200:5432', 'redis:6379'],
+    ...['https://s3.eu-west-1.example/v2/', 'http://localhost:3000', 'a.example:9092,b.example:9092', 'en_US.UTF-8'],
+    ...['/var/lib/app', 'Europe/Berlin', 'noreply@shop.example'],
+  ])('does not mask the setting %j, except on a node with a reader key', (value) => {
+    const text = `<${value}>`
+    expect(maskMessage([], text, held([value], { isFunction: true, hasReaderKey: false }).error)).toBe(text)
+    if (value.length >= 16)
+      expect(maskMessage([], text, held([value], { isFunction: true, hasReaderKey: true }).error)).toBe('<***>')
+  })
+
+  it.each([
+    ...['hunter22', 'h3Ron!7x', 'qHxLwPzRkV', 'xkqwrtpzmfda', 'correcthorsebatterystaple', 'plum-and-pepper'],
+    ...['correct horse', '4111111111111111', '4111-1111-1111-1111', 'admin:swordfish', 'redis://:otter@cache.example'],
+    ...['9f86d081884c7d65', '550e8400-e29b-41d4-a716-446655440000', 'sk_live_4eC39HqLyjWD', 'AKIA2E0A8F3B244C9986'],
+    ...['https://hooks.example/T024/a8Kd93jXq', 'https://api.example/?key=otter', 'https://otter@git.example'],
+  ])('masks the value %j, which does not look like a setting', (value) => {
+    expect(maskMessage([], `<${value}>`, held([value]).output)).toBe('<***>')
   })
 
   it("masks a whole value that contains one of the task's own values", () => {
@@ -93,7 +131,7 @@ describe('masking of the values that a node holds beside those of a task', () =>
   ] as const)(
     'in the %s (function: %s, reader key: %s) a value needs %i bytes',
     (place, isFunction, hasReaderKey, bytes) => {
-      const values = ['a'.repeat(bytes - 1), 'b'.repeat(bytes)]
+      const values = ['+'.repeat(bytes - 1), '#'.repeat(bytes)]
       expect(maskMessage([], values.join(' '), held(values, { isFunction, hasReaderKey })[place])).toBe(
         `${values[0]} ***`,
       )

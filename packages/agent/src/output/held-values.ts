@@ -1,4 +1,11 @@
 import type { Secret } from '@leastwise/secrets'
+import { looksLikeSetting } from './setting-values.ts'
+
+/** A value that a node holds. The name of its secret is known only for a granted value. */
+export interface NamedValue {
+  readonly value: Secret
+  readonly name?: string
+}
 
 /** The values that a node holds for its own program and for all its tasks. */
 export interface HeldValues {
@@ -17,11 +24,23 @@ const FUNCTION_ERROR_MIN_BYTES = 4
 // Limit (Secrets and tasks): such a value on a node with a reader key | at least $ | it is shown
 const READER_NODE_MIN_BYTES = 16
 
+interface MaskedTask {
+  /** The task's own values, which are masked also if they look like settings. */
+  readonly own: readonly Secret[]
+  readonly isFunction: boolean
+  readonly hasReaderKey: boolean
+}
+
 /** Chooses the values of a node that are masked in the output and in the error of a task. */
 export function selectHeldValues(
-  list: HeldValues['list'],
-  { isFunction, hasReaderKey }: { readonly isFunction: boolean; readonly hasReaderKey: boolean },
+  listAll: () => Iterable<NamedValue>,
+  { own, isFunction, hasReaderKey }: MaskedTask,
 ): Readonly<Record<'error' | 'output', HeldValues>> {
+  function* list(): Generator<Secret> {
+    // A sealed value must not reach the manager, whatever it looks like.
+    for (const { value, name } of listAll())
+      if (hasReaderKey || !looksLikeSetting(value, name) || own.includes(value)) yield value
+  }
   const output = { list, minBytes: hasReaderKey ? READER_NODE_MIN_BYTES : MIN_BYTES }
   return { output, error: isFunction && !hasReaderKey ? { list, minBytes: FUNCTION_ERROR_MIN_BYTES } : output }
 }

@@ -8,6 +8,7 @@ import {
 } from '@leastwise/contract'
 import { Secret, SecretsError } from '@leastwise/secrets'
 import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
+import type { NamedValue } from '../output/held-values.ts'
 import type { SecretReporter } from './secret-reports.ts'
 import { createSecretUseTracker, type SecretUseTracker } from './secret-uptake.ts'
 import { stripRotationSuffix } from './task-contents.ts'
@@ -44,7 +45,7 @@ export interface GrantedSecretStore {
   readonly find: (name: string) => GrantedValue | null
   readonly hasVersion: (id: string, version: number) => boolean
   readonly names: () => readonly string[]
-  readonly list: () => Iterable<Secret>
+  readonly list: () => Iterable<NamedValue>
   /** Wipes all values, and accepts no more. */
   readonly close: () => void
 }
@@ -218,7 +219,7 @@ export function createGrantedSecretStore({
     },
     hasVersion,
     *list() {
-      for (const { values } of byId.values()) for (const { value } of values.values()) yield value
+      for (const { name, values } of byId.values()) for (const { value } of values.values()) yield { value, name }
     },
     names: () => [...byName.keys()],
     find: (name) => {

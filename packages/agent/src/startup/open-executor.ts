@@ -1,8 +1,8 @@
 import { systemClock } from '@leastwise/base/node'
-import type { Secret } from '@leastwise/secrets'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
 import type { Member } from '../joining/join-node.ts'
+import type { NamedValue } from '../output/held-values.ts'
 import { zoneOfNode } from '../secrets/secret-reach.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import { createExecutor, type TaskExecutor } from '../tasks/assignment-executor.ts'
@@ -26,7 +26,7 @@ export async function openExecutor(
   {
     identityFeed,
     grantedValues,
-  }: { readonly identityFeed: IdentityFeed; readonly grantedValues: () => Iterable<Secret> },
+  }: { readonly identityFeed: IdentityFeed; readonly grantedValues: () => Iterable<NamedValue> },
 ): Promise<OpenExecutor> {
   const { path } = storage
   const zone = zoneOfNode(certificateChain)

@@ -14,7 +14,7 @@ import type { RunningTask } from '@leastwise/secrets/node'
 import type { Task } from '@leastwise/swarm'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
 import { hasIdentity, readAssignedIdentity } from '../identities/identity-files.ts'
-import { selectHeldValues } from '../output/held-values.ts'
+import { type NamedValue, selectHeldValues } from '../output/held-values.ts'
 import type { OutputWriter } from '../output/output-store.ts'
 import { createTaskOutputForwarder, type TaskOutputForwarder } from '../output/task-output.ts'
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
@@ -42,7 +42,7 @@ export interface LaunchOptions {
   readonly reporter: SecretReporter
   readonly clock: Clock
   /** Returns the values that the node's own program reads. */
-  readonly grantedValues?: () => Iterable<Secret>
+  readonly grantedValues?: () => Iterable<NamedValue>
   readonly hasReaderKey?: boolean
   /** Gives the bundle for the Workload API. Without it, tasks get no socket. */
   readonly identityFeed?: Pick<IdentityFeed, 'bundle' | 'bundles'>
@@ -108,10 +108,13 @@ function refuseUnsupportedFields({ container }: Task): void {
     )
 }
 
-function* listValuesOfNode({ grantedValues, mount }: LaunchOptions): Generator<Secret> {
+function* listValuesOfNode({ grantedValues, mount }: LaunchOptions): Generator<NamedValue> {
   yield* grantedValues?.() ?? []
-  yield* secretValuePoolOf(mount).list()
+  for (const value of secretValuePoolOf(mount).list()) yield { value }
 }
+
+const selectValuesOfNode = (options: LaunchOptions, own: readonly Secret[], isFunction: boolean) =>
+  selectHeldValues(() => listValuesOfNode(options), { own, isFunction, hasReaderKey: options.hasReaderKey === true })
 
 /**
  * Delivers the secrets of a task, and starts it.
@@ -125,7 +128,7 @@ export async function deliverAndStart(
 ): Promise<LaunchedTask> {
   const { id, container } = task
   const { reader, programs, versions, checkRenewal, openOutput, delivered, begin: mayBegin, signal } = inputs
-  const { announce, reporter, clock, hasReaderKey = false, identityFeed: feed } = options
+  const { announce, reporter, clock, identityFeed: feed } = options
   const { mount } = programs ?? options
   refuseUnsupportedFields(task)
   const specText = container.labels[SPEC_LABEL]
@@ -177,7 +180,7 @@ export async function deliverAndStart(
   const begin = async (): Promise<TaskOutputForwarder> => {
     const printer = createTaskOutputForwarder(openOutput(), {
       secrets: secrets.printable,
-      ofNode: selectHeldValues(() => listValuesOfNode(options), { isFunction: handler !== undefined, hasReaderKey }),
+      ofNode: selectValuesOfNode(options, secrets.printable, handler !== undefined),
       echo: handler === undefined ? options.echo : null,
     })
     const end = async (): Promise<void> => {
