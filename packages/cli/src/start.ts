@@ -1,4 +1,5 @@
 import { keepDebuggerShut } from '@leastwise/contract'
+import { enableCompileCache } from './compile-cache.ts'
 import type { CommandProfile } from './profile.ts'
 
 /** The commands that run until they are stopped. */
@@ -9,6 +10,7 @@ const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 /** Runs the command line of this process. */
 export async function start(command: CommandProfile['command']): Promise<void> {
   keepDebuggerShut()
+  enableCompileCache()
   // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
   // even if its output is not read.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
