@@ -1,16 +1,5 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { dangerouslyWriteSecretsToDisk, type ProgramEnd } from '@leastwise/agent'
-import { systemClock } from '@leastwise/base/node'
-import { checkArgument, DEFAULT_STOP_GRACE_MS, stopGracefully, validateOptions } from '@leastwise/contract'
-import { deliver, planDelivery, Secret } from '@leastwise/secrets'
-import { chooseTmpfs, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
-import { wipeFilesOfDeadWorkers } from './mounts/dead-worker-files.ts'
-import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from './mounts/disk-mount.ts'
+import { checkArgument, DEFAULT_STOP_GRACE_MS, validateOptions } from '@leastwise/contract'
 
 /** Options of {@link runWithSecrets}. */
 export interface RunWithSecretsOptions {
@@ -38,11 +27,6 @@ const RUN_OPTION_TYPES = {
   signal: 'an AbortSignal?',
   stopGraceMs: 'a whole number?',
 } as const
-const RUN_DIRECTORY_NAME = 'run'
-
-/** The error with which `spawn` of Node.js reports an abort. */
-const createSpawnAbortError = ({ reason }: AbortSignal): Error =>
-  Object.assign(new Error('The operation was aborted', { cause: reason }), { name: 'AbortError', code: 'ABORT_ERR' })
 
 /**
  * Runs a program that finds its secrets as files in the directory `$LEASTWISE_SECRETS_DIR`, under the names in
@@ -84,47 +68,9 @@ export async function runWithSecrets(
     throw new TypeError('runWithSecrets: env cannot have a zero byte')
   checkArgument('runWithSecrets', 'secrets', secrets, 'strings or bytes by names')
   const values = new Map(Object.entries(secrets).map(([name, value]) => [name, Buffer.from(value)] as const))
-  const references = [...values.keys()].map((name) => ({
-    secretId: name,
-    target: name,
-    uid: null,
-    gid: null,
-    mode: 0o400,
-  }))
-  const planned = planDelivery(RUN_DIRECTORY_NAME, references, null)
-  signal.throwIfAborted()
-  const isAborted = (): boolean => signal.aborted
-  const name = createId(systemRandom)
-  const mount = canVerifyTmpfs()
-    ? chooseTmpfs({ name })
-    : openTaskDirectoriesOnDisk(join(tmpdir(), `run-${name}`), {
-        mayHoldSecrets: options[dangerouslyWriteSecretsToDisk] === true,
-      })
-  const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, () => undefined)
-  try {
-    const read = async (name: string): Promise<Secret> =>
-      await Promise.resolve(Secret.copyOf(values.get(name) ?? new Uint8Array()))
-    const directory = await deliver(mount, planned, { read }, { signal })
-    for (const value of values.values()) value.fill(0)
-    const [program, ...words] = command
-    if (isAborted()) throw createSpawnAbortError(signal)
-    const child = spawn(program, words, {
-      ...(cwd === undefined ? {} : { cwd }),
-      env: { ...env, [SECRETS_DIR_VARIABLE]: directory },
-      stdio: 'inherit',
-    })
-    const exited = once(child, 'exit')
-    const stop = (): void => {
-      stopGracefully({ signal: (name) => void child.kill(name), exited }, stopGraceMs, systemClock)
-    }
-    signal.addEventListener('abort', stop)
-    const [code, name] = (await exited.finally(() => {
-      signal.removeEventListener('abort', stop)
-    })) as [number | null, NodeJS.Signals | null]
-    if (isAborted()) throw createSpawnAbortError(signal)
-    return { code, signal: name }
-  } finally {
-    await mount.remove()
-    releaseSocket()
-  }
+  const mayUseDisk = options[dangerouslyWriteSecretsToDisk] === true
+  const words: [string, ...string[]] = [command[0], ...command.slice(1)]
+  // Each program that imports `leastwise` loads this file, and few of them need the rest.
+  const { runWithFiles } = await import('./programs/run-with-files.ts')
+  return await runWithFiles(values, words, { env, cwd, stopGraceMs, signal, mayUseDisk })
 }
