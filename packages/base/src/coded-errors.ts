@@ -13,8 +13,8 @@ export const asError = (thrown: unknown): Error =>
   isError(thrown) ? thrown : new Error('a value that is not an Error was thrown')
 
 /**
- * Makes `instanceof` of an error class accept the errors of other copies of that class. `leastwise/agent` contains its
- * own copies. A subclass keeps the normal check.
+ * Makes `instanceof` of an error class accept the errors of other copies of that class. The agent and the manager
+ * contain their own copies. A subclass keeps the normal check.
  */
 export function recognizeCopiesOf(errorClass: { readonly prototype: Error }, name: string): void {
   const mark = Symbol.for(`leastwise.${name}`)

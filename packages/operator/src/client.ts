@@ -1,7 +1,7 @@
 import { type IncomingMessage, request } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { setTimeout as pause } from 'node:timers/promises'
-import { USER_AGENT_HEADER } from '@leastwise/base'
+import { recognizeCopiesOf, USER_AGENT_HEADER } from '@leastwise/base'
 import { socketAddress } from '@leastwise/base/node'
 import {
   asError,
@@ -20,6 +20,10 @@ import type { AnonymousTarget, RemoteManager } from './remote-manager.ts'
 
 /** An error that the manager sent back, with its code. */
 export class RefusedError extends Error {
+  static {
+    recognizeCopiesOf(RefusedError, 'RefusedError')
+  }
+
   override readonly name = 'RefusedError'
   readonly code: string
 

@@ -1,3 +1,5 @@
+import { recognizeCopiesOf } from '@leastwise/base'
+
 // Note: These codes belong to a log that several managers share, in etcd or in PostgreSQL. "The store" is the one that
 // you use. Some codes begin with `ETCD_` because etcd was the first store, and codes are never renamed.
 /** All error codes of this package. `docs/reference/errors.md` explains each code. */
@@ -68,6 +70,10 @@ export type EtcdLogErrorCode = (typeof ETCD_LOG_ERROR_CODES)[number]
  * A message may contain lengths, indices and revisions. It never contains a key or an entry.
  */
 export class EtcdLogError extends Error {
+  static {
+    recognizeCopiesOf(EtcdLogError, 'EtcdLogError')
+  }
+
   override readonly name = 'EtcdLogError'
   readonly code: EtcdLogErrorCode
   /**

@@ -1,3 +1,5 @@
+import { recognizeCopiesOf } from '@leastwise/base'
+
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const RAFT_LOG_ERROR_CODES = [
   // The log or its keys were not found. Cause: The directory is wrong, or its files were removed, perhaps while the log
@@ -197,6 +199,10 @@ export interface RaftLogErrorOptions extends ErrorOptions {
  * code, `RECORD_NOT_AUTHENTIC`.
  */
 export class RaftLogError extends Error {
+  static {
+    recognizeCopiesOf(RaftLogError, 'RaftLogError')
+  }
+
   override readonly name = 'RaftLogError'
   readonly code: RaftLogErrorCode
   /** The file and offset of the damage. Null if the error is not about one location. */

@@ -23,7 +23,7 @@ import type { TrackedTask } from './track-task.ts'
  * Tasks then run as the node's user and are not isolated. They inherit the files that were open when the node started.
  * A node that runs as root on such a system accepts tasks only with this option.
  */
-export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol('dangerouslyWriteSecretsToDisk')
+export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol.for('leastwise.dangerouslyWriteSecretsToDisk')
 
 /**
  * Options for running tasks that have an `image`. The manager cannot change any of these options.

@@ -7,7 +7,9 @@ import { IdentityError } from '../errors.ts'
  * **Danger**: lets a manager listen on a public address. Its TLS is then the only barrier between the internet and the
  * keys of the cluster. Without this option, a private network is a second barrier.
  */
-export const dangerouslyExposeManagerToTheInternet: unique symbol = Symbol('dangerouslyExposeManagerToTheInternet')
+export const dangerouslyExposeManagerToTheInternet: unique symbol = Symbol.for(
+  'leastwise.dangerouslyExposeManagerToTheInternet',
+)
 
 /** The host and the port on which {@link guardedListen} listens. */
 export interface ListenAddress {

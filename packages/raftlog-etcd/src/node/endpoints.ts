@@ -15,7 +15,7 @@ class EtcdSession extends ClientSession {
 }
 
 /** Allows addresses that begin with `http:`. */
-export const allowClearText: unique symbol = Symbol('leastwise: allow clear text')
+export const allowClearText: unique symbol = Symbol.for('leastwise.allowClearText')
 
 /** Options of `etcdClient`. */
 export interface EtcdClientOptions {

@@ -11,7 +11,7 @@ import type { RollbackAnchor } from './rollback-anchor.ts'
  * The value of the option is the number of the next epoch, which the error message names. It works only once: after
  * that epoch has begun, the same value accepts no further rollback.
  */
-export const acceptRolledBackLog: unique symbol = Symbol('acceptRolledBackLog')
+export const acceptRolledBackLog: unique symbol = Symbol.for('leastwise.acceptRolledBackLog')
 
 /**
  * How often the log updates its rollback anchor. In both modes, the anchor is also updated when the log is opened or
