@@ -55,6 +55,8 @@ export type {
 export { holdEvictions } from './eviction/held-evictions.ts'
 export type { EvictionList } from './eviction/list-codec.ts'
 export { MAX_EVICTION_LIST_BYTES, MAX_EVICTION_LIST_LIFETIME_MS } from './eviction/list-codec.ts'
+export type { ListedRemovals } from './eviction/offered-list.ts'
+export { readListedRemovals } from './eviction/offered-list.ts'
 export type { ListSigner, VerifyEvictionListOptions } from './eviction/signed-list.ts'
 export { signEvictionList, verifyEvictionList } from './eviction/signed-list.ts'
 export { trustedTime } from './eviction/trusted-time.ts'
@@ -167,6 +169,7 @@ export type {
   SyncSignatureVerifier,
   VerificationKey,
 } from './ports.ts'
+export { addKeyLink, hasKeyLink } from './recovery/key-links.ts'
 export type { PlanRecoveryOptions, RecoveryPlan } from './recovery/plan-recovery.ts'
 export { planRecovery } from './recovery/plan-recovery.ts'
 export type { ProvenRecovery, ProveRecoveryOptions, RecoveryRequest } from './recovery/prove-recovery.ts'

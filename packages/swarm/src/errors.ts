@@ -59,8 +59,11 @@ export const SWARM_ERROR_CODES = [
   // too many readers. Remedy: Wait until the node is connected, or stop other readers.
   'OUTPUT_UNREACHABLE',
   // An operator has to approve the return of this node. Cause: The node was offline for longer than the grace period,
-  // is a manager, or its disk was copied. Remedy: Run `node approve`. The node keeps asking.
+  // is a manager, is missing in a restored backup, or its disk was copied. Remedy: Run `node approve`. The node keeps asking.
   'RECOVERY_AWAITS_APPROVAL',
+  // The manager has just started, and lets no node return by its key links yet. Cause: Other nodes must first be able
+  // to report evictions. Remedy: None. The node asks again.
+  'RECOVERY_DELAYED',
   // The cluster has issued a newer certificate to this node. Cause: The disk is an old copy, or an answer of the manager was lost. Remedy: Remove the node, and let it join again with a token.
   'RECOVERY_KEY_SUPERSEDED',
   // The manager did not accept the proof that this node owns the expired certificate. Cause: The key file belongs to

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
-import { withRollbackDetection } from '../../../packages/manager/src/nodes/detect-rollback.ts'
+import { createRollbackDetector, withRollbackDetection } from '../../../packages/manager/src/nodes/detect-rollback.ts'
 import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-restore.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { until } from '../../support/until.ts'
@@ -14,7 +14,8 @@ it('a malicious worker cannot choose the number of the eviction list, and causes
   let now = START
   const { evictions } = withRollbackDetection(
     { evictions: { lists: () => Readable.from([]) }, secretReports: async () => await Promise.resolve() },
-    { store, now: () => now, announce: (event) => void events.push(event) },
+    createRollbackDetector({ store, now: () => now, announce: (event) => void events.push(event) }),
+    () => now,
   ) as Parameters<typeof withRollbackDetection>[0]
   const claim = async (known: number): Promise<void> => {
     evictions.lists(known, { signal: new AbortController().signal })

@@ -54,7 +54,9 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
     case 'audit-paused':
       return `The audit trail records nothing while a manager or replica runs an older release: ${names}. Update it`
     case 'nodes-waiting':
-      return `${formatCountWithNoun(count, 'node')} came back too late and wait for you: ${names}. See: leastwise node waiting`
+      return `${formatCountWithNoun(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for your approval: ${names}. See: leastwise node waiting`
+    case 'removals-reported':
+      return `Nodes report ${formatCountWithNoun(count, 'removal')} that the restored log lacks: ${names}. Repeat each: leastwise node rm ID, or leastwise operator rm NAME`
     case 'secrets-rotating':
       return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back. A sealed secret also needs --trust DIR --zone ZONE`
     case 'secrets-unused':

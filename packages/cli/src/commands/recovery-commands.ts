@@ -1,5 +1,4 @@
 import {
-  approveNode,
   type ClusterSettingsAnswer,
   formatDuration,
   listWaitingNodes,
@@ -7,6 +6,7 @@ import {
   updateSettings,
 } from '@leastwise/contract'
 import type { OperatorCommand } from '../flags/command.ts'
+import { approveCommand } from './approve-command.ts'
 import { defineCommand } from './define-command.ts'
 
 const formatClusterSettings = ({
@@ -35,24 +35,22 @@ export const recoveryCommands: readonly OperatorCommand[] = [
   }),
   defineCommand(listWaitingNodes, {
     name: 'node waiting',
-    summary: 'list the nodes that wait for approval: they came back too late, or two machines use their identity',
+    summary:
+      'list the nodes that wait for approval: they came back too late, a restored backup lacks them, or two machines use their identity',
     show: (nodes, { instant, list }) =>
       list(
-        ['ID', 'ROLE', 'EXPIRED', 'ASKED', 'APPROVED UNTIL'],
-        nodes.map(({ id, role, notAfter, askedAt, approvedUntil }) => [
+        ['ID', 'ROLE', 'EXPIRED', 'ASKED', 'APPROVED UNTIL', 'ZONE', 'WHY'],
+        nodes.map(({ id, role, notAfter, askedAt, approvedUntil, zone, reason = 'expired' }) => [
           id,
           role,
-          instant(notAfter),
+          instant(reason === 'expired' || reason === 'duplicated' ? notAfter : null),
           instant(askedAt),
           instant(approvedUntil),
+          zone ?? '-',
+          reason,
         ]),
         'No node waits for approval.',
       ),
   }),
-  defineCommand(approveNode, {
-    name: 'node approve',
-    summary: 'give a waiting node its identity again; an expired node has a day to fetch it',
-    show: ({ id, until }, { instant }) =>
-      until === null ? `${id}  approved` : `${id}  approved until ${instant(until)}`,
-  }),
+  approveCommand,
 ]

@@ -4,7 +4,7 @@ import { type ParsedArguments, readCountOption } from './command.ts'
 /**
  * One row of a table of flags. The placeholder in `usage` determines the flag's type. `--name` is a boolean, `--name N`
  * is a positive whole number, and `--name DURATION` is converted to milliseconds. Any other placeholder means a string.
- * The help prints `usage` and `meaning`.
+ * `--no-name` sets its option to false. The help prints `usage` and `meaning`.
  */
 export type FlagDefinition<Options = unknown> = FlagTableRow<keyof Options & string>
 
@@ -62,6 +62,7 @@ export function readOptionsFromFlags<Options>(
   const entries = flags.flatMap(([usage, , { option } = {}]) => {
     const { name, placeholder } = parseFlagUsage(usage)
     if (option === undefined || given.options[name] === undefined) return []
+    if (name.startsWith('no-')) return [[option, false]]
     if (placeholder === 'DURATION') return [[option, parseDuration(String(given.options[name]), `--${name}`)]]
     return [[option, placeholder === 'N' ? readCountOption(given, name) : given.options[name]]]
   })

@@ -72,6 +72,11 @@ export const managerFlags: readonly FlagDefinition<AnyManagerOptions>[] = [
     { option: 'networkKeys' },
   ],
   [
+    '--no-learn-from-nodes',
+    'after a break-in: the restored manager takes no renewal, join or removal from its nodes',
+    { option: 'learnFromNodes' },
+  ],
+  [
     '--secret-source name=NAME,directory=DIR',
     'where secrets are kept outside of the cluster, for secret create --from NAME:FILE; may be repeated',
     { multiple: true },

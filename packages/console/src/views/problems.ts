@@ -117,8 +117,12 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
       ['Switch one machine off, and then approve the node.', command`node approve ${first}`],
     ],
     'nodes-waiting': [
-      html`${formatCount(count, 'node')} came back with an expired certificate: ${nodes}`,
+      html`${formatCount(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for approval: ${nodes}`,
       ['Approve each machine that you trust.', command`node approve ${first}`],
+    ],
+    'removals-reported': [
+      html`Nodes report ${formatCount(count, 'removal')} that the restored log lacks: ${nodes}`,
+      ['Remove each node or operator again.', command`node rm ${first}`],
     ],
     'certificates-ending': [
       html`${formatCount(count, 'node')} did not renew in time: ${nodes}. First expiry: ${when}.`,

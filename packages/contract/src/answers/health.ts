@@ -37,6 +37,7 @@ export interface Warning {
     | 'nodes-duplicated'
     | 'nodes-lost'
     | 'nodes-waiting'
+    | 'removals-reported'
     | 'root-ending'
     | 'root-exposed'
     | 'secrets-ending'

@@ -73,10 +73,18 @@ export const NODE_STATES: readonly NodeAnswer['state'][] = ['ready', 'disconnect
 export interface WaitingNodeAnswer {
   readonly id: string
   readonly role: 'manager' | 'worker'
-  /** The time at which the node's last certificate expired. */
+  /** The expiry of the node's last certificate. */
   readonly notAfter: number | null
   readonly askedAt: number
   readonly approvedUntil: number | null
+  /** Null for a node without a zone. Managers before release 0.6 omit this field and the next one. */
+  readonly zone?: string | null
+  /**
+   * Why the node waits. `expired`: it came back too late. `duplicated`: two machines use its identity. `joined` and
+   * `renewed`: it did so after a restored backup. `two-keys`: two machines ask for its id after a restore, and neither
+   * can be approved.
+   */
+  readonly reason?: 'duplicated' | 'expired' | 'joined' | 'renewed' | 'two-keys'
 }
 
 export interface ApprovedAnswer {

@@ -125,11 +125,18 @@ export const demoteNode: CallOperation<NodeIdInput, RoleAnswer> = defineNodeOper
   'nodes.demote',
   'all',
 )
-export const approveNode: CallOperation<NodeIdInput, ApprovedAnswer> = defineNodeOperation(
-  'node/approve',
-  'nodes.approve',
-  'all',
-)
+export const approveNode: CallOperation<NodeIdInput & { readonly zone?: string }, ApprovedAnswer> = {
+  ...defineNodeOperation('node/approve', 'nodes.approve', 'all'),
+  fields: {
+    ...NODE_ID_FIELDS,
+    zone: {
+      kind: 'string',
+      optional: true,
+      flag: '--zone NAME',
+      help: "refuse a node of another zone; '' for no zone",
+    },
+  },
+}
 export const renewNode: CallOperation<NodeIdInput, NodeIdInput & UnpinningAnswer> = defineNodeOperation(
   'node/renew',
   'nodes.renew',
@@ -241,15 +248,15 @@ export interface NodeMethods<Where extends Place = 'here'> {
    */
   readonly renew: (id: string) => Promise<{ readonly id: string } & UnpinningAnswer>
   /**
-   * Lists the nodes that wait for approval. Either their certificate expired too long ago, or two machines use their
-   * identity.
+   * Lists the nodes that wait for approval. Their certificate expired too long ago, a restored backup lacks them, or
+   * two machines use their identity.
    */
   readonly waiting: () => Reading<Where, readonly WaitingNodeAnswer[]>
   /**
    * Restores the identity of a node that waits for approval. A node with an expired certificate then has one day to
-   * fetch a new one.
+   * fetch a new one. With `zone`, a node of another zone is refused. The empty text stands for no zone.
    */
-  readonly approve: (id: string) => Promise<ApprovedAnswer>
+  readonly approve: (id: string, options?: { readonly zone?: string }) => Promise<ApprovedAnswer>
 }
 
 export const createNodeMethods = <Where extends Place>({
@@ -273,5 +280,7 @@ export const createNodeMethods = <Where extends Place>({
   demote: async (id) => await call(demoteNode, { id }),
   renew: async (id) => await call(renewNode, { id }),
   waiting: (...filter) => list(listWaitingNodes, ...filter),
-  approve: async (id) => await call(approveNode, { id }),
+  // As a callback of `map` or `forEach`, the method also gets an index or a key.
+  approve: async (id, options: unknown = {}) =>
+    await call(approveNode, { id }, typeof options === 'number' || options === id ? {} : (options as object)),
 })

@@ -31,15 +31,19 @@ export async function loadCredentials(file: KeyFile): Promise<NodeCredentials | 
     notBefore,
     notAfter,
     ...('temporary' in companion ? { temporary: true } : {}),
+    ...(companion['links'] === undefined ? {} : { keyLinks: companion['links'] }),
   }
 }
 
 /** Saves the credentials. They are durable when the call resolves. */
 export async function saveCredentials(
   file: KeyFile,
-  { privateKey, certificateChain, trustBundle, temporary }: NodeCredentials,
+  { privateKey, certificateChain, trustBundle, temporary, keyLinks }: NodeCredentials,
 ): Promise<void> {
-  const companion = temporary === true ? { temporary: Uint8Array.of(1) } : {}
+  const companion = {
+    ...(temporary === true ? { temporary: Uint8Array.of(1) } : {}),
+    ...(keyLinks === undefined ? {} : { links: keyLinks }),
+  }
   await file.save(
     { privateKey, certificateChain, trustBundle: utf8Decoder.decode(trustBundle), companion },
     clearWrapper,

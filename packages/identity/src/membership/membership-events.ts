@@ -99,6 +99,8 @@ export type MembershipCommand =
       readonly reason: string
       readonly now: number
       readonly until?: number
+      /** Also evicts an id that the membership lacks, as after a restore. `until` must outlast its certificates. */
+      readonly mayBeUnknown?: true
     }
   /** Removes the evictions whose `until` has passed. It reads every eviction, so run it about once an hour. */
   | { readonly type: 'prune'; readonly now: number }

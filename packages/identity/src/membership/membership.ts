@@ -96,6 +96,8 @@ function evict(state: Membership, command: MembershipCommand & { type: 'evict' }
   if (reason.length > MAX_REASON_LENGTH)
     throw new RangeError(`an eviction's reason has at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`)
   if (isEvicted(state, nodeId)) return []
+  if (command.mayBeUnknown === true && nodeOf(state, nodeId) === null)
+    return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, now + EVICTION_MARGIN_MS) }]
   const { role, roleEpoch, latestNotAfter, removeAfterMs } = knownNode(state, nodeId)
   if (role === 'manager') checkNotLast(state, nodeId)
   // A current or former manager may hold an intermediate CA. The membership does not record that intermediate, and it

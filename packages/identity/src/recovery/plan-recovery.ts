@@ -62,8 +62,10 @@ export function planRecovery(proven: ProvenRecovery, options: PlanRecoveryOption
   if (isRepeated(node, csr, now)) return { membership: [], recoveries: [], refusal: null }
   lastCertificateOf(node, serial, evictions)
   if (withinGrace(node, recoveries, now) || isApproved(node, recoveries, now)) {
+    // A node can make up any number of key links, so these returns count towards the limit on renewals.
+    const limited = proven.isLinked === true ? { now } : {}
     return {
-      membership: [{ type: 'renew', nodeId, csr, publicKeyHash, ...asker(node) }],
+      membership: [{ type: 'renew', nodeId, csr, publicKeyHash, ...asker(node), ...limited }],
       recoveries: [{ type: 'forget-recovery', nodeId }],
       refusal: null,
     }

@@ -7,6 +7,7 @@ import type { ClusterId, NodeId } from '../membership/node-identity.ts'
 import type { NodeRecord } from '../membership/node-record.ts'
 import type { Digest, SignatureVerifier } from '../ports.ts'
 import { parseCertificateChain } from '../verifying/chain.ts'
+import { isLinked } from './key-links.ts'
 import type { RecoveryChallenges } from './recovery-challenge.ts'
 import { verifyRecovery } from './recovery-statement.ts'
 
@@ -22,6 +23,11 @@ export interface RecoveryRequest {
   readonly challenge: Uint8Array
   /** The signature by the key of the node's last certificate; see {@link signRecovery}. */
   readonly signature: Uint8Array
+  /**
+   * For a node whose renewals the manager has lost: the node's last certificate, and the links from
+   * {@link addKeyLink}. They count only if they lead from the newest recorded key to the key of that certificate.
+   */
+  readonly linked?: { readonly certificate: Certificate; readonly keyLinks: Uint8Array }
 }
 
 /**
@@ -30,7 +36,10 @@ export interface RecoveryRequest {
 export interface ProvenRecovery {
   readonly [proven]: true
   readonly nodeId: NodeId
+  /** The serial number of the last certificate in the node's record. */
   readonly serial: string
+  /** Present if the node has a newer certificate than its record, and has proven that by its key links. */
+  readonly isLinked?: true
   readonly csr: string
   /** DER SubjectPublicKeyInfo of the new key. */
   readonly publicKey: Uint8Array<ArrayBuffer>
@@ -99,7 +108,7 @@ export function lastCertificateOf(node: NodeRecord, serial: string, evictions: E
  * Verifies the recovery request of a node whose certificate has expired. The key of the node's last certificate must
  * have signed it with a recent challenge, and the sender must have the new key.
  *
- * The verifying key comes from the membership, and never from the request. A request that was already granted passes
+ * The verifying key comes from the membership, or from key links that begin there. A request that was already granted passes
  * again, because its answer may have been lost. It then yields only the same certificate.
  *
  * @throws {@link IdentityError} `RECOVERY_CHALLENGE_EXPIRED`, `RECOVERY_PROOF_INVALID`, `RECOVERY_KEY_SUPERSEDED` if
@@ -113,10 +122,19 @@ export async function proveRecovery(request: RecoveryRequest, options: ProveReco
   challenges.check(challenge, now)
   const node = recoverableNode(membership, nodeId)
   const csr = parseCsr(pem)
-  if (!isRepeated(node, pem, now)) {
-    const key = lastCertificateOf(node, serial, evictions)
+  const isNew = !isRepeated(node, pem, now)
+  // Managers and temporary nodes return only by their recorded key.
+  const mayLink = isNew && node.serial !== serial && node.role === 'worker' && node.removeAfterMs === undefined
+  const linked = mayLink ? request.linked : undefined
+  const recorded = linked === undefined ? serial : (node.serial ?? '')
+  if (isNew) {
+    const from = lastCertificateOf(node, recorded, evictions)
+    const key = linked?.certificate ?? from
+    if (linked !== undefined && !(await isLinked(linked.keyLinks, { clusterId, nodeId, from, to: key }, verifier)))
+      throw superseded()
     await verifyRecovery({ clusterId, nodeId, serial, challenge, csr }, signature, { key, verifier, digest })
   }
   await verifyCsr(csr, verifier)
-  return { nodeId: node.nodeId, serial, csr: pem, publicKey: csr.publicKey.slice() } as ProvenRecovery
+  const facts = { nodeId: node.nodeId, serial: recorded, csr: pem, publicKey: csr.publicKey.slice() }
+  return (linked === undefined ? facts : { ...facts, isLinked: true }) as ProvenRecovery
 }

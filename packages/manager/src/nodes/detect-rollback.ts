@@ -14,21 +14,23 @@ function showsLostVersion(state: ClusterState, { state: reached, reason, secretI
   return inspectSecret(state.secrets, id)?.valueVersion === version && !mayHaveLostVersions(state, id)
 }
 
-type EvidencePorts = Required<Pick<SwarmManager, 'evictions' | 'secretReports'>>
+/** Records a restore if the check holds on the newest state. It never rejects. */
+export type DetectRollback = (isRolledBack: (state: ClusterState) => boolean) => Promise<void>
 
 /**
  * Makes a manager detect a rollback that nobody has announced, such as an old copy of the disk or a database dump. The
- * evidence is a node that remembers a higher number than the log has. The manager then records a restore.
+ * evidence is a node that remembers more than the log has. The manager then records a restore.
  *
  * A malicious worker can invent the evidence. So no number from a node is stored, and a restore is recorded at most
  * once after each start. That is enough, because a running manager notices a rollback by itself.
  */
-export function withRollbackDetection<Manager extends EvidencePorts>(
-  manager: Manager,
-  { store, now, announce }: Pick<ManagerComponents, 'announce' | 'now' | 'store'>,
-): Manager {
+export function createRollbackDetector({
+  store,
+  now,
+  announce,
+}: Pick<ManagerComponents, 'announce' | 'now' | 'store'>): DetectRollback {
   let hasDetected = false
-  const check = async (isRolledBack: (state: ClusterState) => boolean): Promise<void> => {
+  return async (isRolledBack) => {
     if (hasDetected || !isRolledBack(store.state())) return
     hasDetected = true
     const outcome = { isConfirmed: false }
@@ -45,8 +47,19 @@ export function withRollbackDetection<Manager extends EvidencePorts>(
       hasDetected = false
     }
   }
+}
+
+type EvidencePorts = Required<Pick<SwarmManager, 'evictions' | 'secretReports'>>
+
+/** Looks for the evidence of a rollback in the numbers that nodes send. */
+export function withRollbackDetection<Manager extends EvidencePorts>(
+  manager: Manager,
+  check: DetectRollback,
+  now: () => number,
+): Manager {
   const ports: EvidencePorts = {
     evictions: {
+      ...manager.evictions,
       lists: (known, options) => {
         void check(({ evictions }) => known > evictions.sequence && known < evictionSequenceAfterRestore(now()))
         return manager.evictions.lists(known, options)

@@ -1,42 +1,124 @@
-import { createRecoveryChallenges, parseClusterId, planRecovery, proveRecovery } from '@leastwise/identity'
+import { readMonotonic } from '@leastwise/base'
+import { errorCodeOf } from '@leastwise/contract'
+import {
+  createRecoveryChallenges,
+  IdentityError,
+  nodeOf,
+  type ProvenRecovery,
+  parseClusterId,
+  planRecovery,
+  proveRecovery,
+} from '@leastwise/identity'
 import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import { type RecoveryPort, SwarmError } from '@leastwise/swarm'
 import { hashPublicKey } from '@leastwise/tokens'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { lastRestoreTimeOf } from '../state/last-restore.ts'
+import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'
+import type { DetectRollback } from './detect-rollback.ts'
 import { checkIdentityNotDuplicated } from './duplicated-identity.ts'
+import type { LearnEvictions } from './restore/learn-evictions.ts'
+import { issueTimeOf, type NewerCertificate, proveNewerCertificate } from './restore/newer-certificate.ts'
+import { createWaitingCheck, toWaitingRequest, type WaitingView } from './restore/waiting-nodes.ts'
 
-export type RecoveryPortOptions = Pick<ManagerComponents, 'issuing' | 'now' | 'store'>
+/** No key link counts for this long after a manager's start, so that an honest node can report an eviction first. */
+const LINK_DELAY_MS = 10_000
 
-/** Restores the identity of a node whose certificate has expired, or makes the node wait for an operator's approval. */
-export function createRecoveryPort({ store, issuing, now }: RecoveryPortOptions): RecoveryPort {
+/** The parts with which a restored manager learns from its nodes. */
+export interface FleetLearning {
+  readonly presence: WaitingView['presence']
+  readonly clock: Parameters<typeof readMonotonic>[0]
+  readonly learnEvictions: LearnEvictions
+  readonly detectRollback: DetectRollback
+}
+
+export interface RecoveryPortOptions extends Pick<ManagerComponents, 'issuing' | 'now' | 'store'> {
+  /** Without it, a node returns only by the key in its record. */
+  readonly learning?: FleetLearning | undefined
+}
+
+/** Gives a proven node its next certificate, or makes it wait. */
+async function commitRecovery({ store, issuing, now }: RecoveryPortOptions, proven: ProvenRecovery): Promise<void> {
+  const { nodeId, isLinked } = proven
+  const publicKeyHash = hashPublicKey(proven.publicKey, systemDigest)
+  const outcome: { refusal: Error | null } = { refusal: null }
+  await store.commit((latest): readonly ClusterCommand[] => {
+    checkIdentityNotDuplicated(latest, nodeId)
+    if (joinRuleNodeOf(latest.joinRules, nodeId) !== null)
+      throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule cannot recover; let it join again')
+    const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
+    outcome.refusal = plan.refusal
+    const isReturn = isLinked === true && plan.membership.length > 0
+    return [
+      ...plan.membership.map((command) => ({ part: 'membership', command }) as const),
+      ...plan.recoveries.map((command) => ({ part: 'recoveries', command }) as const),
+      ...(isReturn ? [buildAuditCommand({ kind: 'node', id: nodeId }, 'node/return', now())] : []),
+    ]
+  })
+  if (outcome.refusal !== null) throw outcome.refusal
+  await issuing.issueOrRetry(nodeId)
+}
+
+/** Records a rollback if the log lacks a certificate that is newer than the last restore. */
+async function noteLostCertificate({ detectRollback }: FleetLearning, nodeId: string, { leaf }: NewerCertificate) {
+  await detectRollback(
+    (state) =>
+      issueTimeOf(leaf) > lastRestoreTimeOf(state) &&
+      nodeOf(state.membership, nodeId)?.certificates.some(({ serial }) => serial === leaf.serial) !== true,
+  )
+}
+
+/**
+ * Restores the identity of a node whose certificate has expired, or is missing in a restored log. Makes the node wait
+ * for an operator's approval if its keys do not suffice.
+ */
+export function createRecoveryPort(options: RecoveryPortOptions): RecoveryPort {
+  const { store, now, learning } = options
   const challenges = createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
+  const startedAt = learning === undefined ? 0 : readMonotonic(learning.clock)
   return {
     challenge: () => challenges.create(now()),
     recover: async (request) => {
-      const asked = { ...request, csr: new TextDecoder('utf-8').decode(request.csr) }
-      const state = store.state()
-      const clusterId = parseClusterId(requireFoundedAuthority(state).clusterId)
-      const world = { challenges, verifier: systemVerifier, digest: systemDigest, now: now() }
-      const proven = await proveRecovery(asked, { ...world, ...state, clusterId })
-      const publicKeyHash = hashPublicKey(proven.publicKey, systemDigest)
-      const outcome: { refusal: Error | null } = { refusal: null }
-      await store.commit((latest): readonly ClusterCommand[] => {
-        checkIdentityNotDuplicated(latest, proven.nodeId)
-        if (joinRuleNodeOf(latest.joinRules, proven.nodeId) !== null)
-          throw new SwarmError('JOIN_JWT_REJECTED', 'a node of a join rule cannot recover; let it join again')
-        const plan = planRecovery(proven, { ...latest, publicKeyHash, now: now() })
-        outcome.refusal = plan.refusal
-        return [
-          ...plan.membership.map((command) => ({ part: 'membership', command }) as const),
-          ...plan.recoveries.map((command) => ({ part: 'recoveries', command }) as const),
-        ]
-      })
-      if (outcome.refusal !== null) throw outcome.refusal
-      await issuing.issueOrRetry(proven.nodeId)
-      return { nodeId: proven.nodeId }
+      const { nodeId, newer } = request
+      const csr = new TextDecoder('utf-8').decode(request.csr)
+      const clusterId = parseClusterId(requireFoundedAuthority(store.state()).clusterId)
+      const world = { clusterId, challenges, verifier: systemVerifier, digest: systemDigest, now: now() }
+      if (newer === undefined || learning === undefined) {
+        await commitRecovery(options, await proveRecovery({ ...request, csr }, { ...world, ...store.state() }))
+        return { nodeId }
+      }
+      const { presence } = learning
+      challenges.check(request.challenge, now())
+      const shown = await proveNewerCertificate(store.state(), request, newer.certificate, world)
+      if (shown.peer !== null) await learning.learnEvictions(newer.evictionLists)
+      const linked = { certificate: shown.leaf, keyLinks: newer.keyLinks }
+      const proven = await proveRecovery({ ...request, csr, linked }, { ...world, ...store.state() }).catch(
+        async (error: unknown) => {
+          const view = { state: store.state(), presence, now: now() }
+          const isMissing = ['NODE_UNKNOWN', 'RECOVERY_KEY_SUPERSEDED'].includes(errorCodeOf(error) ?? '')
+          const waiting = isMissing ? toWaitingRequest(view, shown, csr) : null
+          if (waiting !== null) await noteLostCertificate(learning, nodeId, shown)
+          if (waiting === null || !newer.waits) throw error
+          presence.fleet.addWaiting(waiting, createWaitingCheck(view))
+          throw new IdentityError('RECOVERY_AWAITS_APPROVAL', 'the log lacks this node; an operator has to approve it')
+        },
+      )
+      if (proven.isLinked === true) {
+        await noteLostCertificate(learning, nodeId, shown)
+        if (readMonotonic(learning.clock) - startedAt < LINK_DELAY_MS)
+          throw new SwarmError('RECOVERY_DELAYED', 'this manager has just started; ask again')
+        if (presence.fleet.removed().has(nodeId))
+          throw new IdentityError(
+            'RECOVERY_KEY_SUPERSEDED',
+            'nodes report that this node was removed; join with a token',
+          )
+      }
+      await commitRecovery(options, proven)
+      presence.fleet.dropWaiting(nodeId)
+      return { nodeId }
     },
   }
 }

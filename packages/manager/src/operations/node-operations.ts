@@ -1,12 +1,10 @@
 import {
-  approveNode,
   ClusterError,
   drainNode,
   evictNode,
   inspectNode,
   labelNode,
   listNodes,
-  listWaitingNodes,
   NODE_STATES,
   type NodeDetails,
   type NodeLossAnswer,
@@ -17,31 +15,47 @@ import {
   undrainNode,
 } from '@leastwise/contract'
 import {
+  evictionOf,
   evictionsIn,
   listEvictions,
-  listRecoveryClaims,
   nodeOf,
   listNodes as nodesIn,
-  recoveryClaimOf,
+  operatorWithId,
 } from '@leastwise/identity'
 import { pinKey, pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
-import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { buildBanSubjectCommands } from '../nodes/join-rules/reusable-jwts.ts'
-import { buildEvictionCommands } from '../state/eviction-commands.ts'
+import { LEARNT_EVICTION_REASON } from '../nodes/restore/learn-evictions.ts'
+import type { ClusterState } from '../state/cluster-state.ts'
+import {
+  buildEvictionCommands,
+  buildUnknownEvictionCommand,
+  lostCertificatesEndOf,
+} from '../state/eviction-commands.ts'
 import { planRetirement } from '../state/incident-plans.ts'
 import { buildSetLabelsCommand, labelsOf } from '../state/parts/labels.ts'
 import { requestRenewalOfIssuedCertificates } from '../state/withdraw-intermediates.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
-import { answerListRequest, answerUnpagedList, matchesLabelFilter, timeSortKey } from './lists.ts'
+import { answerListRequest, matchesLabelFilter, timeSortKey } from './lists.ts'
 import { nodeStateOf, toNodeAnswer, toNodeDetails } from './node-answer.ts'
 import type { OperationContext } from './operation-context.ts'
+import { createWaitingHandlers } from './waiting-operations.ts'
+
+const REMOVAL_REASON = 'removed by the operator'
+const WHOLE_ID = /^[0-9a-z]{25}$/
+
+/** Whether a restore may have lost this node, or the nodes have already reported its removal. */
+function mayBeLostNode(state: ClusterState, id: string, now: number): boolean {
+  if (!WHOLE_ID.test(id) || now > lostCertificatesEndOf(state)) return false
+  if ((nodeOf(state.membership, id) ?? operatorWithId(state.operators, id)) !== null) return false
+  return (evictionOf(state.membership, id)?.reason ?? LEARNT_EVICTION_REASON) === LEARNT_EVICTION_REASON
+}
 
 /** Removes a node, and closes its connections. */
 export async function removeNodeAndDisconnect(
   { store, now, nodeId: self, presence, recheck, connectionsOf, engine }: OperationContext,
   given: string,
-  reason = 'removed by the operator',
+  reason = REMOVAL_REASON,
 ): Promise<NodeLossAnswer> {
   const { nodeId: id } = findNode(store.state(), given, { presence })
   if (id === self) throw new ClusterError('NODE_IS_THIS_MANAGER', 'a manager cannot remove itself; stop it instead')
@@ -123,7 +137,15 @@ export function createNodeHandlers(context: OperationContext): readonly Operatio
       await context.recordCall({ kind: 'node', id: self })
       return { id: self, key }
     }),
-    defineHandler(evictNode, async ({ id }) => await removeNodeAndDisconnect(context, id)),
+    defineHandler(evictNode, async ({ id }) => {
+      if (!mayBeLostNode(store.state(), id, now())) return await removeNodeAndDisconnect(context, id)
+      const outcome = { isLost: false }
+      await store.commit((state) => {
+        outcome.isLost = mayBeLostNode(state, id, now())
+        return outcome.isLost ? [buildUnknownEvictionCommand(state, id, REMOVAL_REASON, now())] : []
+      })
+      return outcome.isLost ? { id, cutSessions: 0 } : await removeNodeAndDisconnect(context, id)
+    }),
     defineHandler(readEvictions, () => {
       const { membership, evictions } = store.state()
       const certificates = [...evictionsIn(evictions)].flatMap((eviction) =>
@@ -136,24 +158,6 @@ export function createNodeHandlers(context: OperationContext): readonly Operatio
         certificates: certificates.sort((a, b) => a.at - b.at || (a.serial < b.serial ? -1 : 1)),
       }
     }),
-    defineHandler(listWaitingNodes, (input) => {
-      const { membership, recoveries } = store.state()
-      const waiting = listRecoveryClaims(recoveries).flatMap(({ nodeId, askedAt, approvedUntil }) => {
-        const node = nodeOf(membership, nodeId)
-        return node === null ? [] : [{ id: nodeId, role: node.role, notAfter: node.notAfter, askedAt, approvedUntil }]
-      })
-      return answerUnpagedList(input, waiting)
-    }),
-    defineHandler(approveNode, async ({ id }) => {
-      const { nodeId } = findNode(store.state(), id, { presence })
-      const state = await store.commit((latest) => [
-        // If two machines have used this identity, the approval confirms that one machine is gone. The remaining
-        // machine has a valid certificate, so the recovery request is simply dropped.
-        hasDuplicatedIdentity(latest, nodeId)
-          ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
-          : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },
-      ])
-      return { id: nodeId, until: recoveryClaimOf(state.recoveries, nodeId)?.approvedUntil ?? null }
-    }),
+    ...createWaitingHandlers(context),
   ]
 }

@@ -14,7 +14,7 @@ export interface SharedContext extends Omit<ManagerComponents, 'announce' | 'pre
   readonly externalCa: ExternalCaSettings | null
   readonly presence: Pick<
     PresenceTracker,
-    'abilitiesOf' | 'get' | 'isCurrent' | 'seen' | 'startedAt' | 'untilChange' | 'versionOf'
+    'abilitiesOf' | 'fleet' | 'get' | 'isCurrent' | 'seen' | 'startedAt' | 'untilChange' | 'versionOf'
   >
   /** The sources of secret values that are stored outside the cluster. */
   readonly sources: ExternalSources

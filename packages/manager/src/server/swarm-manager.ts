@@ -19,7 +19,7 @@ import {
 } from '../nodes/duplicated-identity.ts'
 import type { JoinRefusalReporter } from '../nodes/join-refusals.ts'
 import { createJoinByRulePort } from '../nodes/join-rules/rule-join-port.ts'
-import { createRecoveryPort } from '../nodes/recovering.ts'
+import { createRecoveryPort, type RecoveryPortOptions } from '../nodes/recovering.ts'
 import { createDepartureHandlers, recordNodeReconnected } from '../nodes/temporary/departure.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import { answerSecretRequest, listNamesGrantedToNode, prepareStaleNodeReaderCleanup } from '../secrets/node-readers.ts'
@@ -43,7 +43,7 @@ import { readAbilitiesFromDescription, withholdUnsupportedTasks } from './node-a
 const MAX_NODE_MOVE_PROPAGATION_MS = 25_000
 const POLL_INTERVAL_MS = 250
 
-export interface SwarmManagerOptions extends Pick<ManagerComponents, 'announce' | 'issuing' | 'now' | 'store'> {
+export interface SwarmManagerOptions extends RecoveryPortOptions, Pick<ManagerComponents, 'announce'> {
   /** Returns the manager addresses that are sent to nodes. The list is never empty. */
   readonly managers: () => ManagerList
   readonly presence: Pick<
@@ -131,7 +131,7 @@ const findNodesWithAffectedSessions = (before: ClusterState, after: ClusterState
 export function createSwarmManager(
   options: SwarmManagerOptions,
 ): SwarmManager & Required<Pick<SwarmManager, 'secretReports'>> {
-  const { store, issuing, managers, presence, now, announce } = options
+  const { store, managers, presence, now, announce } = options
   const reportRefusals = createSecretRefusalReporter(options)
   const commonNews = createCommonSessionFieldsCache(managers)
   const issueIdentity = createIdentityIssuer(options)
@@ -259,7 +259,7 @@ export function createSwarmManager(
 
     rival,
 
-    recovery: createRecoveryPort({ store, issuing, now }),
+    recovery: createRecoveryPort(options),
 
     ruleJoin: createJoinByRulePort(options),
 

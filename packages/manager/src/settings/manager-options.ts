@@ -112,6 +112,11 @@ export interface ManagerOptions<States extends Deciders> {
    */
   readonly networkKeys?: boolean
   /**
+   * After a restore, the manager learns from its nodes which of them have renewed, joined or been removed since the
+   * backup. Pass `false` after a break-in, because the attacker's changes would return too. The default is `true`.
+   */
+  readonly learnFromNodes?: boolean
+  /**
    * The operators' directory `trust/public`, or a copy of it. The manager serves this signed metadata to nodes whose
    * option `trust` has no source. By default it serves the publication that the operators' commands have sent to it.
    */
@@ -148,6 +153,7 @@ const MANAGER_OPTION_TYPES = {
   maxConnections: 'a whole number from 1 up?',
   maxConnectionsPerAddress: 'a whole number from 1 up?',
   networkKeys: 'true or false?',
+  learnFromNodes: 'true or false?',
   onEvent: 'a function?',
   operatorListen: 'a string?',
   origin: 'a string or a list of strings?',

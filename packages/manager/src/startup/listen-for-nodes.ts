@@ -3,7 +3,14 @@ import { errorCodeOf } from '@leastwise/contract'
 import { createTrigger, type PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@leastwise/identity/node'
 import { parseOrigins } from '@leastwise/peer'
-import { createLogBroker, createSessionRegistry, createSwarmRoutes, type SwarmManager } from '@leastwise/swarm'
+import {
+  createLogBroker,
+  createSessionRegistry,
+  createSwarmRoutes,
+  type EvictionsPort,
+  type ManagerList,
+  type SwarmManager,
+} from '@leastwise/swarm'
 import type { TunnelServer } from '@leastwise/swarm/node'
 import { createManagerIdentityUpdater } from '../ca/issuing/own-identity.ts'
 import { findPinnedKey } from '../ca/issuing/pinned-key.ts'
@@ -12,13 +19,14 @@ import { shouldDrainOldRootConnections } from '../ca/root/exposed-root.ts'
 import { createRootRotationDriver, type RootRotationDriverOptions } from '../ca/root/rotation-driver.ts'
 import { hasSpiffeId, toTlsIdentity } from '../keys/identity-views.ts'
 import type { ManagerIdentity } from '../keys/manager-keys.ts'
-import { withRollbackDetection } from '../nodes/detect-rollback.ts'
+import { createRollbackDetector, withRollbackDetection } from '../nodes/detect-rollback.ts'
 import { createEvictionListPublisher } from '../nodes/eviction/list-publisher.ts'
 import { createLogLagMonitor } from '../nodes/eviction/log-lag.ts'
 import { createPeerIdentifier } from '../nodes/identify.ts'
 import { createJoinRefusalReporter } from '../nodes/join-refusals.ts'
 import { recordUseOfNewestCertificate } from '../nodes/note-use.ts'
 import { createPeerAuthorization } from '../nodes/peer-authorization.ts'
+import { createEvictionLearner } from '../nodes/restore/learn-evictions.ts'
 import { createTrustedRootsGetter } from '../nodes/trusted-roots.ts'
 import { pickConnectionLimits } from '../server/connection-limits.ts'
 import { createManagerTls } from '../server/manager-tls.ts'
@@ -47,6 +55,15 @@ export interface ListenForNodesOptions
 
 /** The listener for nodes, and the components that depend on the listener's connections or certificate. */
 export type ListenerComponents = Awaited<ReturnType<typeof listenForNodes>>
+
+/** Lists the managers for nodes, with this manager first. */
+function listManagers({ nodeId, store }: LocalManagerComponents, here: string): ManagerList {
+  const others = [...store.state().managers].filter(([other]) => other !== nodeId)
+  return [
+    { nodeId, address: here, weight: 1 },
+    ...others.map(([other, { address }]) => ({ nodeId: other, address, weight: 1 })),
+  ]
+}
 
 /** Sets up the manager's certificate, the authorization of peers and the node protocol, and then starts to listen. */
 export async function listenForNodes(
@@ -78,27 +95,18 @@ export async function listenForNodes(
   // listener has its real port.
   let address = addressAt(where?.port ?? 0)
   const joinRefusals = createJoinRefusalReporter(parts)
-  const manager = createSwarmManager({
-    joinRefusals,
-    store,
-    issuing,
-    presence,
-    now,
-    announce,
-    managers: () => {
-      const others = [...store.state().managers].filter(([other]) => other !== nodeId)
-      return [
-        { nodeId, address: address.here, weight: 1 },
-        ...others.map(([other, { address: at }]) => ({ nodeId: other, address: at, weight: 1 })),
-      ]
-    },
-  })
+  const detectRollback = createRollbackDetector(parts)
+  const learnEvictions = createEvictionLearner({ ...parts, detectRollback, signal })
+  const learning = settings.learnFromNodes === false ? undefined : { presence, clock, learnEvictions, detectRollback }
+  const managers = (): ManagerList => listManagers(parts, address.here)
+  const manager = createSwarmManager({ learning, joinRefusals, store, issuing, presence, now, announce, managers })
   const assignmentsFailed = (failed: string, code: string): void => {
     announce({ event: 'assignments-failed', nodeId: failed, code })
   }
   const sessions = createSessionRegistry({ random: systemRandom })
   const logs = createLogBroker({ clock, random: systemRandom })
   const pushing = createEvictionListPublisher({ clusterId, store, identity: keys.identity, clock, lagMs: logLag.ms })
+  const evictions: EvictionsPort = { lists: pushing.lists, learn: (lists) => void learning?.learnEvictions(lists) }
   const renewal = createTrigger()
   // The certificate that was issued when the cluster was founded has no SPIFFE ID, so the manager needs a new one.
   if (store.state().spiffe !== null && !hasSpiffeId(keys.identity())) renewal.request()
@@ -161,7 +169,7 @@ export async function listenForNodes(
       : {}),
     routes: createSwarmRoutes(
       {
-        ...withRollbackDetection({ ...manager, evictions: pushing }, parts),
+        ...withRollbackDetection({ ...manager, evictions }, detectRollback, now),
         assignmentsFailed,
         isCutOff: ports.isCutOff,
         timeTicket: services.issueTimeTicket,

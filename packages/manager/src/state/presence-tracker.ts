@@ -3,6 +3,7 @@ import { createNotifier } from '@leastwise/base'
 import { formatAbilities, type NodeAbilities } from '@leastwise/contract'
 import { createTrigger, type Trigger } from '@leastwise/identity'
 import type { NodePresence } from '@leastwise/swarm'
+import { createFleetReports, type FleetReport, type FleetReports } from './fleet-reports.ts'
 import { type GroupedNodeAbilities, readGroupedNodeAbilities } from './shared-abilities.ts'
 
 /** The maximum length of a DNS name. A longer host name that a node reports is cut to this length. */
@@ -26,12 +27,15 @@ export interface PresenceReport {
   /** What the nodes can run. Managers before release 0.3 omit this field. */
   readonly abilities?: GroupedNodeAbilities
   readonly version?: string
+  readonly fleet?: FleetReport
 }
 
 /** Tracks where nodes are connected: to this manager, or to another manager that reports its connected nodes. */
 export interface PresenceTracker {
   /** When this manager began to observe connections. */
   readonly startedAt: number
+  /** What nodes have reported after a restore, to this manager and to the others. */
+  readonly fleet: FleetReports
   /** Returns the node's connection state; undefined if no manager has seen the node yet. */
   readonly get: (nodeId: string) => NodePresence | undefined
   readonly seen: (nodeId: string) => LastNodeContact
@@ -153,8 +157,10 @@ export function createPresenceTracker(
     if (host !== null) hosts.set(nodeId, host)
     if (heardAt !== null) lastHeard.set(nodeId, heardAt)
   }
+  const fleet = createFleetReports(now, tell)
   return {
     startedAt: now(),
+    fleet,
     managerOf,
     isReporting: (managerId) => others.has(managerId),
     recall,
@@ -215,6 +221,7 @@ export function createPresenceTracker(
     here,
     repeat: tell,
     elsewhere: (managerId, report) => {
+      fleet.elsewhere(managerId, report?.fleet)
       const [nodesBefore, abilitiesBefore] = [others.get(managerId), abilitiesElsewhere.get(managerId)]
       const hostAt = (at: number): string => report?.hosts?.[at]?.slice(0, MAX_HOST_CHARS) ?? ''
       const nodes = new Map(report?.nodes.map((nodeId, at) => [nodeId, hostAt(at)]))

@@ -27,6 +27,8 @@ export interface NodeCredentials {
    * with each certificate.
    */
   readonly temporary?: true
+  /** The signatures of the node's former keys, with which it returns to a restored manager. Save them with the key. */
+  readonly keyLinks?: Uint8Array
 }
 
 /** Runs the tasks that an agent receives. The host application implements this interface. */
@@ -104,8 +106,8 @@ export type AgentEvent =
   /** The certificate could not be renewed. */
   | { readonly type: 'renewal-failed'; readonly code: string; readonly retryAt: number }
   /**
-   * The certificate expired too long ago for an automatic recovery. An operator has to approve the node. The node
-   * repeats its request until then.
+   * The certificate expired too long ago for an automatic recovery, or a restored manager lacks the node. An operator
+   * has to approve the node. The node repeats its request until then.
    */
   | { readonly type: 'recovery-waits'; readonly code: 'RECOVERY_AWAITS_APPROVAL'; readonly retryInMs: number }
   /**

@@ -3,6 +3,7 @@ import { requireCaller } from '../access.ts'
 import type { Evictions } from '../gen/leastwise/v1/evictions_pb.ts'
 import { toSafeNumber } from '../wire/fields.ts'
 import type { EvictionsPort } from './port.ts'
+import { validateOfferedLists } from './recovery.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 import { waitingOf } from './waiting.ts'
 
@@ -12,6 +13,8 @@ import { waitingOf } from './waiting.ts'
 // - history | The last 64 lists are kept. A node that missed more, or half a day, gets the whole list.
 // - parts | A list over 256 KiB comes in parts, at most 266. The signed message has the SHA-256 of each part. The node
 //   verifies the signature first, then each part, and acts after the last one.
+// - restore | A node keeps the newest megabyte of the lists that remove operators or permanent nodes. When the number
+//   jumps, it opens the stream again, and sends these lists.
 // - root rotation | While the root rotates, the chain under a list ends in the cross-signed root.
 
 const encodeEvictionList = (list: Uint8Array): readonly { readonly list: Uint8Array }[] => [{ list }]
@@ -20,10 +23,11 @@ const encodeEvictionList = (list: Uint8Array): readonly { readonly list: Uint8Ar
 export function evictionsService(evictions: EvictionsPort): ServiceImpl<typeof Evictions> {
   const streams = new OneStreamPerNode('evictions')
   return {
-    follow: ({ known }, context) =>
+    follow: ({ known, evictionLists }, context) =>
       new ServerStream(context, (stream) => {
         const number = toSafeNumber(known, 'caller', 'number of the last list')
         stream.replace(streams, requireCaller(context).nodeId)
+        if (evictionLists.length > 0) evictions.learn?.(validateOfferedLists(evictionLists))
         return { values: evictions.lists(number, waitingOf(stream)), encode: encodeEvictionList }
       }),
   }

@@ -51,6 +51,16 @@ export interface RecoverRequest {
   readonly csr: Uint8Array
   readonly challenge: Uint8Array
   readonly signature: Uint8Array
+  /** Present if the node has found that the manager knows only an older certificate of the node, or none. */
+  readonly newer?: {
+    /** The node's certificate chain in PEM. */
+    readonly certificate: Uint8Array
+    readonly keyLinks: Uint8Array
+    /** Whether the node asks for an operator's approval if its key links do not suffice. */
+    readonly waits: boolean
+    /** As for {@link EvictionsPort.learn}. */
+    readonly evictionLists: readonly Uint8Array[]
+  }
 }
 
 /**
@@ -80,6 +90,8 @@ export interface EvictionsPort {
    * expires. A large list comes in consecutive parts. Ending the iteration ends the stream.
    */
   readonly lists: (known: number, options: Waiting) => AsyncIterable<Uint8Array>
+  /** Receives signed lists that a node has kept from before a restore, the newest first. None is verified yet. */
+  readonly learn?: (lists: readonly Uint8Array[]) => void
 }
 
 /** The interface that a host application implements to serve operator-signed metadata to its nodes. */

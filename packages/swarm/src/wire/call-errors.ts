@@ -30,7 +30,8 @@ const MESSAGES_BY_REFUSAL_CODE: Readonly<Record<string, string>> = {
   CALLER_ROLE: 'this call is not open to the role of this node',
   NODE_UNKNOWN: 'the manager does not know this node; let it join again',
   RECOVERY_AWAITS_APPROVAL:
-    'an operator of the cluster has to approve this node: it was away for too long, or two machines use its identity',
+    'an operator of the cluster has to approve this node: it was away for too long, a backup lacks it, or two machines use its identity',
+  RECOVERY_DELAYED: 'the manager has just started, and lets no node return yet; try again',
   RECOVERY_KEY_SUPERSEDED:
     'the cluster has issued a newer certificate to this node; let it join again with a new token',
   RECOVERY_PROOF_INVALID: 'the manager does not accept the key of this node; let it join again with a new token',

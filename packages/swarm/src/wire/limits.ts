@@ -17,6 +17,13 @@ export const MAX_SIGNATURE_BYTES = 1024
 /** The longest challenge in a recovery request, in bytes. Leastwise managers send 40 bytes. */
 export const MAX_CHALLENGE_BYTES = 256
 
+/** The longest certificate chain and the longest key links in a recovery request, in bytes. */
+export const MAX_RECOVERY_EVIDENCE_BYTES = 32_768
+
+/** The size of the signed eviction lists that a node offers to a restored manager, in bytes. */
+// Limit (Members): signed lists of evictions that a node keeps for a restore | $ | the oldest are dropped
+export const MAX_OFFERED_LIST_BYTES = 1_048_576
+
 /**
  * The maximum length of the id of a node, session, task, secret or service, in characters. Docker's ids have 25
  * characters. The id of a secret that is bound to a task is twice as long.

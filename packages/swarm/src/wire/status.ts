@@ -47,6 +47,7 @@ const STATUS_BY_ERROR_CODE: Readonly<Record<string, readonly [Code, string]>> = 
   PEER_EXPIRED: permissionDeniedStatus('certificate has expired'),
   PEER_NOT_YET_VALID: permissionDeniedStatus('certificate is not valid yet'),
   RECOVERY_CHALLENGE_EXPIRED: [Code.FailedPrecondition, 'challenge is too old, ask for a new one'],
+  RECOVERY_DELAYED: [Code.Unavailable, 'manager has just started, ask again'],
   RECOVERY_PROOF_INVALID: permissionDeniedStatus('not signed by the last key'),
   RECOVERY_KEY_SUPERSEDED: permissionDeniedStatus('not the last key of the node'),
   RECOVERY_AWAITS_APPROVAL: permissionDeniedStatus('an operator has to approve'),

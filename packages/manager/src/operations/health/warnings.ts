@@ -1,10 +1,10 @@
 import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import { type Condition, JOIN_RULE_CERTIFICATE_LIFETIME_MS, type Warning } from '@leastwise/contract'
-import { listRecoveryClaims, type NodeRecord } from '@leastwise/identity'
+import type { NodeRecord } from '@leastwise/identity'
 import { changedSecrets, inspectSecret, listSecrets, secretCatalogue, secretVersions } from '@leastwise/secrets'
 import { listTokens } from '@leastwise/tokens'
-import { hasDuplicatedIdentity } from '../../nodes/duplicated-identity.ts'
 import { admitsJobsOfStrangers } from '../../nodes/join-rules/github-events.ts'
+import { listReportedRemovals } from '../../nodes/restore/learn-evictions.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { AUDIT_GENERATION } from '../../state/parts/audit-trail.ts'
@@ -14,6 +14,7 @@ import { countActiveTasksOnNode, hasTaskEnded, hasTaskStarted, tasksOnNode } fro
 import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
 import { listUnlockedKeyWarnings } from '../../state/unlocked-keys.ts'
 import type { OperationContext } from '../operation-context.ts'
+import { listAllWaitingNodes } from '../waiting-operations.ts'
 import { CONNECT_GRACE_MS } from './find-conditions.ts'
 
 /**
@@ -120,12 +121,13 @@ export function listStateWarnings(
       return isLate ? [{ nodeId, notAfter }] : []
     })
     .sort((a, b) => a.notAfter - b.notAfter)
-  const undecided = listRecoveryClaims(state.recoveries).filter(({ approvedUntil }) => approvedUntil === null)
+  const undecided = listAllWaitingNodes(context).filter(({ approvedUntil }) => approvedUntil === null)
   const [duplicated, late] = [true, false].map((wanted) =>
-    undecided.flatMap(({ nodeId }) => (hasDuplicatedIdentity(state, nodeId) === wanted ? [nodeId] : [])),
+    undecided.flatMap(({ id, reason }) => ((reason === 'duplicated') === wanted ? [id] : [])),
   )
   return [
     ...createWarningIfAny('nodes-duplicated', duplicated ?? []),
+    ...createWarningIfAny('removals-reported', listReportedRemovals(state, context.presence, now)),
     ...listUnlockedKeyWarnings(state),
     ...(root.notAfter < now + lifetimeMs * ROOT_EXPIRY_WARNING_NODE_LIFETIMES
       ? createWarningIfAny('root-ending', [''], root.notAfter)

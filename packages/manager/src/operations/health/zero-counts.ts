@@ -10,6 +10,7 @@ export const NO_WARNINGS: Readonly<Record<Warning['kind'], 0>> = {
   'nodes-duplicated': 0,
   'nodes-lost': 0,
   'nodes-waiting': 0,
+  'removals-reported': 0,
   'root-ending': 0,
   'root-exposed': 0,
   'secrets-ending': 0,

@@ -1,3 +1,4 @@
+import { type FleetReport, readFleetReport } from '../../state/fleet-reports.ts'
 import { encodePlainData, readTypedFields } from '../../state/log/plain-data.ts'
 import { type GroupedNodeAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
 import { MAX_PRESENCE_BYTES } from '../shared/presence-limits.ts'
@@ -27,6 +28,8 @@ export interface PresenceStatement {
   readonly holder?: string
   /** The manager's version. Releases before 0.3 omit this field. */
   readonly version?: string
+  /** What nodes have reported after a restore. It is omitted together with `hosts`. */
+  readonly fleet?: FleetReport
 }
 
 const PRESENCE_STATEMENT_LABEL = 'leastwise-orchestrator presence v1'
@@ -35,7 +38,7 @@ const PRESENCE_STATEMENT_LABEL = 'leastwise-orchestrator presence v1'
 const SIGNATURE_AND_CHAIN_RESERVED_BYTES = 16 * 1024
 
 export function encodePresence(whole: PresenceStatement): Uint8Array {
-  const { hosts: _hosts, ...withoutHosts } = whole
+  const { hosts: _hosts, fleet: _fleet, ...withoutHosts } = whole
   const { abilities: _abilities, ...bare } = withoutHosts
   for (const statement of [whole, withoutHosts]) {
     const bytes = encodePlainData([PRESENCE_STATEMENT_LABEL, statement])
@@ -57,6 +60,7 @@ export function decodePresence(bytes: Uint8Array): PresenceStatement | null {
   return {
     ...known,
     nodes,
+    ...readFleetReport(said),
     ...(typeof holder === 'string' ? { holder } : {}),
     ...(isStringArray(hosts) ? { hosts } : {}),
     ...(isGroupedNodeAbilities(abilities) ? { abilities } : {}),

@@ -57,6 +57,7 @@ export async function publishPresence(options: SharedPresenceOptions): Promise<v
       at: clock.now(),
       holder,
       version: VERSION,
+      ...presence.fleet.shared(),
     })
     const value = encodeSignedStatement(signStatement(statement, identity()))
     if (value.length <= MAX_PRESENCE_BYTES)

@@ -6,6 +6,7 @@ import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { PresenceDependencies } from '../../ports/engine.ts'
 import type { ReplicaFeatures } from '../../ports/replicas.ts'
 import { EVENT_GENERATION } from '../../state/event-generation.ts'
+import { readFleetReport } from '../../state/fleet-reports.ts'
 import { readTypedFields } from '../../state/log/plain-data.ts'
 import type { PresenceReport } from '../../state/presence-tracker.ts'
 import { groupNodesByAbilities, isGroupedNodeAbilities } from '../../state/shared-abilities.ts'
@@ -59,6 +60,7 @@ function decryptReplicaPresence(
   if (known === null || !isStringArray(nodes) || !isStringArray(hosts) || !Array.isArray(left)) return null
   return {
     ...known,
+    ...readFleetReport(said),
     reads: typeof reads === 'number' ? reads : 1,
     host: typeof host === 'string' ? host : null,
     isVisitor: isVisitor === true,
@@ -92,7 +94,8 @@ export async function publishPresence(
     const statement = { ...self, nodes, keyId: keyId(), reads: EVENT_GENERATION }
     const seal = (details: object) => encryptRow(keys.identity().privateKey, key, { ...statement, ...details })
     const abilities = groupNodesByAbilities(nodes.map(presence.abilitiesOf))
-    let value = seal({ abilities, left, hosts: nodes.map((nodeId) => presence.seen(nodeId).host ?? '') })
+    const hosts = nodes.map((nodeId) => presence.seen(nodeId).host ?? '')
+    let value = seal({ abilities, left, hosts, ...presence.fleet.shared() })
     if (value.length > MAX_PRESENCE_BYTES) value = seal({ abilities, left: [], hosts: [] })
     if (value.length > MAX_PRESENCE_BYTES) value = seal({ left: [], hosts: [] })
     await client.txn({ compare: [], success: [{ kind: 'put', key, value, lease: lease.id }] }, lease)

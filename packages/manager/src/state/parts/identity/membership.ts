@@ -59,7 +59,7 @@ export const membershipStatePart: StatePart<Membership, MembershipCommand, Membe
         step: {
           kind: 'node',
           id: 'all',
-          why: 'Nodes that were removed since are members again. Remove them. Nodes that joined or renewed since must join again. If one of those was removed, lost or stolen, rotate the root',
+          why: 'Approve the nodes that have joined since. Nodes report later removals; check them with node ls, and remove each lost or stolen machine by its id',
           command: ['node', 'ls'],
         },
       },

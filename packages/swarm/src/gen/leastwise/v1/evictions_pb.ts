@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file leastwise/v1/evictions.proto.
  */
 export const file_leastwise_v1_evictions: GenFile = /*@__PURE__*/
-  fileDesc("ChxsZWFzdHdpc2UvdjEvZXZpY3Rpb25zLnByb3RvEgxsZWFzdHdpc2UudjEiHgoNRm9sbG93UmVxdWVzdBINCgVrbm93bhgBIAEoBCIeCg5Gb2xsb3dSZXNwb25zZRIMCgRsaXN0GAEgASgMMlIKCUV2aWN0aW9ucxJFCgZGb2xsb3cSGy5sZWFzdHdpc2UudjEuRm9sbG93UmVxdWVzdBocLmxlYXN0d2lzZS52MS5Gb2xsb3dSZXNwb25zZTABYgZwcm90bzM");
+  fileDesc("ChxsZWFzdHdpc2UvdjEvZXZpY3Rpb25zLnByb3RvEgxsZWFzdHdpc2UudjEiNgoNRm9sbG93UmVxdWVzdBINCgVrbm93bhgBIAEoBBIWCg5ldmljdGlvbl9saXN0cxgCIAMoDCIeCg5Gb2xsb3dSZXNwb25zZRIMCgRsaXN0GAEgASgMMlIKCUV2aWN0aW9ucxJFCgZGb2xsb3cSGy5sZWFzdHdpc2UudjEuRm9sbG93UmVxdWVzdBocLmxlYXN0d2lzZS52MS5Gb2xsb3dSZXNwb25zZTABYgZwcm90bzM");
 
 /**
  * @generated from message leastwise.v1.FollowRequest
@@ -25,6 +25,13 @@ export type FollowRequest = Message<"leastwise.v1.FollowRequest"> & {
    * @generated from field: uint64 known = 1;
    */
   known: bigint;
+
+  /**
+   * Signed lists that the node has kept, the newest first. It sends them after the number has jumped, which shows a restore.
+   *
+   * @generated from field: repeated bytes eviction_lists = 2;
+   */
+  evictionLists: Uint8Array[];
 };
 
 /**

@@ -1,0 +1,36 @@
+import { canSign } from '../algorithms.ts'
+import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
+import type { ClusterId } from '../membership/node-identity.ts'
+import type { SignatureVerifier } from '../ports.ts'
+import type { NodeEviction } from './eviction.ts'
+import { readEntries, readSignedList } from './list-codec.ts'
+
+/** The removals in a signed eviction list. Nothing is verified yet. */
+export interface ListedRemovals {
+  readonly clusterId: ClusterId
+  /** The removals of operators and of permanent nodes. A list in several parts has none. */
+  readonly removals: readonly NodeEviction[]
+  /** Returns the certificate chain of the key that has signed the list. Null if the signature is not valid. */
+  readonly provenSigner: (verifier: SignatureVerifier) => Promise<readonly Certificate[] | null>
+}
+
+/**
+ * Reads the removals in a signed eviction list, whatever its number and its expiry. A node keeps such a list, and gives
+ * it to a manager that was restored from a backup. The manager must check the chain that `provenSigner` returns.
+ *
+ * @throws {@link IdentityError} `EVICTION_LIST_MALFORMED`, `EVICTION_LIST_TOO_LARGE`
+ */
+export function readListedRemovals(list: Uint8Array): ListedRemovals {
+  const { head, content, signerChain, algorithm, signed, signature } = readSignedList(list)
+  const entries = content instanceof Uint8Array ? readEntries(content) : []
+  return {
+    clusterId: head.clusterId,
+    removals: entries.flatMap((one) => (one.kind === 'node' && one.reason !== 'cessation-of-operation' ? one : [])),
+    provenSigner: async (verifier) => {
+      const chain = signerChain.map((der) => parseCertificate(der))
+      const [signer] = chain
+      if (signer === undefined || !canSign(signer.keyType, algorithm)) return null
+      return (await verifier.verify(signer, algorithm, signed, signature)) ? chain : null
+    },
+  }
+}

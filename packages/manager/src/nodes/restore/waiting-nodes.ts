@@ -1,0 +1,136 @@
+import { ClusterError, TEMPORARY_CERTIFICATE_LIFETIME_MS } from '@leastwise/contract'
+import {
+  IdentityError,
+  isEvicted,
+  isNodeEvicted,
+  isSerialEvicted,
+  managerOfIntermediate,
+  type NodeRecord,
+  nodeOf,
+  operatorWithId,
+  parseCertificateChain,
+  parseCsr,
+  parseNodeId,
+  parseZone,
+} from '@leastwise/identity'
+import { systemDigest } from '@leastwise/identity/node'
+import { hashPublicKey } from '@leastwise/tokens'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import type { WaitingRequest } from '../../state/fleet-reports.ts'
+import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import type { PresenceTracker } from '../../state/presence-tracker.ts'
+import { issueTimeOf, type NewerCertificate } from './newer-certificate.ts'
+
+/** What decides whether a node may wait for approval. */
+export interface WaitingView {
+  readonly state: ClusterState
+  readonly presence: Pick<PresenceTracker, 'fleet' | 'get' | 'seen' | 'startedAt'>
+  readonly now: number
+}
+
+/** Whether a machine has connected with the node's recorded certificate since this manager's start. */
+const wasUsed = ({ presence }: WaitingView, nodeId: string): boolean =>
+  presence.get(nodeId) !== undefined || (presence.seen(nodeId).heardAt ?? 0) > presence.startedAt
+
+/** Returns the check whether an operator may still approve a request. */
+export function createWaitingCheck(view: WaitingView): (request: WaitingRequest) => boolean {
+  const { state, presence, now } = view
+  const { membership, evictions, operators } = state
+  // An operator replaces the root because its key or an issuer's key may be stolen.
+  const root = requireFoundedAuthority(state).rotation === null ? currentRootCertificate(state).serial : null
+  const removed = presence.fleet.removed()
+  return (request) => {
+    const { nodeId, issuedBy } = request
+    const node = nodeOf(membership, nodeId)
+    if (request.root !== root || now > request.notAfter || removed.has(nodeId)) return false
+    if (isEvicted(membership, nodeId) || isNodeEvicted(evictions.set, nodeId, now)) return false
+    if (request.serials.split(' ').some((serial) => isSerialEvicted(evictions.set, serial, now))) return false
+    if (issuedBy !== '' && nodeOf(membership, issuedBy)?.role !== 'manager') return false
+    if (node === null) return request.recorded === '' && operatorWithId(operators, nodeId) === null
+    const isPermanentWorker = node.role === 'worker' && node.removeAfterMs === undefined
+    const isUnchanged = node.serial === request.recorded && node.certificate !== null
+    return isPermanentWorker && isUnchanged && (node.zone ?? '') === request.zone && !wasUsed(view, nodeId)
+  }
+}
+
+function isOlderRecord({ certificate, certificates }: NodeRecord, { leaf }: NewerCertificate): boolean {
+  const recorded = certificate === null ? undefined : parseCertificateChain(certificate)[0]
+  const isListed = certificates.some(({ serial }) => serial === leaf.serial)
+  return recorded !== undefined && !isListed && issueTimeOf(recorded) <= issueTimeOf(leaf)
+}
+
+/** Returns the request of a node that may wait for approval, or null. */
+export function toWaitingRequest(view: WaitingView, shown: NewerCertificate, csr: string): WaitingRequest | null {
+  const { leaf, issuers, peer } = shown
+  // Only its lifetime shows that a certificate belongs to a permanent node.
+  if (peer?.role !== 'worker' || leaf.notAfter - issueTimeOf(leaf) <= TEMPORARY_CERTIFICATE_LIFETIME_MS) return null
+  const node = nodeOf(view.state.membership, peer.nodeId)
+  if (node !== null && !isOlderRecord(node, shown)) return null
+  const request = {
+    nodeId: peer.nodeId,
+    zone: peer.zone ?? '',
+    csr,
+    recorded: node?.serial ?? '',
+    serials: [leaf, ...issuers].map(({ serial }) => serial).join(' '),
+    issuedBy: issuers.map(managerOfIntermediate).find((id) => id !== null) ?? '',
+    root: currentRootCertificate(view.state).serial,
+    notAfter: leaf.notAfter,
+    askedAt: view.now,
+  }
+  return createWaitingCheck(view)(request) ? request : null
+}
+
+/** A node that waits for approval after a restore. */
+export interface WaitingNode extends WaitingRequest {
+  readonly reason: 'joined' | 'renewed' | 'two-keys'
+}
+
+/** Lists the nodes that wait for approval after a restore, the oldest request first. */
+export function listWaitingAfterRestore(view: WaitingView): readonly WaitingNode[] {
+  const requests = view.presence.fleet.waiting()
+  const nodes = new Map<string, WaitingNode>()
+  if (requests.length === 0) return []
+  for (const request of requests.filter(createWaitingCheck(view)).sort((a, b) => a.askedAt - b.askedAt)) {
+    const first = nodes.get(request.nodeId)
+    if (first === undefined)
+      nodes.set(request.nodeId, { ...request, reason: request.recorded === '' ? 'joined' : 'renewed' })
+    else if (first.csr !== request.csr) nodes.set(request.nodeId, { ...first, reason: 'two-keys' })
+  }
+  return [...nodes.values()]
+}
+
+/**
+ * Returns the commands that give a waiting node a certificate for the key in its request.
+ *
+ * @throws IdentityError `PEER_DUPLICATED`, ClusterError `NOT_FOUND`
+ */
+export function buildReadmissionCommands(
+  view: WaitingView,
+  { nodeId: id, csr }: WaitingNode,
+): readonly ClusterCommand[] {
+  const waiting = listWaitingAfterRestore(view).find((one) => one.nodeId === id)
+  if (waiting?.reason === 'two-keys')
+    throw new IdentityError(
+      'PEER_DUPLICATED',
+      'two keys ask for this id, so one of them may be stolen; remove the node with node rm, and let the machine join with a token',
+    )
+  if (waiting?.csr !== csr)
+    throw new ClusterError('NOT_FOUND', 'this node does not wait any more; look at node waiting')
+  const key = { nodeId: parseNodeId(id), csr, publicKeyHash: hashPublicKey(parseCsr(csr).publicKey, systemDigest) }
+  if (waiting.reason === 'renewed')
+    return [
+      { part: 'membership', command: { type: 'renew', ...key } },
+      { part: 'recoveries', command: { type: 'forget-recovery', nodeId: id } },
+    ]
+  const admit = { type: 'admit', ...key, role: 'worker', now: view.now } as const
+  if (waiting.zone === '') return [{ part: 'membership', command: admit }]
+  const zone = parseZone(waiting.zone)
+  return [
+    { part: 'membership', command: { ...admit, zone } },
+    // The operator of the zone may have let this machine in, so it gets only work for that zone.
+    {
+      part: 'makers',
+      command: { type: 'maker-recorded', kind: 'node', id, by: 'node approve', operatorIds: [], zone },
+    },
+  ]
+}
