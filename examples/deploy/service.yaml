@@ -42,9 +42,10 @@ spec:
             - { name: identity, mountPath: /data }
             - { name: join, mountPath: /run/join, readOnly: true }
       volumes:
-        # A pod gets one node, so its identity has to outlast a restart of the container.
+        # A pod gets one node, so its identity has to outlast a restart of the container or of its machine.
+        # A directory in memory would be empty after a reboot.
         - name: identity
-          emptyDir: { medium: Memory }
+          emptyDir: {}
         - name: join
           projected:
             defaultMode: 0400

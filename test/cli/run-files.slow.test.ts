@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager, restoreManager } from '@leastwise/cluster'
 import { describe, expect, it } from 'vitest'
 import { createJwtSigner, jobClaims, podClaims } from '../cluster/support/jwt-issuer.ts'
 import { operate } from '../cluster/support/operator-command.ts'
@@ -14,6 +15,17 @@ const failure = (code: number, text: string) => ({ code, stdout: '', stderr: exp
 
 async function untilContent(path: string, content: string): Promise<void> {
   await until(`${content} in ${path}`, () => existsSync(path) && readFileSync(path, 'utf8') === content)
+}
+
+/** Takes the place of a manager, and ends that many connections at once. */
+async function dropConnections(address: string, count: number): Promise<void> {
+  let left = count
+  await using server = createServer((socket) => {
+    left -= 1
+    socket.destroy()
+  })
+  server.listen(Number(address.split(':')[1]), '127.0.0.1')
+  await until('the attempts of the node', () => left <= 0)
 }
 
 describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
@@ -101,14 +113,42 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
 
   it('stay while the manager is away, and follow it after its restart', async () => {
     const { run, manager, root } = await openRunCluster()
-    const { printed } = run('--secret', 'db', '--secret-signal', 'HUP', ...sh(RELOADING))
+    const { printed, child, ended } = run('--secret', 'db', '--secret-signal', 'HUP', ...sh(RELOADING))
     const [[directory = ''], listen] = [await printed(/ready (\S+)/), manager.address]
     await manager.close()
-    await printed(/(disconnected.*){4}/s)
+    await dropConnections(listen, 6)
     expect(readFileSync(join(directory, 'db'), 'utf8')).toBe('amber')
     await using restarted = await openManager({ directory: join(root, 'manager'), listen })
     await restarted.secrets.update('db', 'birch')
     await printed(/has birch/)
+    child.kill('SIGTERM')
+    expect((await ended).stderr.match(/disconnected +code=MANAGER_UNREACHABLE/g)).toHaveLength(1)
+  })
+
+  it('stay while the node of a rule joins a restored manager again', async () => {
+    const { commandOf, manager, root, nodeId } = await openRunCluster()
+    const [{ keys, sign }, issuer, file] = [createJwtSigner(), 'https://127.0.0.1:1', join(root, 'jwt')]
+    const rule = { name: 'pods', issuer, kubernetes: 'jobs/runner', keys, zone: 'api' }
+    const { cluster, audience } = await manager.joinRules.create(rule)
+    await manager.identities.grant({ service: 'shop', zone: 'api' })
+    const [unlockKey, directory, listen] = [createUnlockKey(), join(root, 'restored'), manager.address]
+    await manager.autolock.on({ unlockKey })
+    const { file: backup, digest } = await manager.backup(join(root, 'backup'))
+    writeFileSync(file, sign({ ...jobClaims(issuer, audience, Date.now()), ...podClaims('p1') }))
+    const flags = ['--rule', 'pods', '--cluster', cluster, '--jwt-file', file, '--secret', 'db', '--service', 'shop']
+    const program = ['--secret-signal', 'HUP', ...sh(RELOADING.replace('cat *', 'cat db'))]
+    const { printed, ended } = startCommand([...commandOf([]).slice(0, -2), ...flags, ...program])
+    await printed(/ready/)
+    const former = nodeId()
+    await manager.close()
+    await restoreManager({ file: backup, digest, unlockKey, directory })
+    await using restored = await openManager({ directory, unlockKey, listen })
+    const { id } = await until('the new node', () => restored.nodes.list({ role: 'worker', state: 'ready' })[0] ?? null)
+    const { rotation } = await restored.secrets.rotate('db', { value: 'birch', change: () => undefined })
+    expect([id === former, rotation]).toEqual([false, { value: 'new', unconfirmed: [] }])
+    await printed(/has birch/)
+    await restored.identities.revoke({ service: 'shop', zone: 'api' })
+    expect(await ended).toMatchObject({ code: 125, stderr: expect.stringContaining('IDENTITY_NOT_GRANTED') as string })
   })
 
   it('reach a node that joins by a rule, until that node is removed', async () => {
@@ -151,10 +191,11 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     expect(await run('--', '/no/program').ended).toEqual(failure(127, 'PROGRAM_NOT_STARTED'))
     await manager.secrets.update('db', 'x'.repeat(200_000))
     expect(await run('--secret', 'db', '--env', 'DB={{ db }}', ...program).ended).toEqual(failure(126, 'E2BIG'))
+    const listen = manager.address
     await manager.close()
     expect(await run('--secret', 'db', ...program).ended).toEqual(failure(125, 'give --wait-for-manager'))
     const waiting = run('--wait-for-manager', '1h', ...program)
-    await waiting.printed(/(disconnected.*){4}/s)
+    await dropConnections(listen, 4)
     waiting.child.kill('SIGTERM')
     expect(await waiting.ended).toMatchObject({ code: 143, stdout: '' })
   })

@@ -1,4 +1,4 @@
-import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
+import { awaitUnlessAborted, createDeadline, onAbort } from '@leastwise/base'
 import { defaultIdentityLifetimeMs, errorCodeOf } from '@leastwise/contract'
 import type { Credential, CredentialName, IdentityLine, IdentityView } from './identity-source.ts'
 import type { ViewFollower } from './view-follower.ts'
@@ -32,7 +32,7 @@ function grantedLifetimeMs(view: IdentityView | null, { service, audience }: Cre
 }
 
 export function createCredentialCache(line: IdentityLine, { view, ask }: ViewFollower): CredentialCache {
-  const { changed, clock, closed, lost } = line
+  const { changed, clock, closed } = line
   const held = new Map<string, { readonly name: CredentialName; readonly credential: Credential }>()
   const requests = new Map<string, { readonly answer: Promise<Credential>; readonly since: number }>()
   const isGranted = (name: CredentialName): boolean => grantedLifetimeMs(view(), name) !== null
@@ -44,7 +44,7 @@ export function createCredentialCache(line: IdentityLine, { view, ask }: ViewFol
     for (const [key, { name }] of held) if (grantedLifetimeMs(seen, name) !== null && !isGranted(name)) held.delete(key)
     seen = view()
   })
-  lost.listen(() => {
+  onAbort(closed, () => {
     held.clear()
     changed.notify()
   })

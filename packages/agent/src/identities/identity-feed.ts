@@ -13,8 +13,6 @@ export interface IdentityFeed {
   /** Returns the source for the other processes of the node. They share the certificates and JWTs of this feed. */
   readonly share: () => Promise<IdentitySource>
   readonly connect: (to: IdentityLine['to']) => void
-  /** Drops all certificates and JWTs, because the node has lost its own identity. */
-  readonly forget: () => void
   readonly close: (reason: Error) => void
 }
 
@@ -23,7 +21,6 @@ export function createIdentityFeed(clock: Clock, announce: AnnounceNodeEvent): I
   const line: IdentityLine = {
     to: 'connecting',
     changed: createNotifier(),
-    lost: createNotifier(),
     closed: closed.signal,
     clock,
   }
@@ -41,10 +38,8 @@ export function createIdentityFeed(clock: Clock, announce: AnnounceNodeEvent): I
       line.to = to
       line.changed.notify()
     },
-    forget: line.lost.notify,
     close: (reason) => {
       closed.abort(reason)
-      line.lost.notify()
     },
   }
 }

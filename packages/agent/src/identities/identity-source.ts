@@ -38,8 +38,6 @@ export interface IdentityLine {
   to: IdentitySource | ServiceIdentityCalls | 'connecting' | 'unreachable'
   /** Notifies when the connection, the view or a credential has changed. */
   readonly changed: Notifier
-  /** Notifies when the node has ended, or has lost its own identity. */
-  readonly lost: Notifier
   readonly closed: AbortSignal
   readonly clock: Clock
 }

@@ -35,8 +35,8 @@ const PASSING_ERROR_CODES: ReadonlySet<string> = new Set([
   'UPGRADE_REFUSED',
 ])
 const FINAL_ERROR_CODES: ReadonlySet<string> = new Set(['JOIN_JWT_REJECTED', 'JOIN_RULE_MISMATCH'])
-/** The limit for all other errors, such as a failure of the function `join.jwt`. */
-const MAX_OTHER_FAILURES = 6
+/** How often in a row a node may lack a JWT while a manager answers. */
+const MAX_JWT_FAILURES = 6
 const COMPARISON_PAUSES = { firstMs: 100, maxMs: 8000 }
 const REJOIN_PAUSES = { firstMs: 2000, maxMs: 15_000 }
 
@@ -114,8 +114,9 @@ export function createRejoiner(
         } catch (error) {
           signal.throwIfAborted()
           const code = errorCodeOf(error) ?? 'INTERNAL'
-          if (!PASSING_ERROR_CODES.has(code)) failures += 1
-          if (FINAL_ERROR_CODES.has(code) || failures >= MAX_OTHER_FAILURES) return null
+          // Other errors do not count, because a server that is no manager of this cluster can cause them.
+          failures = code === 'JOIN_JWT_UNUSABLE' ? failures + 1 : 0
+          if (FINAL_ERROR_CODES.has(code) || failures >= MAX_JWT_FAILURES) return null
           const retryInMs = pauses.next()
           announce({ event: 'join-failed', code, address: member.managers.join(), retryInMs })
           await clock.sleep(retryInMs, { signal })

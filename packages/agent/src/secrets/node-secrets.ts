@@ -50,8 +50,11 @@ export interface NodeSecretReader {
    * own program reads.
    */
   readonly wrap: (worker: Worker) => Worker
-  /** Wipes the secret values after the node has lost its identity. Reads then wait for the next session. */
-  readonly forget: () => void
+  /**
+   * Call it when the node has a new identity. The values stay until the first assignments of that identity. They are
+   * then requested again, so only the granted ones come back.
+   */
+  readonly changeIdentity: () => void
   /**
    * Wipes the secret values at once, and then tells the manager that the node no longer reads them. Later reads of a
    * secret throw `reason`. Never rejects.
@@ -114,6 +117,35 @@ function createOtherValueCheck(values: Pick<GrantedSecretStore, 'find'>, clock: 
   }
 }
 
+async function* watchValue(
+  { find, request }: GrantAccess,
+  name: string,
+  ...signals: (AbortSignal | undefined)[]
+): AsyncGenerator<Buffer, void, void> {
+  using joined = joinSignals(...signals)
+  const { signal } = joined
+  let last: GrantedValue | null = null
+  let reading: ReturnType<GrantedSecret['uptake']['watch']> | null = null
+  try {
+    while (!signal.aborted) {
+      const found = find(name)
+      // A missing value is requested again. The grant may still exist although the manager has lost its record that
+      // this node reads the secret.
+      if (found === null) await request(name, signal)
+      else if (found.value === last?.value) {
+        reading?.took()
+        await found.secret.changed.wait(signal)
+      } else {
+        if (found.secret !== last?.secret) reading = found.secret.uptake.watch(found.id)
+        last = found
+        yield copyToBuffer(found.value)
+      }
+    }
+  } finally {
+    reading?.end()
+  }
+}
+
 export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecretReaderOptions): NodeSecretReader {
   const readerId = NODE_READER_ID_PREFIX + createId(systemRandom)
   const closed = createSharedAbortController()
@@ -139,6 +171,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
   let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<SecretRequestOutcome> } | null =
     null
   let hasAsked = false
+  let isIdentityNew = false
   let lastFailure: Error | undefined
 
   /** Requests a secret from the manager once. Then waits a short time for the value to arrive, or for a new session. */
@@ -158,6 +191,15 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     if (refused?.isFinal === true) throw refused.error
     using retry = createDeadline(signal, RETRY_PAUSE_MS, clock)
     await received.wait(retry.signal, isOver)
+  }
+
+  /** Drops the values and the reports of the former identity, and requests the same secrets. */
+  const requestAgain = (): void => {
+    isIdentityNew = false
+    const names = values.names()
+    reporter.reset()
+    values.apply({ kind: 'complete', appliesTo: '', resultsIn: '', changes: [] })
+    for (const name of names) request(name, closed.signal).catch(() => undefined)
   }
 
   const refuseAbsentOtherValue = createOtherValueCheck(values, clock)
@@ -189,38 +231,15 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     return copyToBuffer(found.value)
   }
 
-  async function* watch(name: string, options: Abortable): AsyncGenerator<Buffer, void, void> {
-    using joined = joinSignals(closed.signal, options.signal)
-    const { signal } = joined
-    let last: GrantedValue | null = null
-    let reading: ReturnType<GrantedSecret['uptake']['watch']> | null = null
-    try {
-      while (!signal.aborted) {
-        const found = values.find(name)
-        // A missing value is requested again. The grant may still exist although the manager has lost its record that
-        // this node reads the secret.
-        if (found === null) await request(name, signal)
-        else if (found.value === last?.value) {
-          reading?.took()
-          await found.secret.changed.wait(signal)
-        } else {
-          if (found.secret !== last?.secret) reading = found.secret.uptake.watch(found.id)
-          last = found
-          yield copyToBuffer(found.value)
-        }
-      }
-    } finally {
-      reading?.end()
-    }
-  }
-
+  const grants: GrantAccess = { find: values.find, load, request, received, reporter }
   return {
     secrets: {
       get,
       env: createEnvReader({ granted, values, load, received, clock, closed: closed.signal }),
-      watch: (name, options = {}) => watch(validateNameArgument('node.secrets.watch', name, options), options),
+      watch: (name, options = {}) =>
+        watchValue(grants, validateNameArgument('node.secrets.watch', name, options), closed.signal, options.signal),
     },
-    grants: { find: values.find, load, request, received, reporter },
+    grants,
     labels: { [NODE_READER_LABEL]: readerId },
     names: values.names,
     values: values.list,
@@ -235,17 +254,18 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
           received.notify()
         },
         applyAssignments: async (set, options) => {
+          if (isIdentityNew) requestAgain()
           const rest = values.apply(sealed === undefined ? set : await sealed.open(set))
           received.notify()
           await worker.applyAssignments(rest, options)
         },
       }
     },
-    forget: () => {
+    changeIdentity: () => {
       link = null
+      isIdentityNew = true
       granted.connect(null)
       sealed?.forget()
-      values.apply({ kind: 'complete', appliesTo: '', resultsIn: '', changes: [] })
     },
     close: async (reason) => {
       if (closed.signal.aborted) return

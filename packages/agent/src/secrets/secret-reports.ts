@@ -12,6 +12,8 @@ import type { VersionsBySecretId } from './task-secrets.ts'
 /** Reports to the manager which task has which version of a secret. Each change is reported once. */
 export interface SecretReporter {
   readonly queue: SecretReportQueue
+  /** Forgets what was reported, so that each version is reported again. */
+  readonly reset: () => void
   /** Reports that the task's files hold these versions. */
   readonly held: (taskId: string, versions: VersionsBySecretId) => void
   /** Reports that the task has started to use these versions. */
@@ -65,6 +67,9 @@ export function createSecretReporter(
   }
   return {
     queue,
+    reset: () => {
+      known.clear()
+    },
     held: (taskId, versions) => {
       addReports(taskId, versions, 'held')
     },

@@ -1,4 +1,4 @@
-import { joinSignals, onAbort, whenAborted } from '@leastwise/base'
+import { createDeadline, joinSignals, onAbort, whenAborted } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { systemRandom } from '@leastwise/identity/node'
 import { restrictLinksToSignedManagers } from '@leastwise/peer'
@@ -45,21 +45,37 @@ export interface SessionsEnd {
   readonly hasLeft: () => Promise<boolean>
 }
 
+// Limit (Members): wait of `close` for a renewal that is under way | $ | the next start renews
+const RENEWAL_GRACE_MS = 5000
+
+/** Stops the tasks with their grace periods, unless `kill` aborts first. */
+export async function stopTasks(executor: Pick<TaskExecutor, 'stop'>, kill: AbortSignal | undefined): Promise<void> {
+  using killed = joinSignals(kill)
+  await Promise.race([executor.stop(), whenAborted(killed.signal)])
+}
+
 /** Keeps a session with a manager for one identity, until the signal aborts or the identity is lost. */
 export async function runSessions(settings: NodeSettings, parts: SessionParts): Promise<SessionsEnd> {
   const { clock = systemClock, findManagers, kill, onNetworkKeys, onRetrier, openLink } = settings
-  const { member, executor, onEvent, onStop, leaves, signal, ...agentOptions } = parts
+  const { member, executor, onEvent, onRenewer, onStop, leaves, signal, ...agentOptions } = parts
   const departure = createDepartureAnnouncer(parts.credentials, clock.now)
   let isLost = false
   // The session stays open after the tasks have ended. So the manager learns how they ended, and the node learns of
   // an eviction.
   const session = new AbortController()
-  using killed = joinSignals(kill)
+  using running = joinSignals(kill)
+  let renewer: Parameters<NonNullable<typeof onRenewer>>[0] | null = null
+  // Without this wait, a program that runs for a moment would never renew its certificate.
+  const finishRenewal = async (): Promise<void> => {
+    using grace = createDeadline(running.signal, RENEWAL_GRACE_MS, systemClock)
+    if (!leaves()) await renewer?.whenIdle(grace)
+  }
   using _stopping = onAbort(signal, () => {
-    const tasksEnded = Promise.race([executor.stop(), whenAborted(killed.signal)])
+    const tasksEnded = stopTasks(executor, kill)
     void Promise.all([tasksEnded.then(executor.wipe).then(executor.told), onStop(tasksEnded)])
       .catch(() => undefined)
       .then(async () => {
+        await finishRenewal()
         if (!isLost) await departure.announce(leaves())
         session.abort(signal.reason)
       })
@@ -75,6 +91,10 @@ export async function runSessions(settings: NodeSettings, parts: SessionParts): 
       saveManagers: member.storage.saveManagers,
       ...(onNetworkKeys === undefined ? {} : { onNetworkKeys }),
       ...(onRetrier === undefined ? {} : { onRetrier }),
+      onRenewer: (given) => {
+        renewer = given
+        onRenewer?.(given)
+      },
       onDeparture: departure.onDeparture,
       ...restrictLinksToSignedManagers(member.policy, openLink),
       clock,
@@ -88,6 +108,8 @@ export async function runSessions(settings: NodeSettings, parts: SessionParts): 
     }
   } catch (error) {
     if (!signal.aborted) throw error
+  } finally {
+    running.abort(null)
   }
   return { isLost, hasLeft: departure.hasLeft }
 }

@@ -28,9 +28,10 @@ export interface RunningNode {
   readonly expose: () => Promise<void>
   /** Uses a renewed certificate or a new trust bundle. */
   readonly adopt: (credentials: NodeCredentials) => void
-  /** Drops the secrets and the tasks of an identity that is lost. */
-  readonly dropIdentity: () => Promise<void>
-  /** Continues with the identity of a new join. */
+  /**
+   * Continues with the identity of a new join. The tasks of the former identity end. The next session shows which
+   * secrets and services are still granted.
+   */
   readonly takeIdentity: (credentials: NodeCredentials) => Promise<void>
   /** Ends the connections, wipes the tasks and the secrets, and closes the storage. */
   readonly close: (end: 'evicted' | 'stopped') => Promise<void>
@@ -75,12 +76,9 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
       settings.joined?.({ credentials, nodeId, evictions, http, identities, secrets: secretReader.secrets, tls })
     },
     adopt,
-    dropIdentity: async () => {
-      secretReader.forget()
-      identities.forget()
-      await executor.close()
-    },
     takeIdentity: async (next) => {
+      secretReader.changeIdentity()
+      await executor.close()
       adopt(next)
       executor = await openExecutor(settings, member, next, forTasks)
     },

@@ -13,7 +13,7 @@ import type { Member } from '../joining/join-node.ts'
 import { createRejoiner, rejoinWithToken } from '../joining/rejoin.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import { connectIdentitiesToSessions } from './identity-sessions.ts'
-import { runSessions, type SessionsEnd } from './run-sessions.ts'
+import { runSessions, type SessionsEnd, stopTasks } from './run-sessions.ts'
 import { nodeClosedError, type RunningNode } from './running-node.ts'
 
 const describeThisNode = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
@@ -84,6 +84,7 @@ const LOST: SessionsEnd = { isLost: true, hasLeft: async () => await Promise.res
 
 /**
  * Keeps a session with a manager, until the node stops or is evicted. A node that loses its identity joins again.
+ * Until that join succeeds, it keeps its tasks, its secrets and the credentials of its services.
  *
  * @throws ClusterError `IDENTITY_LOST`
  */
@@ -168,9 +169,10 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
   let end = fits ? await serve(member.recoveryKey) : LOST
   while (end.isLost && (rejoiner !== undefined || token.isNeeded) && !signal.aborted) {
     announce({ event: 'identity-lost', nodeId: node.credentials().nodeId })
-    await node.dropIdentity()
+    node.identities.connect('unreachable')
     const joining = rejoiner?.rejoin(node.credentials()) ?? rejoinWithToken(settings, member, life)
-    const next = await joining.catch((error: unknown) => {
+    const next = await joining.catch(async (error: unknown) => {
+      if (signal.aborted) await stopTasks(node.executor(), settings.kill)
       // The node is being stopped. If it was to leave the cluster, it has nothing left to do.
       if (!leaves()) throw error
       return null
@@ -178,6 +180,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
     if (next === null) break
     token.isNeeded = false
     await node.takeIdentity(next)
+    node.identities.connect('connecting')
     end = await serve(null)
   }
   // A node that was stopped before it could replace its identity keeps its directory.

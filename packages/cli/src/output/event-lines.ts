@@ -1,5 +1,6 @@
 import { type Announcement, escapeToOneLine, formatDuration, toTerminalSafeJson as inJson } from '@leastwise/contract'
 import type { CommandProfile } from '../profile.ts'
+import { createRepetitionCheck } from './repeated-failures.ts'
 
 const formatEventField = (value: unknown): string => {
   if (typeof value === 'number') return String(Math.round(value * 1000) / 1000)
@@ -76,8 +77,9 @@ export function createEventPrinter(
   profile: CommandProfile,
 ): Disposable & ((announcement: Announcement) => void) {
   const { add, flush } = createLineWriter((text) => process.stdout.write(text))
+  const isRepeated = json || profile.isForScripts ? null : createRepetitionCheck()
   const print = (announcement: Announcement): void => {
-    if (!shouldPrintEvent(announcement, profile)) return
+    if (!shouldPrintEvent(announcement, profile) || isRepeated?.(announcement) === true) return
     const event = { at: Date.now(), ...announcement }
     add(`${json ? inJson(event) : formatEventLine(event, profile)}\n`)
   }

@@ -16,6 +16,7 @@ import { readJoinSettings } from '../flags/join-flags.ts'
 import { runFlags } from '../flags/run-flags.ts'
 import { completeTaskInputFromFlags } from '../flags/work-flags.ts'
 import { formatEventLine } from '../output/event-lines.ts'
+import { createRepetitionCheck } from '../output/repeated-failures.ts'
 import type { CommandProfile } from '../profile.ts'
 
 export const runOptions = toParserOptions(runFlags)
@@ -24,7 +25,7 @@ export const runOptions = toParserOptions(runFlags)
 const [FAILED, NOT_EXECUTABLE, NOT_FOUND] = [125, 126, 127]
 
 const isProblem = (event: NodeAnnouncement): boolean =>
-  'code' in event || ['clock-skew', 'secret-refused', 'signal-unhandled'].includes(event.event)
+  'code' in event || ['clock-skew', 'identity-lost', 'secret-refused', 'signal-unhandled'].includes(event.event)
 
 /** Returns what is wrong with the combination of the flags, or null. */
 function findUsageProblem(given: ParsedArguments): string | null {
@@ -69,13 +70,14 @@ export async function runProgramCommand(given: ParsedArguments, profile: Command
   )
   try {
     const work = await completeTaskInputFromFlags(readFields(runTask, given, true), given)
+    const isRepeated = createRepetitionCheck()
     const settings = {
       ...readJoinSettings(runFlags, given, { directory: data, managers: [address] }),
       ...(await readSealingFlags(given)),
       leaves: () => given.options['leave-on-stop'] === true,
       announce: (event: NodeAnnouncement) => {
         const { taskId: _, ...facts } = { taskId: '', ...event }
-        if (isProblem(event)) print(formatEventLine({ at: Date.now(), ...facts }, profile))
+        if (!isRepeated(event) && isProblem(event)) print(formatEventLine({ at: Date.now(), ...facts }, profile))
       },
     }
     const isSealed = settings.readerKey !== undefined

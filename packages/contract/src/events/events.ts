@@ -265,8 +265,8 @@ export type NodeAnnouncement =
   /** The node has refreshed the signed metadata after a failure. */
   | { readonly event: 'trust-refreshed' }
   /**
-   * The identity `nodeId` is no longer valid. The node stops its tasks, wipes its secrets, and tries to join again.
-   * `joined` follows. Otherwise a node of a join rule ends as `evicted`, and another node with `IDENTITY_LOST`.
+   * The identity `nodeId` is no longer valid. The node keeps its tasks and secrets, and tries to join again. At `joined`,
+   * its tasks stop. Otherwise a node of a join rule ends as `evicted`, and another node with `IDENTITY_LOST`.
    */
   | { readonly event: 'identity-lost'; readonly nodeId: string }
   /**

@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises'
 import type { Clock } from '@leastwise/base'
-import { ClusterError, decodeText, validateOptions } from '@leastwise/contract'
+import { ClusterError, decodeText, errorCodeOf, validateOptions } from '@leastwise/contract'
 import { describeReadError } from '@leastwise/contract/read-file'
 import type { JoinOptions } from '@leastwise/swarm/node'
 import {
@@ -19,7 +19,7 @@ import {
  * leaves the cluster at `close`. With `jwtFile` or `multiProcess`, it keeps its identity at `close`, so a restart needs
  * no new JWT. A stored identity of another rule, subject or pod is not used: the node joins instead.
  *
- * If the node loses its identity through an outage or a restore, it stops its tasks and joins again with a new `id`. It
+ * If the node loses its identity through an outage or a restore, it keeps running, and joins again with a new `id`. It
  * ends as `evicted` if the manager refuses that join, or if an operator has removed the node.
  *
  * The worker itself refuses a JWT with `JOIN_JWT_UNUSABLE` if it is missing, malformed, too large or for another
@@ -33,8 +33,11 @@ export interface RuleJoinOptions {
   readonly cluster: string
   /** The name of the rule. */
   readonly rule: string
-  /** Returns a JWT for the audience, within 30 seconds. */
-  readonly jwt?: (audience: string) => Promise<string> | string
+  /**
+   * Returns a JWT for the audience, within 30 seconds. It may also return the `Response` of `fetch`, whose body is the
+   * JWT, or JSON with `access_token`. If it fails, a join calls it again until `waitForManagerMs` has passed.
+   */
+  readonly jwt?: (audience: string) => Promise<Response | string> | Response | string
   /**
    * The path of a file with the JWT. The file is read each time a JWT is needed. The file needs its own directory,
    * because that directory is hidden from task programs. At the isolation level `uid`, no task program starts while
@@ -60,13 +63,17 @@ export function validateRuleJoinOptions(call: string, join: RuleJoinOptions): vo
 const unusableJwtError = (message: string, options?: ErrorOptions): ClusterError =>
   new ClusterError('JOIN_JWT_UNUSABLE', message, options)
 
+/** A later attempt may get a JWT. So a join that waits for a manager also waits after this error. */
+const failedSourceError = (message: string, options?: ErrorOptions): ClusterError =>
+  Object.assign(unusableJwtError(message, options), { isTransient: true })
+
 /**
  * Reads the JWT file. The file mode is not checked here, because Kubernetes makes a token readable for every user by
  * default.
  */
 async function readJwtFile(path: string): Promise<string> {
   const refuse = (cause: unknown): never => {
-    throw unusableJwtError(`the JWT file ${describeReadError(cause)}; name a file that holds a JWT`, { cause })
+    throw failedSourceError(`the JWT file ${describeReadError(cause)}; name a file that holds a JWT`, { cause })
   }
   const found = await stat(path).catch(refuse)
   if (!found.isFile() || found.size > MAX_JWT_FILE_BYTES)
@@ -74,12 +81,32 @@ async function readJwtFile(path: string): Promise<string> {
   return decodeText(await readFile(path).catch(refuse))
 }
 
+async function readJwtResponse(response: Response): Promise<unknown> {
+  const body = await response.text()
+  if (!response.ok) throw Object.assign(new Error('the source of JWTs has refused'), { status: response.status })
+  return body.trimStart().startsWith('{') ? (JSON.parse(body) as { access_token?: unknown }).access_token : body
+}
+
+/** The cause's message is left out, because it may hold a JWT. */
+function describeFailure(cause: unknown): string {
+  const { status, statusCode, response, cause: inner } = Object(cause) as Partial<Record<string, { status?: unknown }>>
+  const found: unknown = status ?? statusCode ?? response?.status
+  if (typeof found === 'number' && found >= 100) return ` with the HTTP status ${found}`
+  const code = errorCodeOf(cause) ?? errorCodeOf(inner) ?? ''
+  return /^[A-Z_]{1,40}$/.test(code) ? ` with ${code}` : ''
+}
+
 async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: string): Promise<unknown> {
   if (jwt === undefined) return await readJwtFile(jwtFile)
   try {
-    return await jwt(audience)
+    const given: unknown = await jwt(audience)
+    // `instanceof Response` would load Node's HTTP client, and would miss the responses of other clients.
+    const isResponse = typeof (Object(given) as Partial<Response>).text === 'function'
+    return isResponse ? await readJwtResponse(given as Response) : given
   } catch (cause) {
-    throw unusableJwtError('the function join.jwt has failed; see the cause of this error', { cause })
+    if (cause instanceof ClusterError && cause.code === 'JOIN_JWT_UNUSABLE') throw failedSourceError(cause.message)
+    const message = `the function join.jwt has failed${describeFailure(cause)}; see the cause of this error`
+    throw failedSourceError(message, { cause })
   }
 }
 
@@ -92,7 +119,7 @@ function validateJwt(given: unknown, audience: string): string {
   if (jwt.length > MAX_JOIN_JWT_BYTES)
     throw unusableJwtError(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
   const claims = readUnverifiedClaims(jwt)
-  if (claims === null) throw unusableJwtError('this is something other than a signed JWT; give one')
+  if (claims === null) throw failedSourceError('this is something other than a signed JWT; give one')
   if (!listAudienceForms(audience, claims).some((form) => [claims['aud']].flat().includes(form)))
     throw unusableJwtError(
       `the JWT is for another audience, ${quoteClaim(claims['aud'])}; ask the issuer for the audience ${audience}`,
@@ -115,7 +142,7 @@ export function createRuleJoin(join: RuleJoinOptions, clock: Clock): NonNullable
       signal.throwIfAborted()
       signal.addEventListener('abort', abort)
       const late = clock.sleep(JWT_TIMEOUT_MS, { signal: done.signal }).then(() => {
-        throw unusableJwtError('no JWT has come within 30 seconds; see whether its issuer answers')
+        throw failedSourceError('no JWT has come within 30 seconds; see whether its issuer answers')
       })
       try {
         return validateJwt(await Promise.race([obtainJwt(join, audience), late]), audience)

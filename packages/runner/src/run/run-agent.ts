@@ -21,6 +21,7 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
   const failures = new Map<string, number>()
   const parts: { grants?: GrantAccess; identities?: JoinedNode['identities'] } = {}
   let resolveConnected: ((node: Awaited<RunAgent['connected']>) => void) | null = null
+  let isLost = false
   const connected: RunAgent['connected'] = new Promise((resolve) => {
     resolveConnected = resolve
   })
@@ -30,9 +31,7 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
     settings.announce(event)
     const { grants, identities } = parts
     if (resolveConnected === null) {
-      // The node would join again, but the program must not keep the secrets of an identity that was removed.
-      if (event.event === 'identity-lost')
-        fail(new ClusterError('IDENTITY_LOST', 'the cluster no longer knows this node; start it again'))
+      if (event.event === 'identity-lost' || event.event === 'joined') isLost = event.event === 'identity-lost'
     } else if (event.event === 'session' && grants !== undefined && identities !== undefined) {
       resolveConnected({ grants, identities })
       resolveConnected = null
@@ -52,7 +51,9 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
     leaves: () => stop.signal.aborted && settings.leaves?.() === true,
     signal: stop.signal,
   }).then(() => {
-    if (!stop.signal.aborted) fail(evictedError(settings))
+    if (stop.signal.aborted) return
+    const lost = new ClusterError('IDENTITY_LOST', 'the cluster no longer knows this node; start it again')
+    fail(isLost ? lost : evictedError(settings))
   }, fail)
   return {
     connected,

@@ -1,4 +1,11 @@
-import { awaitUnlessAborted, createSerialQueue, equalBytes, joinSignals, readMonotonic } from '@leastwise/base'
+import {
+  awaitUnlessAborted,
+  createNotifier,
+  createSerialQueue,
+  equalBytes,
+  joinSignals,
+  readMonotonic,
+} from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
 import { createRenewer, type NextKey, type Renewer, systemVerifier } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
@@ -124,6 +131,8 @@ export interface CertificateRenewer {
   readonly watch: IdentityWatch
   /** Starts the recovery if the certificate has expired. Timers stand still while a machine is suspended. */
   readonly renewIfExpired: () => void
+  /** Resolves when no attempt is requested or under way, or when the signal aborts. */
+  readonly whenIdle: (options: { readonly signal: AbortSignal }) => Promise<void>
   /** Repeats a failed renewal at once. */
   readonly retryNow: () => void
   /** True if a manager may already have granted an earlier certificate request. */
@@ -181,6 +190,26 @@ async function recoverIdentity(
   })
 }
 
+/** Knows whether an attempt to renew is under way. A wait for an operator's approval does not count. */
+function trackAttempts(emit: RenewalDependencies['emit']) {
+  const ended = createNotifier()
+  let isActive = false
+  const set = (next: boolean): void => {
+    isActive = next
+    if (!next) ended.notify()
+  }
+  return {
+    set,
+    emit: (event: AgentEvent): void => {
+      if (event.type === 'recovery-waits') set(false)
+      emit(event)
+    },
+    whenIdle: async ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
+      if (isActive) await ended.wait(signal)
+    },
+  }
+}
+
 /**
  * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
  * certificate has expired.
@@ -199,10 +228,12 @@ export function createCertificateRenewer(
   // renewal.
   let requested = false
   let clockSkew: ClockSkew | null = null
+  const activity = trackAttempts(emit)
 
   const request = (): void => {
     if (!requested) void renewer.renewNow()
     requested = true
+    activity.set(true)
   }
   const askForRenewal = (): void => {
     if (renewing) return
@@ -261,11 +292,12 @@ export function createCertificateRenewer(
   const renew = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
     renewing = true
     requested = false
+    activity.set(true)
     if (expired()) wokenAt = readMonotonic(clock)
     const reason = expired() ? 'recovered' : asked ? 'asked' : 'due'
     try {
       const given = await (reason === 'recovered'
-        ? recoverIdentity(options, { identity, address, emit, pauses }, nextKey, signal)
+        ? recoverIdentity(options, { identity, address, emit: activity.emit, pauses }, nextKey, signal)
         : askForNext(nextKey, signal))
       const next = await identity.adopt(given)
       asked = false
@@ -283,6 +315,7 @@ export function createCertificateRenewer(
       throw error
     } finally {
       renewing = false
+      activity.set(requested)
     }
   }
 
@@ -324,9 +357,8 @@ export function createCertificateRenewer(
     askForRenewal,
     watch,
     renewIfExpired,
-    retryNow: () => {
-      if (isFailing && !renewing) request()
-    },
+    whenIdle: activity.whenIdle,
+    retryNow: () => (isFailing && !renewing ? request() : undefined),
     wasAsked: renewer.wasAsked,
     certified,
     expiryEnded,

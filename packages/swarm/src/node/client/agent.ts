@@ -263,7 +263,7 @@ export async function* runAgent(options: RunAgentOptions): AsyncGenerator<AgentE
     pauses.end()
     renewal.retryNow()
   })
-  options.onRenewer?.({ renewIfExpired: renewal.renewIfExpired })
+  options.onRenewer?.({ renewIfExpired: renewal.renewIfExpired, whenIdle: renewal.whenIdle })
   provideDepartureFunctions(options, { identity, pool, address: sessions.address })
 
   const watchEvictions = async (signal: AbortSignal): Promise<void> => {

@@ -60,10 +60,14 @@ function noteFailure(round: Round, address: string, error: unknown): { pauseMs: 
   return { pauseMs: JOIN_PAUSE_MS }
 }
 
-/** Whether no manager answers, a manager delays the join, or a URL answers as a server does while it starts. */
+/**
+ * Whether no manager answers, a manager delays the join, a URL answers as a server does while it starts, or the source
+ * of JWTs has failed with an error that has `isTransient`.
+ */
 const isWorthWaiting = (error: unknown): boolean =>
   ['JOIN_DELAYED', 'MANAGER_UNREACHABLE'].includes(errorCodeForEvent(error)) ||
-  (error instanceof TunnelError && error.mayBeStarting)
+  (error instanceof TunnelError && error.mayBeStarting) ||
+  (error instanceof Error && 'isTransient' in error)
 
 /** Tries the addresses in turn. A round that finds no manager is repeated until `waitForManagerMs` has passed. */
 export async function retryJoin<T>(options: RetryOptions, attempt: (address: string) => Promise<T>): Promise<T> {

@@ -45,9 +45,13 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
   ) => void
   /**
    * Called once, at the start. Call `renewIfExpired` when the application finds that the certificate has expired, as
-   * after a suspension. The recovery then starts at once.
+   * after a suspension. The recovery then starts at once. Wait for `whenIdle` before you stop the agent. It resolves
+   * when no attempt to renew is under way, or when the signal aborts.
    */
-  readonly onRenewer?: (renewer: { readonly renewIfExpired: () => void }) => void
+  readonly onRenewer?: (renewer: {
+    readonly renewIfExpired: () => void
+    readonly whenIdle: (options: { readonly signal: AbortSignal }) => Promise<void>
+  }) => void
   /**
    * Called once, at the start. Call `retryNow` when a manager has become reachable. It ends the pause after a failed
    * session, renewal or recovery.
