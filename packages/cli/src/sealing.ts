@@ -15,6 +15,7 @@ import {
 import type { RemoteManager } from '@leastwise/operator'
 import { createRemoteCaller } from '@leastwise/operator/remote-caller'
 import { createSecretRotationCalls, type SecretRotationCalls } from '@leastwise/operator/rotate-secret'
+import { SecretsError } from '@leastwise/secrets'
 import { TrustError } from '@leastwise/trust'
 import { openPublisher, type Publisher, type Sealer } from '@leastwise/trust/node'
 import { type ParsedArguments, readListOption } from './flags/command.ts'
@@ -131,6 +132,12 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
   const findSpelled: typeof find = async (name) => {
     const found = await find(name)
     if (found === null || found.name === name || name === name.toLowerCase()) return found
+    // The manager would refuse the replacement only after the new value is published.
+    if (replace && found.users.length + (found.grants?.length ?? 0) > 0)
+      throw new SecretsError(
+        'SECRET_IN_USE',
+        `tasks or grants use the secret ${found.name}; end them, or keep its spelling`,
+      )
     if (replace) return null
     warnings.add(`the secret keeps the spelling ${found.name}; to change that, run secret seal with --replace`)
     return found

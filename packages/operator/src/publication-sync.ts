@@ -58,7 +58,13 @@ export function createPublicationSync(
       throw error
     })
     if (answer === null) return null
-    return { id: answer.id, stored: await compare(answer.stored), served: await compare(answer.fromDirectory) }
+    const found = { id: answer.id, stored: await compare(answer.stored), served: await compare(answer.fromDirectory) }
+    // The refusal must come before the directory has the change. Otherwise the next renewal would publish the change.
+    const isRefused = answer.mayPublish === false && (found.stored !== 'foreign' || replace)
+    publisher.beforePublishing?.(
+      isRefused ? async () => await call(storePublication, { publication: '', replaces: '' }) : null,
+    )
+    return found
   }
   /** Returns false if the manager's publication has changed since it was read. */
   const send = async (replaces: string): Promise<boolean> => {

@@ -16,11 +16,17 @@ const formatNewRule = ({ name, audience, cluster, maxNodes }: JoinRuleAnswer): s
     `On each of them:\n  leastwise worker --data worker --join HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
   ].join('\n\n')
 
-const formatNewOperatorRule = ({ name, audience, cluster, zone }: JoinRuleAnswer): string =>
+const formatNewOperatorRule = ({ name, audience, cluster, zone, publishOnly }: JoinRuleAnswer): string =>
   [
-    `The rule ${name} admits ${zone === undefined ? 'read-only operators' : `operators of the zone ${zone}`}. Their JWTs need the audience ${audience}`,
+    `The rule ${name} admits ${zone === undefined ? `${publishOnly ? 'publish-only' : 'read-only'} operators` : `operators of the zone ${zone}`}. Their JWTs need the audience ${audience}`,
     `Add to each command of a job:\n  --manager HOST:PORT --cluster ${cluster} --rule ${name} --jwt-file FILE`,
   ].join('\n\n')
+
+function formatJobRights({ ownZoneOnly, publishOnly, readOnly }: JoinRuleAnswer): string {
+  if (publishOnly) return 'publish-only'
+  if (ownZoneOnly) return 'own-zone-only'
+  return readOnly ? 'read-only' : 'operators'
+}
 
 const formatWarnings = (rules: readonly JoinRuleAnswer[]): string | null =>
   rules.flatMap(({ name, warnings = [] }) => warnings.map((text) => `warning for ${name}: ${text}`)).join('\n') || null
@@ -59,7 +65,7 @@ export const joinRuleCommands: readonly OperatorCommand[] = [
           rule.issuer,
           formatLabels(rule.claims),
           rule.zone ?? '-',
-          rule.operator ? (rule.readOnly ? 'read-only' : 'operators') : `${rule.nodes}/${rule.maxNodes}`,
+          rule.operator ? formatJobRights(rule) : `${rule.nodes}/${rule.maxNodes}`,
           rule.audience,
           rule.cluster,
           ...(rules.some(({ labels }) => labels) ? [formatLabels(rule.labels) || '-'] : []),

@@ -4,6 +4,7 @@ import {
   formatIssuedIdentity,
   issueOperator,
   listOperators,
+  type OperatorRights,
   removeOperator,
 } from '@leastwise/contract'
 import type { OperatorCommand, ParsedArguments } from '../flags/command.ts'
@@ -15,6 +16,12 @@ async function readCsrFile(given: ParsedArguments): Promise<string> {
   const csr = readPemOption(given, 'csr', 'certificate request')
   if (csr === null) throw new ClusterError('USAGE', 'the request of the operator is missing; name its file with --csr')
   return csr
+}
+
+function formatRights({ zone, ownZoneOnly, readOnly, publishOnly }: OperatorRights): string {
+  if (zone !== undefined) return `zone:${zone}${ownZoneOnly === true ? ',own-zone-only' : ''}`
+  if (publishOnly === true) return 'publish-only'
+  return readOnly === true ? 'read-only' : 'all'
 }
 
 export const identityCommands: readonly OperatorCommand[] = [
@@ -31,12 +38,12 @@ export const identityCommands: readonly OperatorCommand[] = [
     show: (operators, { instant, list }) =>
       list(
         ['ID', 'NAME', 'STATE', 'VALID UNTIL', 'RIGHTS', 'ISSUED BY'],
-        operators.map(({ id, name, state, notAfter, zone, readOnly, rule, issuedBy }) => [
+        operators.map(({ id, name, state, notAfter, rule, issuedBy, ...rights }) => [
           id,
           name,
           state,
           instant(notAfter),
-          zone === undefined ? (readOnly === true ? 'read-only' : 'all') : `zone:${zone}`,
+          formatRights(rights),
           rule === undefined ? (issuedBy?.join(',') ?? '-') : `rule:${rule}`,
         ]),
         'There are no operators. To add one: leastwise help operator issue',

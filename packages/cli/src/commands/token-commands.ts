@@ -59,6 +59,7 @@ export const tokenCommands: readonly OperatorCommand[] = [
           'ZONE',
           ...(hasTokenForTemporaryNodes(tokens) ? ['REMOVE AFTER'] : []),
           ...(tokens.some(({ labels }) => labels) ? ['LABELS'] : []),
+          ...(tokens.some(({ createdBy }) => createdBy !== undefined) ? ['CREATED BY'] : []),
         ],
         tokens.map((token) => [
           token.id,
@@ -72,6 +73,7 @@ export const tokenCommands: readonly OperatorCommand[] = [
             ? [token.removeAfterMs === undefined ? '-' : formatDuration(token.removeAfterMs)]
             : []),
           ...(tokens.some(({ labels }) => labels) ? [formatLabels(token.labels) || '-'] : []),
+          ...(tokens.some(({ createdBy }) => createdBy !== undefined) ? [token.createdBy ?? '-'] : []),
         ]),
         'There are no join tokens. To make one: leastwise token create worker',
       ),

@@ -27,6 +27,8 @@ export interface JoinRuleAnswer {
   /** Present if the rule admits operators, and no workers. */
   readonly operator?: true
   readonly readOnly?: true
+  readonly ownZoneOnly?: true
+  readonly publishOnly?: true
   /** The audience that a JWT must have. It never changes. */
   readonly audience: string
   /**

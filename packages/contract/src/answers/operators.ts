@@ -1,7 +1,11 @@
-/** The limit of an operator. An operator with neither member has all rights. */
+/** The limit of an operator. An operator without any member has all rights. */
 export interface OperatorRights {
   /** The operator reads like a read-only one, and changes only what belongs to this zone. */
   readonly zone?: string
+  /** With `zone`: other zones appear in no list, event, record or error. Calls about the whole cluster are refused. */
+  readonly ownZoneOnly?: boolean
+  /** The operator can only read and store the publication of signed metadata, as the timer of `trust renew` does. */
+  readonly publishOnly?: boolean
   /** The operator changes nothing, and gets no output of tasks. */
   readonly readOnly?: boolean
 }
@@ -21,6 +25,7 @@ export interface OperatorAnswer extends OperatorRights {
 
 /** What a removed operator has made. This includes all that was made with the identities and rules in the list. */
 export interface OperatorRemoval {
+  /** The operator's id. For a name without an operator, that name. */
   readonly id: string
   /** The credentials that worked before the call. */
   readonly credentials: readonly {
@@ -29,7 +34,13 @@ export interface OperatorRemoval {
     readonly id: string
     /** The name of the operator for whom a certificate was issued. */
     readonly operator?: string
+    /** The number of nodes that are removed with a rule. Absent if there are none. */
+    readonly nodes?: number
   }[]
+  /** Other credentials that still work, and were made under the operator's name or by the jobs of its join rules. */
+  readonly possible?: OperatorRemoval['credentials']
+  /** Set if only a revocation by this name ends all `credentials`. */
+  readonly name?: string
   /** Whether the call has ended the credentials. */
   readonly revoked: boolean
   /** The ids of the nodes that have joined with the operator's tokens. They stay in the cluster. */

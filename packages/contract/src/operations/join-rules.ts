@@ -2,6 +2,8 @@ import type { JoinRuleAnswer } from '../answers/join-rules.ts'
 import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../calls/operation.ts'
 import { JOIN_LABELS_FIELD, type NodeLabels } from '../nodes/node-labels.ts'
+import { warnOnce } from '../system/warn-once.ts'
+import { describeLeftByJobs, type LeftByJobs } from './operators.ts'
 
 /**
  * A rule that lets workers join with a JWT from their platform, such as Kubernetes. The rule must name an account, a
@@ -52,6 +54,10 @@ export interface NewJoinRule {
   readonly operator?: boolean
   /** With `operator`: the jobs are read-only operators. */
   readonly readOnly?: boolean
+  /** With `operator` and `zone`: the jobs see no other zone. */
+  readonly ownZoneOnly?: boolean
+  /** With `operator`: the jobs can only read and store the publication of signed metadata. */
+  readonly publishOnly?: boolean
   /** The labels of the nodes that join by this rule. A change does not affect the nodes that have joined. */
   readonly labels?: NodeLabels
   /** The maximum number of nodes that have joined by this rule and are still members. The default is 100. */
@@ -126,6 +132,18 @@ export const createJoinRule: CallOperation<NewJoinRule, JoinRuleAnswer> = {
       flag: '--read-only',
       help: 'with --operator: they can change nothing',
     },
+    ownZoneOnly: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--own-zone-only',
+      help: 'with --operator: they see no other zone',
+    },
+    publishOnly: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--publish-only',
+      help: 'with --operator: they can only send signed metadata',
+    },
     labels: JOIN_LABELS_FIELD,
     maxNodes: { kind: 'count', optional: true, flag: '--max-nodes N', help: 'nodes at once; 100 unless given' },
     reusableJwts: {
@@ -159,7 +177,7 @@ export const listJoinRules: ListOperation<NoFields, JoinRuleAnswer> = defineList
 
 export const removeJoinRule: CallOperation<
   { readonly name: string },
-  { readonly name: string; readonly nodes: number }
+  { readonly name: string; readonly nodes: number; readonly left?: LeftByJobs }
 > = {
   path: 'join-rule/rm',
   form: 'call',
@@ -192,7 +210,8 @@ export interface JoinRuleMethods<Where extends Place = 'here'> {
   readonly list: () => Reading<Where, readonly JoinRuleAnswer[]>
   /**
    * Removes a join rule, and evicts the nodes that joined by the rule. This also lifts the ban on pods whose nodes an
-   * operator had removed. If the call is interrupted, repeat the call.
+   * operator had removed. If the call is interrupted, repeat the call. The warning
+   * `LEASTWISE_OPERATOR_CREDENTIALS` names the join tokens that its CI jobs have made and that still work.
    *
    * @throws ClusterError `JOIN_RULE_UNKNOWN`
    */
@@ -206,6 +225,7 @@ export const createJoinRuleMethods = <Where extends Place>({
   create: async (rule) => await call(createJoinRule, {}, rule),
   list: (...filter) => list(listJoinRules, ...filter),
   remove: async (name) => {
-    await call(removeJoinRule, { name })
+    const { left } = await call(removeJoinRule, { name })
+    if (left !== undefined) warnOnce('LEASTWISE_OPERATOR_CREDENTIALS', describeLeftByJobs(left))
   },
 })

@@ -14,7 +14,10 @@ export interface NewOperator extends OperatorRights {
   readonly name: string
   /** The certificate request from `createIdentityFile` or `leastwise operator request`, in PEM. */
   readonly csr: string
-  /** The lifetime of the certificate. The default is eight hours, and the maximum is one day. */
+  /**
+   * The lifetime of the certificate. The default is eight hours, and the maximum is one day. With `readOnly` or
+   * `publishOnly`, the maximum is the lifetime of a node's certificate.
+   */
   readonly lifetimeMs?: number
 }
 
@@ -26,8 +29,20 @@ export const issueOperator: CallOperation<NewOperator, OperatorIdentityAnswer> =
   fields: {
     name: { kind: 'name', argument: 'NAME' },
     csr: { kind: 'pem', flag: '--csr FILE', help: 'the output of operator request' },
-    lifetimeMs: { kind: 'duration', optional: true, flag: '--valid 8h', help: 'its lifetime; at most a day' },
+    lifetimeMs: {
+      kind: 'duration',
+      optional: true,
+      flag: '--valid 8h',
+      help: "its lifetime; at most a day, or a node's if it is read-only",
+    },
     zone: { kind: 'string', optional: true, flag: '--zone ZONE', help: 'it can change only what belongs to this zone' },
+    ownZoneOnly: {
+      kind: 'boolean',
+      optional: true,
+      flag: '--own-zone-only',
+      help: 'with --zone: it sees no other zone',
+    },
+    publishOnly: { kind: 'boolean', optional: true, flag: '--publish-only', help: 'it can only send signed metadata' },
     readOnly: { kind: 'boolean', optional: true, flag: '--read-only', help: 'it can change nothing' },
   },
 }
@@ -60,30 +75,61 @@ export const removeOperator: CallOperation<
   },
 }
 
+const formatSection = (heading: string, lines: readonly string[]): readonly string[] =>
+  lines.length === 0 ? [] : [heading, ...lines.map((line) => `  ${line}`)]
+
+function formatCredential({ kind, id, operator, nodes }: OperatorRemoval['credentials'][number]): string {
+  if (nodes !== undefined) return `${kind} ${id}, and its ${nodes} ${nodes === 1 ? 'node' : 'nodes'} with it`
+  return `${kind} ${id}${operator === undefined ? '' : ` of the operator ${operator}`}`
+}
+
 /** Says what a removed operator has left. Returns null if there is nothing. */
 export function describeOperatorRemoval({
   id,
+  name,
   credentials = [],
+  possible = [],
   nodes = [],
   revoked,
 }: Partial<OperatorRemoval> & RemovalAnswer): string | null {
-  const lines = credentials.map(
-    (one) => `  ${one.kind} ${one.id}${one.operator === undefined ? '' : ` of the operator ${one.operator}`}`,
-  )
+  const who = name === undefined || /^\w[\w.:/@-]*$/.test(name) ? (name ?? id) : 'NAME'
   const heading =
     revoked === true
       ? 'These credentials have ended:'
-      : `The operator has made credentials that still work. End them with operator rm ${id} --revoke:`
-  const joined = [
-    'These nodes have joined with its tokens. Remove those that you do not know with node rm:',
-    ...nodes.map((node) => `  ${node}`),
-  ]
-  return [...(lines.length > 0 ? [heading, ...lines] : []), ...(nodes.length > 0 ? joined : [])].join('\n') || null
+      : `The operator has made credentials that still work. End them with operator rm ${who} --revoke:`
+  const others = 'These credentials still work, and were made under its name or by jobs of its rule. Check each:'
+  return (
+    [
+      ...formatSection(heading, credentials.map(formatCredential)),
+      ...formatSection(others, possible.map(formatCredential)),
+      ...formatSection(
+        'These nodes have joined with its tokens. Remove those that you do not know with node rm:',
+        nodes,
+      ),
+    ].join('\n') || null
+  )
 }
+
+/** The join tokens of a removed rule's CI jobs that still work, and the nodes that have joined with such tokens. */
+export interface LeftByJobs {
+  readonly tokens: readonly string[]
+  readonly nodes: readonly string[]
+}
+
+export const describeLeftByJobs = ({ tokens, nodes }: LeftByJobs): string =>
+  [
+    ...formatSection('Jobs of the rule have made join tokens that still work. End each with token revoke:', tokens),
+    ...formatSection(
+      'These nodes have joined with tokens of its jobs. Remove those that you do not know with node rm:',
+      nodes,
+    ),
+  ].join('\n')
 
 /** Refuses a limit that is `undefined`. An unset variable would otherwise give all rights. */
 export function refuseUndefinedRights(method: string, given: OperatorRights): void {
-  const limits = Object.entries({ ...given }).filter(([name]) => name === 'zone' || name === 'readOnly')
+  const limits = Object.entries({ ...given }).filter(([name]) =>
+    ['ownZoneOnly', 'publishOnly', 'readOnly', 'zone'].includes(name),
+  )
   refuseUndefinedOptions(method, Object.fromEntries(limits))
 }
 
@@ -109,7 +155,8 @@ export interface OperatorMethods<Where extends Place = 'here'> {
   readonly remove: (operator: string) => Promise<void>
   /**
    * Removes an operator, and ends the certificates, join tokens and join rules that it has made. The nodes of these
-   * rules are evicted. The call also works for a week after `remove`.
+   * rules are evicted. The call also works for a week after `remove`. A name also covers what a user of `manager.as`
+   * or an earlier CI job has made under that name.
    */
   readonly revoke: (operator: string) => Promise<OperatorRemoval>
 }

@@ -8,6 +8,8 @@ export interface PublicationAnswer {
   readonly id: string
   /** The publication in the directory of the option `trustPublic`, which the manager serves in place of `stored`. */
   readonly fromDirectory: string | null
+  /** False if the caller may not store a publication. */
+  readonly mayPublish?: boolean
 }
 
 /** The calls of a publisher that `syncPublication` uses. See `PublicationExchange` in `leastwise/trust/node`. */
@@ -17,6 +19,7 @@ export interface PublicationSource {
     options?: { readonly follow?: boolean },
   ) => Promise<'current' | 'foreign' | 'older'>
   readonly publicFiles: () => Promise<ReadonlyMap<string, Uint8Array> | null>
+  readonly beforePublishing?: (check: (() => Promise<unknown>) | null) => void
 }
 
 const method = 'syncPublication'

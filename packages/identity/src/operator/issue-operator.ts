@@ -25,7 +25,7 @@ export const DEFAULT_OPERATOR_LIFETIME_MS: number = 8 * HOUR_MS
  * The maximum lifetime of an operator's certificate: 24 hours. Operators keep their keys on workstations, so a stolen
  * key should expire soon.
  */
-// Limit (Certificates): lifetime of an operator's certificate | 24 hours; 8 hours unless set | `USAGE`
+// Limit (Certificates): lifetime of an operator's certificate | 24 hours, or a node's lifetime if it is read-only; 8 hours unless set | `USAGE`
 export const MAX_OPERATOR_LIFETIME_MS: number = 24 * HOUR_MS
 
 /**
@@ -33,10 +33,12 @@ export const MAX_OPERATOR_LIFETIME_MS: number = 24 * HOUR_MS
  */
 export interface OperatorGrant extends OperatorSubject {
   /**
-   * The lifetime from now in milliseconds, at most {@link MAX_OPERATOR_LIFETIME_MS}. The default is
+   * The lifetime from now in milliseconds, at most `maxLifetimeMs`. The default is
    * {@link DEFAULT_OPERATOR_LIFETIME_MS}.
    */
   readonly lifetimeMs?: number
+  /** The default is {@link MAX_OPERATOR_LIFETIME_MS}. Raise it only for an operator that can change nothing. */
+  readonly maxLifetimeMs?: number
 }
 
 const SECOND_MS = 1000
@@ -51,16 +53,19 @@ const EXTENSIONS: readonly Uint8Array[] = [
 /**
  * Returns the validity period of an operator's certificate that is issued at the time `now`.
  *
- * @throws RangeError if the lifetime is not between one second and {@link MAX_OPERATOR_LIFETIME_MS}.
+ * @throws RangeError if the lifetime is not between one second and `maxLifetimeMs`.
  */
 export function operatorValidity(
-  { lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS }: Pick<OperatorGrant, 'lifetimeMs'>,
+  {
+    lifetimeMs = DEFAULT_OPERATOR_LIFETIME_MS,
+    maxLifetimeMs = MAX_OPERATOR_LIFETIME_MS,
+  }: Pick<OperatorGrant, 'lifetimeMs' | 'maxLifetimeMs'>,
   now: number,
 ): Validity {
   checkNumberType('now', now)
   checkNumberType('lifetimeMs', lifetimeMs)
-  if (!Number.isFinite(now) || !(lifetimeMs >= SECOND_MS && lifetimeMs <= MAX_OPERATOR_LIFETIME_MS))
-    throw new RangeError(`an operator's certificate lives between one second and ${inWords(MAX_OPERATOR_LIFETIME_MS)}`)
+  if (!Number.isFinite(now) || !(lifetimeMs >= SECOND_MS && lifetimeMs <= maxLifetimeMs))
+    throw new RangeError(`an operator's certificate lives between one second and ${inWords(maxLifetimeMs)}`)
   return periodAround(now, lifetimeMs)
 }
 

@@ -10,7 +10,9 @@ export function callerOfUser(user: OperatorRights & { readonly name: string }, r
   const { name } = validateOptions('manager.as', user, {
     name: 'a string',
     zone: 'a string?',
+    ownZoneOnly: 'true or false?',
     readOnly: 'true or false?',
+    publishOnly: 'true or false?',
   })
   refuseUndefinedRights('manager.as', user)
   if (name.length > MAX_OPERATOR_NAME_LENGTH || !/^\P{Cc}+$/u.test(name))

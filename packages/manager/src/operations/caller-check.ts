@@ -6,6 +6,8 @@ export interface Caller {
   readonly by: Actor
   /** Set if the caller is limited to this zone. */
   readonly zone?: string
+  /** False if the manager refuses the caller's publications of signed metadata. */
+  readonly mayPublish?: boolean
   /**
    * Throws if the caller may not call the operation. Runs before each handler, with the validated input. May add the
    * caller's zone to the input.

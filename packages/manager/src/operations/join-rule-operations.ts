@@ -22,13 +22,19 @@ import { buildNodeRemovalCommands } from '../nodes/temporary/departure.ts'
 import { REMOVALS_PER_LOG_ENTRY } from '../nodes/temporary/remove-absent.ts'
 import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { listJobs } from '../state/follow-credentials.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
-import { countJoinRuleNodes, GITHUB_EVENT_CHECK_GENERATION, type JoinRule } from '../state/parts/identity/join-rules.ts'
+import {
+  countJoinRuleNodes,
+  GITHUB_EVENT_CHECK_GENERATION,
+  type JoinRule,
+  rightsOfRule,
+} from '../state/parts/identity/join-rules.ts'
 import { createdByFieldOf } from '../state/parts/identity/makers.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
-import { planMakerRecord } from './rights/made-credentials.ts'
+import { listMadeBy, planMakerRecord } from './rights/made-credentials.ts'
 
 // Limit (Join rules): rules | $ | `USAGE`
 const MAX_JOIN_RULES = 256
@@ -54,11 +60,12 @@ function toJoinRuleAnswer(
   now: number,
   problems: readonly string[] = [],
 ): JoinRuleAnswer {
-  const { keys, checksGitHubEvent: _, ...rule } = stored
+  const { keys, checksGitHubEvent: _, readOnly: _stored, ...rule } = stored
   const openWarning = namesGitHubWorkflow(stored) ? NAMED_WORKFLOW_WARNING : OPEN_RULE_WARNING
   const warnings = [...(admitsJobsOfStrangers(stored) ? [openWarning] : []), ...problems]
   return {
     ...rule,
+    ...rightsOfRule(stored),
     claims: { ...rule.claims },
     ...(rule.labels && { labels: { ...rule.labels } }),
     nodes: countJoinRuleNodes(state.joinRules, rule.name),
@@ -113,6 +120,12 @@ function buildSetJoinRuleCommands({ joinRules }: ClusterState, rule: JoinRule): 
     throw new ClusterError(
       'JOIN_RULE_EXISTS',
       'a rule of this name has another issuer, other claims or another zone; remove it, or choose another name',
+    )
+  // The jobs that have logged in would keep their rights.
+  if (before.ownZoneOnly !== rule.ownZoneOnly || before.publishOnly !== rule.publishOnly)
+    throw new ClusterError(
+      'JOIN_RULE_EXISTS',
+      'a rule of this name gives other rights; remove it, or choose another name',
     )
   // With a later change, the JWT of a node that was already removed would become valid again.
   if (before.reusableJwts !== rule.reusableJwts)
@@ -175,9 +188,15 @@ export function createJoinRuleHandlers(context: OperationContext): readonly Oper
       if (lookUpEntry(joinRules.rules, name) === null && nodes === 0)
         throw new ClusterError('JOIN_RULE_UNKNOWN', 'no join rule has this name; list the rules')
       // The rule is removed first, so that no node joins or renews while later log entries remove the nodes.
-      await store.commit(() => [{ part: 'joinRules', command: { type: 'remove', name } }])
+      let operatorIds: readonly string[] = []
+      await store.commit((state) => {
+        operatorIds = listJobs(state, name).map(({ operatorId }) => operatorId)
+        return [{ part: 'joinRules', command: { type: 'remove', name } }]
+      })
       await removeNodesOfRemovedJoinRules(context)
-      return { name, nodes }
+      const made = listMadeBy(store.state(), { operatorIds, rules: [name] }, now())
+      if (made.credentials.length + made.nodes.length === 0) return { name, nodes }
+      return { name, nodes, left: { tokens: made.credentials.map(({ id }) => id), nodes: made.nodes } }
     }),
   ]
 }

@@ -22,7 +22,12 @@ export const createPublicationHandlers = ({ store, trustPublic }: OperationConte
   defineHandler(readPublication, async () => {
     const fromDirectory = trustPublic === undefined ? null : await encodeDirectory(trustPublic)
     const stored = store.state().publication
-    return { stored, id: idOf(stored), fromDirectory }
+    return {
+      stored,
+      id: idOf(stored),
+      fromDirectory,
+      ...(store.caller.mayPublish === false ? { mayPublish: false } : {}),
+    }
   }),
   defineHandler(storePublication, async ({ publication, replaces }) => {
     checkPublication(publication)

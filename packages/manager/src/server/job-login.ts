@@ -31,8 +31,8 @@ import type { ClusterState } from '../state/cluster-state.ts'
 import { listJobs } from '../state/follow-credentials.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'
-import type { JoinRule } from '../state/parts/identity/join-rules.ts'
-import { jobOf, parseRights } from '../state/parts/identity/rights.ts'
+import { type JoinRule, rightsOfRule } from '../state/parts/identity/join-rules.ts'
+import { jobOf } from '../state/parts/identity/rights.ts'
 
 // Limit (Join rules): lifetime of the identity of a CI job | $ | `OPERATOR_REFUSED`
 const JOB_LIFETIME_MS = 3_600_000
@@ -81,12 +81,13 @@ export function createJobLogin(context: Pick<OperationContext, 'rootSigner'> & R
     const csr = parseCsr(request.csr)
     await store.upToDate()
     const rule = requireJoinRule(store.state(), request.rule, 'operator')
-    const { subject, instance } = await verify(request.jwt, rule)
+    const { subject, instance, run, details } = await verify(request.jwt, rule)
     const name = subject.slice(0, MAX_OPERATOR_NAME_LENGTH)
     const operatorId = findSameJob(store.state(), rule.name, instance) ?? parseNodeId(createId(systemRandom))
     const certificate = await signOperatorRequest(context, csr, { operatorId, lifetimeMs: JOB_LIFETIME_MS })
-    const limit = { operatorId, rights: parseRights(rule), job: { rule: rule.name, instance } }
-    const by = { kind: 'operator', name, id: operatorId, serial: certificate.serial } as const
+    const rights = rightsOfRule(rule)
+    const limit = { operatorId, rights, job: { rule: rule.name, instance, ...run } }
+    const by = { kind: 'operator', name, id: operatorId, serial: certificate.serial, ...run } as const
     const outcome = { isOvertaken: false }
     const after = await store.commit((state) => {
       checkRuleUnchanged(state, rule)
@@ -97,9 +98,12 @@ export function createJobLogin(context: Pick<OperationContext, 'rootSigner'> & R
       const operatorIds = same === undefined ? listJobsToForget(state, rule, now()) : []
       return [
         { part: 'operators', command: { type: 'forget', operatorIds } },
-        ...buildIssueCommands(operatorId, name, certificate, now()),
+        ...buildIssueCommands({ operatorId, name, rights }, certificate, now()),
         { part: 'rights', command: { type: 'operator-limited', ...limit } },
-        buildAuditCommand(by, 'operator/join', now()),
+        // Each command of a job logs in again. Records of all these logins would push the changes out of the trail.
+        ...(same === undefined
+          ? [buildAuditCommand(by, 'operator/join', now(), [{ kind: 'operator', id: operatorId, ...details }])]
+          : []),
       ]
     })
     return outcome.isOvertaken ? await logIn(request) : toIdentityAnswer(after, operatorId, certificate)

@@ -14,7 +14,7 @@ import type { FindResponder } from '../operations/dispatch.ts'
 import { limitCaller } from '../operations/rights/limit-caller.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isCertificateRevoked } from '../state/parts/identity/makers.ts'
-import { rightsOf } from '../state/parts/identity/rights.ts'
+import { jobOf, recordedFingerprintOf, rightsOf } from '../state/parts/identity/rights.ts'
 import type { ClusterStore } from '../state/store.ts'
 import type { JobLogin } from './job-login.ts'
 import { createOperatorPort } from './operator-port.ts'
@@ -50,7 +50,8 @@ export function createOperatorEndpoint(
         'PEER_EXPIRED',
         `the certificate of the operator was valid until ${new Date(operator.notAfter).toISOString()}, and it is ${new Date(now).toISOString()}; get a new one`,
       )
-    activeOperator(() => state.operators)(operator)
+    const fingerprint = recordedFingerprintOf(rightsOf(state.rights, operator.operatorId), operator.fingerprint ?? '')
+    activeOperator(() => state.operators)({ ...operator, fingerprint })
     if (isCertificateRevoked(state.makers, operator.serial))
       throw new IdentityError(
         'PEER_EVICTED',
@@ -65,8 +66,9 @@ export function createOperatorEndpoint(
   }
   const callerOf = (operator: OperatorIdentity): Caller => {
     const { operatorId: id, serial } = operator
+    const { rule: _, instance: _instance, ...run } = jobOf(store.state().rights, id) ?? {}
     const caller: Caller = {
-      by: { kind: 'operator', name: operatorWithId(store.state().operators, id)?.name ?? '', id, serial },
+      by: { kind: 'operator', name: operatorWithId(store.state().operators, id)?.name ?? '', id, serial, ...run },
       judge: (state) => {
         judge(operator, state)
       },

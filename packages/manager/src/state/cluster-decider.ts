@@ -2,6 +2,7 @@ import { valuesOfMap } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import { inspectSecret, SecretsError, secretCatalogue } from '@leastwise/secrets'
+import { addZones } from './add-zones.ts'
 import { STATE_PARTS } from './all-parts.ts'
 import { addTargets } from './audit/add-targets.ts'
 import type {
@@ -244,7 +245,7 @@ export function decideCluster(state: ClusterState, commands: readonly ClusterCom
   const events: ClusterEvent[] = []
   let current = state
   const apply = (command: ClusterCommand): readonly ClusterEvent[] => {
-    const newEvents = decideSingleCommand(current, command)
+    const newEvents = decideSingleCommand(current, addZones(current, command))
     for (const event of newEvents) {
       const after = applyEvent(current, event)
       stateAfterEventCache.set(event, { before: current, after })

@@ -3,4 +3,4 @@
  * reads generation 2. A release increments this number once if it adds a kind of event, or a field that older managers
  * must not ignore.
  */
-export const EVENT_GENERATION = 5
+export const EVENT_GENERATION = 6

@@ -33,6 +33,11 @@ export interface PublicationExchange {
    * compared copy has a later one. Returns `null` if the key for that is missing.
    */
   readonly publicFiles: () => Promise<ReadonlyMap<string, Uint8Array> | null>
+  /**
+   * Sets the function that runs when a change has all its signatures, before the directory gets the change. If the
+   * function rejects, nothing is written.
+   */
+  readonly beforePublishing?: (check: (() => Promise<unknown>) | null) => void
 }
 
 /** What an exchange needs of its publisher. */

@@ -103,6 +103,7 @@ export function workshop(options: PublisherOptions): Workshop {
   /** The new keys of a change are saved only after it is signed. With a forgotten passphrase they would be unencrypted. */
   const unsavedKeys: (() => Promise<void>)[] = []
   const saveWhenSigned = (save: () => Promise<void>): void => void unsavedKeys.push(save)
+  let checkPublishing: (() => Promise<unknown>) | null = null
   const usedVersions = new Map<string, number>()
   const read = async (): Promise<Publication> => {
     const seen = await memory.load()
@@ -126,6 +127,7 @@ export function workshop(options: PublisherOptions): Workshop {
     const signed = await signDraft(draft, desk)
     const facts = factsOf(signed, published)
     const done = facts.roles.every(({ missing }) => missing === 0) ? await complete(signed, desk, freshMs) : []
+    if ('files' in done) await checkPublishing?.()
     for (const save of unsavedKeys.splice(0)) await save()
     if (!('files' in done)) return { draft: signed, facts: { ...facts, roles: [...facts.roles, ...done] } }
     await store(done, published)
@@ -297,6 +299,9 @@ export function workshop(options: PublisherOptions): Workshop {
   const whole = {
     ...publisher,
     ...exchange,
+    beforePublishing: (check: typeof checkPublishing) => {
+      checkPublishing = check
+    },
     ...createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }),
   }
   return { publisher: options.manager === undefined ? whole : withManager(whole, options.manager, warn), publish }

@@ -7,6 +7,7 @@ type WholePublisher = Publisher & Sealer & PublicationExchange
 /** Whether a call publishes, or returns files for a manager. A new call needs an entry, or the compiler refuses it. */
 const NEEDS_MANAGER: Readonly<Record<keyof WholePublisher, boolean>> = {
   addReader: true,
+  beforePublishing: false,
   compare: false,
   countersign: true,
   createKey: false,
@@ -48,5 +49,10 @@ export function withManager(
       return await mine
     }
   const names = (Object.keys(NEEDS_MANAGER) as (keyof WholePublisher)[]).filter((name) => NEEDS_MANAGER[name])
-  return { ...publisher, ...Object.fromEntries(names.map((name) => [name, synced(publisher[name])])) }
+  return {
+    ...publisher,
+    ...Object.fromEntries(
+      names.map((name) => [name, synced(publisher[name] as (...given: never[]) => Promise<unknown>)]),
+    ),
+  }
 }

@@ -51,15 +51,18 @@ export const OWNER_IDENTIFYING_CLAIMS: readonly string[] = [
 
 const usageError = (message: string): ClusterError => new ClusterError('USAGE', message)
 
-function operatorFieldsOf(rule: NewJoinRule): Pick<JoinRule, 'operator' | 'readOnly'> {
+function operatorFieldsOf(rule: NewJoinRule): Partial<JoinRule> {
   if (rule.operator !== true) {
     if (rule.readOnly === true) throw usageError('only operators can be read-only; add --operator or operator')
+    if (rule.ownZoneOnly === true || rule.publishOnly === true)
+      throw usageError('only operators have this limit; add --operator or operator')
     return {}
   }
-  if (hasAllRights(rule))
+  const rights = parseRights(rule)
+  if (hasAllRights(rights))
     throw usageError('a rule never gives all rights; give its operators a zone, or make them read-only')
   if (parseNodeLabels(rule.labels) !== undefined) throw usageError('an operator has no labels; leave them out')
-  return { operator: true, ...parseRights(rule) }
+  return { operator: true, ...rights, ...(rights.ownZoneOnly && { readOnly: true }) }
 }
 
 function checkIssuer({ issuer, keys }: NewJoinRule): void {

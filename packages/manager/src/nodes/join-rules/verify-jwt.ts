@@ -9,6 +9,7 @@ import {
 } from '@leastwise/peer'
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from 'jose'
 import { type JoinRule, MAX_ISSUER_CLOCK_AHEAD_MS, MAX_JWT_LIFETIME_MS } from '../../state/parts/identity/join-rules.ts'
+import type { JobRun } from '../../state/parts/identity/rights.ts'
 import { checkGitHubEvent } from './github-events.ts'
 import { createJwtKeyResolver } from './issuer-keys.ts'
 import { checkClaims, describeDifference } from './match-claims.ts'
@@ -26,7 +27,32 @@ export interface VerifiedJwt {
   /** The name of the pod, for the audit trail. */
   readonly pod?: string
   readonly issuedAt: number
+  /** For each audit record of a CI job. */
+  readonly run: JobRun
+  /** For the audit record of a job's login. */
+  readonly details: Readonly<Record<string, string>>
 }
+
+/** The claims of GitHub, GitLab and Buildkite that say which run has got a JWT, and who has started the run. */
+const RUN_CLAIMS = { run: ['run_id', 'build_number', 'pipeline_id'], actor: ['actor', 'user_login'] }
+const DETAIL_CLAIMS = {
+  attempt: ['run_attempt'],
+  job: ['job_id'],
+  workflow: ['workflow_ref', 'ci_config_ref_uri'],
+  commit: ['sha', 'build_commit'],
+}
+const RECORDED_CLAIM_PATTERN = /^\P{C}{1,256}$/u
+
+/** Gives each name the value of the first of its claims that the JWT has. */
+const pickClaims = (payload: JWTPayload, claims: Readonly<Record<string, readonly string[]>>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(claims).flatMap(([name, known]) => {
+      const value = known
+        .map((claim) => payload[claim])
+        .find((one) => typeof one === 'string' || typeof one === 'number')
+      return value !== undefined && RECORDED_CLAIM_PATTERN.test(String(value)) ? [[name, String(value)]] : []
+    }),
+  )
 
 /** A JWT of Azure lasts 24 hours, and its `iat` is 5 minutes in the past. */
 // Limit (Join rules): further lifetime of a JWT, if the rule has `reusableJwts` | $ | `JOIN_JWT_REJECTED`
@@ -124,6 +150,8 @@ export function createJwtVerifier(now: () => number) {
       throw new JoinRefusal('malformed', 'the JWT has no valid claim sub')
     checkClaims(payload, rule.claims)
     checkGitHubEvent(rule, payload['event_name'])
-    return { subject, issuedAt, ...identifyJoinInstance(jwt, payload, subject) }
+    const instance = identifyJoinInstance(jwt, payload, subject)
+    const run = { ...(instance.pod === undefined ? {} : { run: instance.pod }), ...pickClaims(payload, RUN_CLAIMS) }
+    return { subject, issuedAt, ...instance, run, details: pickClaims(payload, DETAIL_CLAIMS) }
   }
 }

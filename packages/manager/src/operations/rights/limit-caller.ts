@@ -1,4 +1,12 @@
-import { type AnyOperation, ClusterError, findBlastRadius, type OperatorRights, readTaskCa } from '@leastwise/contract'
+import {
+  type AnyOperation,
+  ClusterError,
+  findBlastRadius,
+  type OperatorRights,
+  readPublication,
+  readTaskCa,
+  storePublication,
+} from '@leastwise/contract'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { hasAllRights } from '../../state/parts/identity/rights.ts'
 import type { Caller } from '../caller-check.ts'
@@ -12,14 +20,20 @@ const wouldWrite = (state: ClusterState, operation: AnyOperation, input: { reado
 /** Adds the checks of these rights to a caller: one before each operation, and one inside each commit. */
 export function limitCaller(caller: Caller, rights: OperatorRights, readState: () => ClusterState): Caller {
   if (hasAllRights(rights)) return caller
-  const { zone } = rights
-  const who = zone === undefined ? 'a read-only operator' : `an operator of the zone ${zone}`
+  const { zone, publishOnly = false } = rights
+  const who =
+    zone === undefined ? `a ${publishOnly ? 'publish-only' : 'read-only'} operator` : `an operator of the zone ${zone}`
   const refusal = (what: string): ClusterError =>
     new ClusterError('NOT_ALLOWED', `${who} may not ${what}; ask an operator with all rights`)
   return {
     ...caller,
     ...(zone === undefined ? {} : { zone }),
+    mayPublish: publishOnly,
     admit(operation, input) {
+      if (publishOnly) {
+        if (operation === readPublication || operation === storePublication) return
+        throw refusal(`call ${operation.path}`)
+      }
       const state = readState()
       if (wouldWrite(state, operation, input))
         throw refusal(`change the cluster, as this call of ${operation.path} would`)
@@ -31,7 +45,7 @@ export function limitCaller(caller: Caller, rights: OperatorRights, readState: (
     },
     judge(state, commands) {
       caller.judge?.(state, commands)
-      if (commands.length === 0) return
+      if (commands.every(({ part }) => publishOnly && part === 'publication')) return
       if (zone === undefined) throw refusal('change anything')
       if (!staysInZone({ state, zone }, commands))
         throw refusal('use or change what does not belong to this zone alone')

@@ -4,19 +4,24 @@ import { listOperators, type OperatorRecord, operatorWithId } from '@leastwise/i
 import { listTokens } from '@leastwise/tokens'
 import { findManagerWithOlderGeneration } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { countJoinRuleNodes } from '../../state/parts/identity/join-rules.ts'
 import { isCertificateRevoked, type MakerRecord, makerOf } from '../../state/parts/identity/makers.ts'
 import { jobOf, RIGHTS_GENERATION } from '../../state/parts/identity/rights.ts'
 import type { Caller } from '../caller-check.ts'
 
 type Credential = OperatorRemoval['credentials'][number]
 
-/** Returns the ids of the operators that may hold the caller's key. */
-function listOperatorsBehind({ makers, rights }: ClusterState, { by }: Caller): readonly string[] {
-  if (by.kind !== 'operator') return []
+// Limit (Members): names in the chain of a credential's makers | $ | the most distant ones are left out
+const MAX_MAKER_NAMES = 64
+
+/** Returns the record of the caller's certificate or join rule. Its makers may hold the caller's key. */
+function findMakerOfCaller({ makers, rights }: ClusterState, { by }: Caller): MakerRecord | null {
+  if (by.kind !== 'operator') return null
   const rule = jobOf(rights, by.id)?.rule
-  const maker = rule === undefined ? makerOf(makers, 'certificate', by.serial) : makerOf(makers, 'join-rule', rule)
-  return [by.id, ...(maker?.operatorIds ?? [])]
+  return rule === undefined ? makerOf(makers, 'certificate', by.serial) : makerOf(makers, 'join-rule', rule)
 }
+
+const namesOf = ({ by, names = [] }: MakerRecord): readonly string[] => [by, ...names]
 
 /** Returns a plan that records the caller as the maker of a credential. */
 export function planMakerRecord(
@@ -27,17 +32,23 @@ export function planMakerRecord(
   const by = 'name' in caller.by ? caller.by.name : undefined
   if (by === undefined) return () => []
   const { zone } = caller
+  const own = caller.by.kind === 'operator' ? [caller.by.id] : []
   return (state) => {
     // Operators with all rights must keep working beside an older manager. For a zone, the record is a guard.
     if (zone === undefined && findManagerWithOlderGeneration(state, RIGHTS_GENERATION) !== null) return []
     // A rule that is replaced keeps its earlier makers.
-    const ids = new Set([
-      ...listOperatorsBehind(state, caller),
-      ...(makerOf(state.makers, kind, id)?.operatorIds ?? []),
-    ])
-    const operatorIds = [...ids].filter((one) => operatorWithId(state.operators, one) !== null)
-    const record: MakerRecord = { type: 'maker-recorded', kind, id, by, operatorIds }
-    return [{ part: 'makers', command: zone === undefined ? record : { ...record, zone } }]
+    const earlier = [findMakerOfCaller(state, caller), makerOf(state.makers, kind, id)].filter((one) => one !== null)
+    const ids = new Set([...own, ...earlier.flatMap((one) => one.operatorIds)])
+    const names = [...new Set(earlier.flatMap(namesOf))].filter((one) => one !== by).slice(0, MAX_MAKER_NAMES)
+    const rule = jobOf(state.rights, own[0] ?? '')?.rule
+    const record: MakerRecord = {
+      ...{ type: 'maker-recorded', kind, id, by },
+      operatorIds: [...ids].filter((one) => operatorWithId(state.operators, one) !== null),
+      ...(names.length === 0 ? {} : { names }),
+      ...(rule === undefined ? {} : { rule }),
+      ...(zone === undefined ? {} : { zone }),
+    }
+    return [{ part: 'makers', command: record }]
   }
 }
 
@@ -50,10 +61,17 @@ export const listValidCertificates = (
     ({ serial, notAfter }) => eviction === null && notAfter > now && !isCertificateRevoked(makers, serial),
   )
 
-/** Returns what removed operators have made and what still works. */
+/** Somebody who makes credentials. A credential fits if one of the members fits. */
+export interface Maker {
+  readonly operatorIds?: readonly string[]
+  readonly names?: readonly string[]
+  readonly rules?: readonly string[]
+}
+
+/** Returns what somebody has made and what still works. */
 export function listMadeBy(
   state: ClusterState,
-  operatorIds: readonly string[],
+  { operatorIds = [], names = [], rules = [] }: Maker,
   now: number,
 ): Pick<OperatorRemoval, 'credentials' | 'nodes'> {
   const working: readonly Credential[] = [
@@ -64,13 +82,19 @@ export function listMadeBy(
         operator: one.name,
       })),
     ),
-    ...[...valuesOfMap(state.joinRules.rules)].map(({ name }) => ({ kind: 'join-rule' as const, id: name })),
+    ...[...valuesOfMap(state.joinRules.rules)].map(({ name }) => {
+      const nodes = countJoinRuleNodes(state.joinRules, name)
+      return { kind: 'join-rule' as const, id: name, ...(nodes === 0 ? {} : { nodes }) }
+    }),
     ...listTokens(state.tokens, now).flatMap((token) =>
       token.state === 'live' ? { kind: 'token' as const, id: token.id } : [],
     ),
   ]
   const isMade = (maker: MakerRecord | null): boolean =>
-    maker?.operatorIds.some((id) => operatorIds.includes(id)) === true
+    maker !== null &&
+    (maker.operatorIds.some((id) => operatorIds.includes(id)) ||
+      namesOf(maker).some((name) => names.includes(name)) ||
+      rules.includes(maker.rule ?? ''))
   return {
     credentials: working.filter(({ kind, id }) => isMade(makerOf(state.makers, kind, id))),
     nodes: [...valuesOfMap(state.makers)].flatMap((one) => (one.kind === 'node' && isMade(one) ? one.id : [])).sort(),

@@ -1,4 +1,4 @@
-import type { OperatorIdentityAnswer } from '@leastwise/contract'
+import type { OperatorIdentityAnswer, OperatorRights } from '@leastwise/contract'
 import {
   type Certificate,
   type Csr,
@@ -14,13 +14,13 @@ import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import { openCurrentIssuer, systemCrypto } from '../../ca/root/local-issuer.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { rightsOf } from '../../state/parts/identity/rights.ts'
+import { recordedFingerprintOf, rightsOf } from '../../state/parts/identity/rights.ts'
 import type { SharedContext } from '../operation-context.ts'
 
 export async function signOperatorRequest(
   { store, rootSigner, now: readClock }: Pick<SharedContext, 'now' | 'rootSigner' | 'store'>,
   csr: Csr,
-  terms: { readonly operatorId: NodeId; readonly lifetimeMs: number },
+  terms: { readonly operatorId: NodeId; readonly lifetimeMs: number; readonly maxLifetimeMs?: number },
 ): Promise<Certificate> {
   const [founded, now] = [requireFoundedAuthority(store.state()), readClock()]
   const grant = { ...terms, clusterId: parseClusterId(founded.clusterId) }
@@ -36,13 +36,12 @@ export async function signOperatorRequest(
 
 /** Returns the commands that admit an operator if it is new, and record its certificate. */
 export function buildIssueCommands(
-  operatorId: NodeId,
-  name: string,
+  { operatorId, name, rights }: { readonly operatorId: NodeId; readonly name: string; readonly rights: OperatorRights },
   certificate: Certificate,
   now: number,
 ): readonly ClusterCommand[] {
   const { serial, notAfter } = certificate
-  const fingerprint = certificateFingerprint(certificate)
+  const fingerprint = recordedFingerprintOf(rights, certificateFingerprint(certificate))
   return [
     { part: 'operators', command: { type: 'prune', now } },
     { part: 'operators', command: { type: 'admit', operatorId, name, now } },

@@ -6,7 +6,15 @@ import { findExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { ClusterCommand, CommandsByPart, StatePartCommand, StatePartName } from '../../state/cluster-state.ts'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask, hasTaskEnded } from '../../state/parts/task-list.ts'
-import { isLimitedToZone, ownsNode, ownsService, ownsTask, ownsWork, type ZoneView } from './zone-contents.ts'
+import {
+  isLimitedToZone,
+  ownsGrant,
+  ownsNode,
+  ownsService,
+  ownsTask,
+  ownsWork,
+  type ZoneView,
+} from '../../state/zone-contents.ts'
 
 interface CommitView extends ZoneView {
   /** The ids of the secrets that the commit creates. Each of those commands is checked by itself. */
@@ -19,7 +27,7 @@ const ownsSecretId = (view: CommitView, id: string): boolean =>
 function mayRemoveTask(view: ZoneView, id: string): boolean {
   const task = findTask(view.state.tasks, id)
   if (task === null) return false
-  if (!hasTaskEnded(task)) return ownsTask(view, task)
+  if (!hasTaskEnded(task) || task.ownerZone === view.zone) return ownsTask(view, task)
   // The node and the secrets of an ended task may have been removed.
   const service = task.slot === undefined ? null : findService(view.state.services, task.service ?? '')
   if (service !== null) return ownsService(view, service.name)
@@ -70,7 +78,7 @@ const RULES: { readonly [Part in StatePartName]?: (view: CommitView, command: Co
   },
   services: (view, command) =>
     command.type === 'service-set'
-      ? ownsService(view, command.service.name) && ownsWork(view, command.service.current.work)
+      ? ownsService(view, command.service.name) && ownsWork(view, command.service.name, command.service.current.work)
       : command.type === 'service-removed' && ownsService(view, command.name),
   volumes: (view, { type, service, nodeId }) =>
     type === 'volume-forgotten' &&
@@ -78,10 +86,7 @@ const RULES: { readonly [Part in StatePartName]?: (view: CommitView, command: Co
     (ownsNode(view, nodeId) || nodeOf(view.state.membership, nodeId) === null),
   restoreChecks: (view, { subject }) =>
     subject.startsWith('service ') && ownsService(view, subject.slice('service '.length)),
-  identityGrants(view, command) {
-    const { service, zone } = command.type === 'grant' ? command.grant : command
-    return zone === view.zone && ownsService(view, service)
-  },
+  identityGrants: (view, command) => ownsGrant(view, command.type === 'grant' ? command.grant : command),
   // The first task with an identity creates the keys.
   taskKeys: ({ state }, { type }) => type !== 'set-issuer' && state.taskKeys.sequence === 0,
   tokens: ({ state, zone }, command) =>

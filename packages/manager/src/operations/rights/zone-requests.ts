@@ -10,13 +10,22 @@ import {
   runTaskToCompletion,
   type TaskRequest,
 } from '@leastwise/contract'
+import { findNode } from '../../nodes/find-node.ts'
 import { parseRequestedRestrictions } from '../../secrets/create-secret.ts'
 import { parseExternalSecretReference } from '../../secrets/sources/sourced-reference.ts'
+import { findTaskByKey } from '../../state/parts/task-list.ts'
+import {
+  findSecretOrNull,
+  ownsNode,
+  ownsSecret,
+  ownsService,
+  ownsTask,
+  type ZoneView,
+} from '../../state/zone-contents.ts'
 import { findTaskByPrefix } from '../../tasks/find-task.ts'
-import { findSecretOrNull, ownsSecret, ownsService, ownsTask, type ZoneView } from './zone-contents.ts'
 
 /** The fields that the operations for a zone have in common. */
-interface ZoneRequest extends Pick<TaskRequest, 'nodeId' | 'secrets'> {
+interface ZoneRequest extends Pick<TaskRequest, 'key' | 'nodeId' | 'secrets'> {
   zone?: string | readonly string[]
   readonly from?: string
   readonly id?: string
@@ -41,6 +50,14 @@ export function addZone(zone: string, operation: AnyOperation, request: ZoneRequ
   if (TAKES_ZONE_OF_CALLER.includes(operation) && request.nodeId === undefined) request.zone ??= zone
 }
 
+/** A key gives the task only for the same request, and so confirms a guess of the task's variables. */
+function mayGuessTask(view: ZoneView, { key, nodeId }: ZoneRequest): boolean {
+  if (key === undefined || nodeId === undefined) return false
+  const holder = findTaskByKey(view.state.tasks, key)
+  if (holder === null) return !ownsNode(view, findNode(view.state, nodeId, { role: 'worker' }).nodeId)
+  return holder.ownerZone !== view.zone && !ownsNode(view, holder.nodeId)
+}
+
 /**
  * Returns why a request leaves the zone, or null. The check of the commit comes too late for some requests: they read a
  * source, return output, or show by their answer that a guessed value is the stored one.
@@ -59,6 +76,7 @@ export function findWayOut(view: ZoneView, operation: AnyOperation, request: Zon
   if (foreign !== undefined) return `use or change the secret ${foreign}, which is not limited to this zone alone`
   if (operation.path.startsWith('service/') && !ownsService(view, name))
     return `use the service ${name}, which has nodes, secrets or volumes outside this zone`
+  if (mayGuessTask(view, request)) return 'read the output or use the key of a task outside this zone'
   if (operation === readTaskOutput && !ownsTask(view, findTaskByPrefix(view.state.tasks, id)))
     return 'read the output of this task, whose node, service or secrets are not in this zone'
   return null

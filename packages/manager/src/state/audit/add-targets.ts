@@ -1,6 +1,7 @@
 import type { AuditTarget } from '@leastwise/contract'
 import type { ClusterEvent } from '../cluster-state.ts'
 import type { AuditCommand } from '../parts/audit-trail.ts'
+import { zoneOfRecord } from './record-zone.ts'
 import { type StatesAround, targetOf } from './targets.ts'
 
 // Limit (Audit trail): targets of one record | $ | `omitted` counts the others
@@ -24,6 +25,8 @@ export function addTargets(command: AuditCommand, events: readonly ClusterEvent[
   command.targets.forEach(add)
   for (const event of events) if (event.part !== 'tokens-kept') add(targetOf(event, states))
   const targets = [...byItem.values()]
-  if (targets.length <= MAX_TARGETS) return { ...command, targets }
-  return { ...command, targets: targets.slice(0, MAX_TARGETS), omitted: targets.length - MAX_TARGETS }
+  const zone = zoneOfRecord(targets, [states.before, states.after])
+  const record = zone === undefined ? command : { ...command, zone }
+  if (targets.length <= MAX_TARGETS) return { ...record, targets }
+  return { ...record, targets: targets.slice(0, MAX_TARGETS), omitted: targets.length - MAX_TARGETS }
 }

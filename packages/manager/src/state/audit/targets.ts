@@ -1,12 +1,14 @@
-import type { AuditTarget } from '@leastwise/contract'
+import type { AuditTarget, OperatorRights, TaskIdentity } from '@leastwise/contract'
 import { operatorWithId } from '@leastwise/identity'
 import { inspectSecret } from '@leastwise/secrets'
-import type { EventsByPart, StatePartEvent, StatePartName, StatesByPart } from '../cluster-state.ts'
+import type { ClusterState, EventsByPart, StatePartEvent, StatePartName } from '../cluster-state.ts'
+import { rightsOfRule } from '../parts/identity/join-rules.ts'
+import type { ServiceDefinition } from '../parts/service-list.ts'
 
 /** The states around a change. A removed item is only in the first, and a new item only in the second. */
 export interface StatesAround {
-  readonly before: StatesByPart
-  readonly after: StatesByPart
+  readonly before: ClusterState
+  readonly after: ClusterState
 }
 
 /** Returns null for an event that only cleans up, or only follows from another event of its commit. */
@@ -30,6 +32,28 @@ const setting = (name: string, value: number | string | null): AuditTarget => ({
   kind: 'setting',
   name,
   value: value ?? undefined,
+})
+const formatLimit = ({ ownZoneOnly, publishOnly, readOnly }: OperatorRights): string | undefined => {
+  if (publishOnly === true) return 'publish-only'
+  if (ownZoneOnly === true) return 'own-zone-only'
+  return readOnly === true ? 'read-only' : undefined
+}
+const formatTime = (at: number | null | undefined): string | undefined =>
+  at === undefined ? undefined : at === null ? 'never' : new Date(at).toISOString()
+const formatAudiences = (identity: TaskIdentity | undefined): string | undefined =>
+  identity?.jwt === undefined ? undefined : Object.values(identity.jwt).join(',')
+
+const service = ({ name, replicas, current: { number, work } }: ServiceDefinition): AuditTarget => ({
+  kind: 'service',
+  name,
+  revision: number,
+  replicas,
+  zone: work.zone,
+  node: work.nodeId,
+  image: work.image,
+  handler: work.handler,
+  secrets: formatNames(work.references.map(({ from, source }) => ({ name: from ?? source }))),
+  audiences: formatAudiences(work.identity),
 })
 const none = (): null => null
 
@@ -56,13 +80,33 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
   tasks: (event) => {
     if (event.type === 'history-set') return setting('taskHistory', event.limit)
     if (event.type !== 'task-created') return 'id' in event ? { kind: 'task', id: event.id } : null
-    const { id, nodeId, service, image, handler, secrets } = event.task
-    return { kind: 'task', id, node: nodeId, service, image, handler, secrets: formatNames(secrets) }
+    const { id, nodeId, service, image, handler, secrets, identity } = event.task
+    return {
+      kind: 'task',
+      id,
+      node: nodeId,
+      service,
+      image,
+      handler,
+      secrets: formatNames(secrets),
+      audiences: formatAudiences(identity),
+    }
   },
-  services: (event) => ({ kind: 'service', name: 'service' in event ? event.service.name : event.name }),
+  services: (event) => ('service' in event ? service(event.service) : { kind: 'service', name: event.name }),
   volumes: (event) => ({ kind: 'volume', name: event.service, node: event.nodeId }),
   tokens: (event) => {
-    if (event.type === 'token-minted') return { kind: 'token', id: event.id, role: event.role, zone: event.zone }
+    if (event.type === 'token-minted') {
+      const { id, role, zone, expiresAt, maxUses, removeAfterMs } = event
+      return {
+        kind: 'token',
+        id,
+        role,
+        zone,
+        expires: formatTime(expiresAt),
+        uses: maxUses ?? 'unlimited',
+        removeAfterMs,
+      }
+    }
     if (event.type === 'tokens-retired') return { kind: 'tokens', name: event.role }
     return event.type === 'token-revoked' ? { kind: 'token', id: event.id } : null
   },
@@ -71,8 +115,19 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
     if (event.type === 'rule-node-joined')
       return { ...node(event.node), rule: event.node.rule, subject: event.node.subject }
     if (event.type !== 'join-rule-set') return null
-    const { name, zone, issuer, claims, operator } = event.rule
-    return { kind: 'join-rule', name, zone, issuer, claims: formatPairs(claims), role: operator && 'operator' }
+    const { name, zone, issuer, claims, operator, maxNodes, labels } = event.rule
+    const rights = formatLimit(rightsOfRule(event.rule))
+    return {
+      kind: 'join-rule',
+      name,
+      zone,
+      issuer,
+      claims: formatPairs(claims),
+      role: operator && 'operator',
+      rights,
+      maxNodes,
+      labels: labels && formatPairs(labels),
+    }
   },
   membership: (event) => {
     if (event.type === 'node-admitted')
@@ -93,13 +148,14 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
       id,
       name: operatorWithId(after.operators, id)?.name,
       serial: 'serial' in event ? event.serial : undefined,
+      expires: 'notAfter' in event ? formatTime(event.notAfter) : undefined,
     }
   },
-  rights: ({ operatorId: id, rights: { zone, readOnly }, job }) => ({
+  rights: ({ operatorId: id, rights, job }) => ({
     kind: 'operator',
     id,
-    zone,
-    rights: readOnly === true ? 'read-only' : undefined,
+    zone: rights.zone,
+    rights: formatLimit(rights),
     rule: job?.rule,
   }),
   makers: ({ id, isRevoked }) => (isRevoked ? { kind: 'certificate', id } : null),
@@ -109,8 +165,9 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
   spiffe: (event) => setting('trustDomain', event.trustDomain),
   taskKeys: (event) => (event.type === 'issuer-set' ? setting('issuer', event.issuer) : { kind: 'task-keys' }),
   identityGrants: (event) => {
-    const grant = 'grant' in event ? event.grant : event
-    return 'zone' in grant ? { kind: 'identity', name: grant.service, zone: grant.zone } : null
+    if (!('grant' in event)) return 'zone' in event ? { kind: 'identity', name: event.service, zone: event.zone } : null
+    const { service: name, zone, audiences, lifetimeMs } = event.grant
+    return { kind: 'identity', name, zone, audiences: audiences.join(',') || undefined, lifetimeMs }
   },
   networkKeys: () => ({ kind: 'network-keys' }),
   publication: () => ({ kind: 'publication' }),

@@ -32,7 +32,16 @@ export type TaskCommand =
   | ({ readonly type: 'run'; readonly now: number } & TaskDefinition &
       Pick<
         TaskRecord,
-        'copyFacts' | 'id' | 'imageDigest' | 'isPreparation' | 'key' | 'nodeId' | 'secrets' | 'service' | 'slot'
+        | 'copyFacts'
+        | 'id'
+        | 'imageDigest'
+        | 'isPreparation'
+        | 'key'
+        | 'nodeId'
+        | 'ownerZone'
+        | 'secrets'
+        | 'service'
+        | 'slot'
       >)
   | ({ readonly type: 'report'; readonly nodeId: string; readonly now: number } & TaskReport)
   /**

@@ -20,6 +20,8 @@ export interface ServiceTaskTemplate extends TaskDefinition {
 export interface ServiceRevision {
   readonly number: number
   readonly work: ServiceTaskTemplate
+  /** The zone of the worker that `work` names. */
+  readonly nodeZone?: string
   /** The ids of the cluster's secrets that this revision references. */
   readonly secretIds: readonly string[]
   /**

@@ -37,6 +37,8 @@ export interface TaskIdempotencyKey {
 export interface TaskRecord {
   readonly id: string
   readonly nodeId: string
+  /** Set if the task's worker, secrets and service belonged to this zone when the task was created. */
+  readonly ownerZone?: string
   readonly command: readonly string[]
   /** The input for a node's handler, as a JSON string. A task with a spec has no command. */
   readonly spec?: string

@@ -24,6 +24,8 @@ interface ServiceVolumes {
   readonly nodeIds: readonly string[]
   /** The details by node id. Data that release 0.4 has recorded has none. */
   readonly details: ReadonlyMap<string, VolumeDetails>
+  /** The zones by node id. Data that release 0.5 has recorded has none. */
+  readonly zones: ReadonlyMap<string, string | undefined>
 }
 
 /**
@@ -34,7 +36,7 @@ export type VolumeList = ImmutableMap<ServiceVolumes>
 
 /** A command is stored unchanged as its event. */
 export type VolumeEvent =
-  | { readonly type: 'volume-added'; readonly service: string; readonly nodeId: string }
+  | { readonly type: 'volume-added'; readonly service: string; readonly nodeId: string; readonly zone?: string }
   | {
       readonly type: 'volume-described'
       readonly service: string
@@ -53,6 +55,9 @@ export const listVolumeNodeIds = (volumes: VolumeList, service: string): readonl
 
 export const findVolumeDetails = (volumes: VolumeList, service: string, nodeId: string): VolumeDetails | undefined =>
   lookUpEntry(volumes, service)?.details.get(nodeId)
+
+export const findVolumeZone = (volumes: VolumeList, service: string, nodeId: string): string | undefined =>
+  lookUpEntry(volumes, service)?.zones.get(nodeId)
 
 const sizeOfDetails = (details: VolumeDetails | undefined): number =>
   details === undefined ? 0 : VOLUME_SIZE_BYTES + jsonByteLength(details)
@@ -73,14 +78,20 @@ export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> =
     const details = new Map(lookUpEntry(volumes, service)?.details)
     if (type === 'volume-described') details.set(nodeId, event.details)
     else details.delete(nodeId)
+    const zones = new Map(lookUpEntry(volumes, service)?.zones)
+    if (type === 'volume-added') zones.set(nodeId, event.zone)
+    if (type === 'volume-forgotten') zones.delete(nodeId)
     return nodeIds.length === 0
       ? withoutEntry(volumes, service)
-      : withEntry(volumes, service, { service, nodeIds, details })
+      : withEntry(volumes, service, { service, nodeIds, details, zones })
   },
 
   *history(volumes) {
-    for (const { service, nodeIds, details: all } of valuesOfMap(volumes)) {
-      for (const nodeId of nodeIds) yield { type: 'volume-added', service, nodeId }
+    for (const { service, nodeIds, details: all, zones } of valuesOfMap(volumes)) {
+      for (const nodeId of nodeIds) {
+        const zone = zones.get(nodeId)
+        yield { type: 'volume-added', service, nodeId, ...(zone === undefined ? {} : { zone }) }
+      }
       for (const [nodeId, details] of all) yield { type: 'volume-described', service, nodeId, details }
     }
   },

@@ -14,6 +14,8 @@ import type { IdentityUsePeriod } from './past-identities.ts'
 export interface StoredIdentityGrant extends IdentityGrant {
   readonly audiences: readonly string[]
   readonly createdAt: number
+  /** Set if the service belonged to the zone, or its name was free, when the grant was made. */
+  readonly isOwned?: true
 }
 
 type GrantName = Pick<IdentityGrant, 'service' | 'zone'>

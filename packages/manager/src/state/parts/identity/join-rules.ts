@@ -9,16 +9,14 @@ import {
 import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import { describeReachOfNewWorker, describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
-import { RIGHTS_GENERATION } from './rights.ts'
+import { generationOfRights, parseRights, type StoredRights } from './rights.ts'
 
-export interface JoinRule {
+export interface JoinRule extends StoredRights {
   readonly name: string
   readonly issuer: string
   readonly claims: Readonly<Record<string, string>>
-  readonly zone?: string
-  /** Set if the rule admits operators, and no nodes. Their rights are `zone` or `readOnly`. */
+  /** Set if the rule admits operators, and no nodes. `rightsOfRule` gives their rights. */
   readonly operator?: true
-  readonly readOnly?: true
   readonly labels?: NodeLabels
   readonly maxNodes: number
   /** A JWK Set as JSON. */
@@ -31,6 +29,10 @@ export interface JoinRule {
   readonly reusableJwts?: true
   readonly createdAt: number
 }
+
+/** A stored rule with `ownZoneOnly` also has `readOnly`. Release 0.5 refuses the jobs of a read-only rule with a zone. */
+export const rightsOfRule = (rule: JoinRule): StoredRights =>
+  parseRights(rule.ownZoneOnly ? { ...rule, readOnly: false } : rule)
 
 /** A node that has joined through a join rule. */
 export interface JoinRuleNode {
@@ -226,7 +228,7 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
   *readers({ rules }, question) {
     for (const rule of valuesOfMap(rules)) {
       const reach = rule.operator
-        ? describeReachOfOperator(question, rule)
+        ? describeReachOfOperator(question, rightsOfRule(rule))
         : describeReachOfNewWorker(question, rule.zone)
       const holder = `the holder of a matching JWT of ${rule.issuer}${rule.operator ? ' becomes an operator;' : ''}`
       if (reach !== null) yield { kind: 'join-rule', id: rule.name, why: `${holder} ${reach}` }
@@ -270,7 +272,7 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
       generation: ({ rule }) =>
         Math.max(
           rule.checksGitHubEvent ? GITHUB_EVENT_CHECK_GENERATION : JOIN_RULES_GENERATION,
-          rule.operator ? RIGHTS_GENERATION : 1,
+          rule.operator ? generationOfRights(rule) : 1,
           rule.reusableJwts ? REUSABLE_JWTS_GENERATION : 1,
           rule.labels ? NODE_LABELS_GENERATION : 1,
         ),

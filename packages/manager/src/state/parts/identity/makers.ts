@@ -20,6 +20,10 @@ export interface MakerRecord {
   readonly by: string
   /** The maker, and the operators that have made the maker's own certificate or rule, directly or not. */
   readonly operatorIds: readonly string[]
+  /** The names of the other makers in that chain. A name outlasts the record of an operator, and a user has no id. */
+  readonly names?: readonly string[]
+  /** Set if the maker was a CI job of this join rule. */
+  readonly rule?: string
   /** Set if the maker was limited to this zone. */
   readonly zone?: string
   /** Set for a certificate that `operator rm --revoke` has ended. */

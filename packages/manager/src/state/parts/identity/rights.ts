@@ -1,7 +1,14 @@
+import { createHash } from 'node:crypto'
 import { emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap, withEntry } from '@leastwise/base'
 import { ClusterError, type OperatorRights } from '@leastwise/contract'
 import { parseZone } from '@leastwise/identity'
 import type { StatePart } from '../../state-part.ts'
+
+/** What a platform's JWT says about a job, for the audit trail. */
+export interface JobRun {
+  readonly run?: string
+  readonly actor?: string
+}
 
 /** The limit of one operator. It is stored in the entry that admits the operator, and never changes. */
 export interface OperatorLimited {
@@ -9,7 +16,7 @@ export interface OperatorLimited {
   readonly operatorId: string
   readonly rights: OperatorRights
   /** For a CI job: its join rule, and the hash that identifies its JWT or its pod. */
-  readonly job?: { readonly rule: string; readonly instance: string }
+  readonly job?: { readonly rule: string; readonly instance: string } & JobRun
 }
 
 export type OperatorLimits = ImmutableMap<OperatorLimited>
@@ -17,20 +24,51 @@ export type OperatorLimits = ImmutableMap<OperatorLimited>
 /** An older manager would give all rights to every operator. */
 export const RIGHTS_GENERATION = 5
 
+/** An older manager would ignore `ownZoneOnly` and `publishOnly`. */
+export const generationOfRights = ({ ownZoneOnly, publishOnly }: OperatorRights): number =>
+  ownZoneOnly === true || publishOnly === true ? 6 : RIGHTS_GENERATION
+
 export const rightsOf = (limits: OperatorLimits, operatorId: string): OperatorRights =>
   lookUpEntry(limits, operatorId)?.rights ?? {}
 
 export const jobOf = (limits: OperatorLimits, operatorId: string): OperatorLimited['job'] =>
   lookUpEntry(limits, operatorId)?.job
 
-export const hasAllRights = ({ zone, readOnly }: OperatorRights): boolean => zone === undefined && readOnly !== true
+export const hasAllRights = ({ zone, readOnly, publishOnly }: OperatorRights): boolean =>
+  zone === undefined && readOnly !== true && publishOnly !== true
+
+/** Validated rights. `publishOnly` comes with `readOnly`, so that release 0.5 does not give all rights for it. */
+export interface StoredRights {
+  readonly zone?: string
+  readonly ownZoneOnly?: true
+  readonly readOnly?: true
+  readonly publishOnly?: true
+}
 
 /** Validates rights, and returns them without other members. */
-export function parseRights({ zone, readOnly }: OperatorRights): { readonly zone?: string; readonly readOnly?: true } {
-  if (readOnly !== true) return zone === undefined ? {} : { zone: parseZone(zone) }
-  if (zone === undefined) return { readOnly }
-  throw new ClusterError('USAGE', 'a read-only operator reads the lists of all zones; leave out the zone or read-only')
+export function parseRights({ zone, ownZoneOnly, readOnly, publishOnly }: OperatorRights): StoredRights {
+  if (zone === undefined) {
+    if (ownZoneOnly === true)
+      throw new ClusterError('USAGE', 'ownZoneOnly (--own-zone-only) hides the other zones; name the own zone too')
+    if (publishOnly === true) return { readOnly: true, publishOnly }
+    return readOnly === true ? { readOnly } : {}
+  }
+  if (publishOnly === true)
+    throw new ClusterError('USAGE', 'a publication is for all zones; leave out the zone or publish-only')
+  if (readOnly === true)
+    throw new ClusterError(
+      'USAGE',
+      'a read-only operator reads the lists of all zones; leave out the zone or read-only',
+    )
+  return { zone: parseZone(zone), ...(ownZoneOnly === true ? { ownZoneOnly } : {}) }
 }
+
+/**
+ * Returns the fingerprint under which a certificate is recorded. Release 0.5 opens a log with `ownZoneOnly`, and would
+ * ignore that limit. It finds no certificate with this fingerprint, and so refuses the identity.
+ */
+export const recordedFingerprintOf = ({ ownZoneOnly }: OperatorRights, fingerprint: string): string =>
+  ownZoneOnly === true ? createHash('sha256').update(`own zone only ${fingerprint}`).digest('hex') : fingerprint
 
 /** The operators that do not have all rights. The limit on operators also limits this state. */
 export const rightsStatePart: StatePart<OperatorLimits, OperatorLimited, OperatorLimited> = {
@@ -44,5 +82,5 @@ export const rightsStatePart: StatePart<OperatorLimits, OperatorLimited, Operato
     restore: { unaffected: 'A limit is in the same log entry as its operator.' },
     retirement: { unaffected: 'Limits do not depend on the manager that stored them.' },
   },
-  kinds: { 'operator-limited': { effect: 'gives', generation: RIGHTS_GENERATION } },
+  kinds: { 'operator-limited': { effect: 'gives', generation: ({ rights }) => generationOfRights(rights) } },
 }
