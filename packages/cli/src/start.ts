@@ -1,5 +1,6 @@
 import { keepDebuggerShut } from '@leastwise/contract'
 import { enableCompileCache } from './compile-cache.ts'
+import { keepSharedStreamsBlocking } from './output/shared-streams.ts'
 import type { CommandProfile } from './profile.ts'
 
 /** The commands that run until they are stopped. */
@@ -11,13 +12,14 @@ const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 export async function start(command: CommandProfile['command']): Promise<void> {
   keepDebuggerShut()
   enableCompileCache()
+  const [, , ...args] = process.argv
+  if (args[0] === 'run') keepSharedStreamsBlocking()
   // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
   // even if its output is not read.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
   // The command's code is imported only after the Node.js inspector is closed. The import is slow, and the inspector
   // must not stay open for that long.
   const { runCommandLine } = await import('./command-line.ts')
-  const [, , ...args] = process.argv
   process.exitCode = await runCommandLine(command, args)
   if (LONG_RUNNING_COMMANDS.includes(args[0] ?? ''))
     setTimeout(() => {

@@ -1,4 +1,3 @@
-import { nextTick } from 'node:process'
 import type { SecretReport } from '../../../gen/leastwise/v1/secret_reports_pb.ts'
 
 /** More reports get a call of their own, so that a call with task statuses stays below the size limit. */
@@ -48,7 +47,7 @@ export function createReportOffers(): ReportOffers {
     },
     take: async () => {
       // A worker adds the reports and the status together. This lets the job that offers the reports run first.
-      await new Promise(nextTick)
+      await new Promise((resolve) => process.nextTick(resolve))
       const taken = open
       open = null
       return taken
