@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process'
-import { chownSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { chownSync, constants, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { NOBODY, noOrdinaryUser } from '../cluster/support/cluster-processes.ts'
-import { isAlive, openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
+import { isAlive, memoryDir, openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
@@ -80,6 +81,50 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
     await printed(/int 2/)
     process.kill(Number(own), 'SIGKILL')
     await until('the end of all', () => ![shell, sleeper].some(isAlive))
+  })
+
+  it('gets Ctrl-C in a process group of its own', async () => {
+    const { commandOf } = await openRunCluster()
+    const { child, printed } = startCommand(inTerminal(commandOf(['--', 'timeout', '600', ...sh(IDLE).slice(1)])))
+    await printed(READY)
+    child.stdin.write('\u0003')
+    expect(await printed(/code (\d+)\s/)).toEqual(['130'])
+  })
+
+  it.skipIf(spawnSync('unshare', [...NEW_PIDS, 'true']).status !== 0 || !('execve' in process))(
+    'gets the stop signal of a container with a terminal, and Ctrl-C only once',
+    async () => {
+      const { commandOf } = await openRunCluster()
+      const traps = ['INT', 'QUIT', 'WINCH', 'USR1'].map(
+        (name) => `trap 'got="$got ${name}"; echo "got$got."' ${name};`,
+      )
+      const script = `${traps.join(' ')} ${IDLE}`
+      const outer = ['sh', '-c', 'echo "outer $$."; exec "$@"', 'sh', 'unshare', ...NEW_PIDS]
+      const { child, printed } = startCommand(inTerminal([...outer, ...commandOf(sh(script))]))
+      await printed(READY)
+      const [pid] = await printed(/outer (\d+)\./)
+      const first = Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10)
+      process.kill(first, 'SIGQUIT')
+      await printed(/got QUIT\./)
+      process.kill(first, 'SIGWINCH')
+      await printed(/got QUIT WINCH\./)
+      child.stdin.write('\u0003')
+      await printed(/got QUIT WINCH INT\./)
+      await pause(500)
+      process.kill(first, 'SIGUSR1')
+      expect(await printed(/got QUIT WINCH (.*) USR1\./)).toEqual(['INT'])
+      process.kill(first, 'SIGKILL')
+    },
+  )
+
+  it('may run beside run, which leaves their shared pipes blocking', async () => {
+    const { commandOf } = await openRunCluster()
+    const directory = memoryDir()
+    const script = `exec 3<&0; "$@" <&3 & until [ -e "$0/db" ]; do sleep 0.1; done; grep -h flags /proc/$!/fdinfo/[012]; kill $!; wait`
+    const command = commandOf(['--secrets', directory, '--secret', 'db'])
+    const { stdout } = await startCommand(['sh', '-c', script, directory, ...command]).ended
+    const flags = stdout.match(/\d+/g)?.map((octal) => Number.parseInt(octal, 8) & constants.O_NONBLOCK)
+    expect(flags).toEqual([0, 0, 0])
   })
 
   it('ends a script of bash at Ctrl-C, after its files are wiped', async () => {

@@ -240,9 +240,10 @@ async function dispatchCommand(
   }
   if (args[0] === 'run') {
     const { leaveProcessOneToShell } = await import('./processes/first-process.ts')
-    leaveProcessOneToShell()
+    const standIns = leaveProcessOneToShell()
     const { runOptions, runProgramCommand } = await import('./processes/run-program.ts')
-    return await runProgramCommand(parseCommandArguments(profile, 'run', args.slice(1), runOptions, true), profile)
+    const parsed = parseCommandArguments(profile, 'run', args.slice(1), runOptions, true)
+    return await runProgramCommand(parsed, profile, standIns)
   }
   if (args[0] === 'restore') {
     const { restoreOptions, runRestore } = await import('./processes/run-restore.ts')

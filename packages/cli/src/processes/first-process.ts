@@ -1,8 +1,24 @@
 import { existsSync } from 'node:fs'
+import { constants } from 'node:os'
+import type { SignalStandIns } from '@leastwise/runner/run-program'
 
 const SHELL = '/bin/sh'
 /** Holds the variables whose names a shell would drop, such as `node.name`, as JSON. */
 const CARRIED_VARIABLES = 'LEASTWISE_CARRIED_VARIABLES'
+
+/**
+ * A terminal sends these signals to all processes, and a container engine sends them to process 1 alone, as the stop
+ * signal of an image. The shell cannot tell the two apart. So in a terminal it passes each on as another signal.
+ */
+const STAND_INS: SignalStandIns = [
+  ['SIGINT', 'SIGVTALRM'],
+  ['SIGQUIT', 'SIGIO'],
+  ['SIGWINCH', 'SIGURG'],
+]
+
+const STAND_IN_TRAPS = STAND_INS.map(
+  ([name, standIn]) => `trap "again=1; kill -${constants.signals[standIn]} $! 2>/dev/null" ${name.slice(3)}`,
+).join('; ')
 
 /**
  * Runs its arguments, passes signals on, and reaps orphaned processes. The first line leaves out the signals that a
@@ -12,7 +28,7 @@ const INIT_SCRIPT = `if (: </dev/tty) 2>/dev/null; then init_more=; else init_mo
 exec 3<&0
 "$@" <&3 3<&- &
 for name in ABRT ALRM HUP PWR TERM USR1 USR2 $init_more; do trap "again=1; kill -$name $! 2>/dev/null" "$name"; done
-[ -n "$init_more" ] || trap again=1 INT QUIT
+[ -n "$init_more" ] || { ${STAND_IN_TRAPS}; }
 while :; do
   again=
   wait $!
@@ -23,16 +39,20 @@ done`
 /**
  * Process 1 inherits all orphaned processes, and Node reaps only its own children. So process 1 is replaced by a shell,
  * which starts this command again. That needs `process.execve` of Node 22.15. Without it, this process continues.
+ *
+ * @returns the stand-ins that this process may get from that shell.
  */
-export function leaveProcessOneToShell(): void {
+export function leaveProcessOneToShell(): SignalStandIns {
   const { argv, env, execArgv, execPath } = process
-  if (process.ppid === 1) Object.assign(env, JSON.parse(env[CARRIED_VARIABLES] ?? '{}'))
+  const isBelowShell = process.ppid === 1 && CARRIED_VARIABLES in env
+  if (isBelowShell) Object.assign(env, JSON.parse(env[CARRIED_VARIABLES] ?? '{}'))
   Reflect.deleteProperty(env, CARRIED_VARIABLES)
-  if (process.pid !== 1 || !existsSync(SHELL)) return
+  if (process.pid !== 1 || !existsSync(SHELL)) return isBelowShell ? STAND_INS : []
   const dropped = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name))
   const { execve } = process as { readonly execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never }
   execve?.(SHELL, ['sh', '-c', INIT_SCRIPT, 'sh', execPath, ...execArgv, ...argv.slice(1)], {
     ...env,
     [CARRIED_VARIABLES]: JSON.stringify(Object.fromEntries(dropped)),
   })
+  return []
 }

@@ -8,7 +8,7 @@ import {
   runTask,
   toPublicError,
 } from '@leastwise/contract'
-import { runProgram } from '@leastwise/runner/run-program'
+import { runProgram, type SignalStandIns } from '@leastwise/runner/run-program'
 import { describeUsageProblem, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { readFields } from '../flags/field-flags.ts'
 import { toParserOptions } from '../flags/flag-table.ts'
@@ -53,7 +53,11 @@ async function readSealingFlags(given: ParsedArguments): Promise<Pick<NodeSettin
 }
 
 /** Runs `leastwise run`. Standard output belongs to the program, so problems go to standard error. */
-export async function runProgramCommand(given: ParsedArguments, profile: CommandProfile): Promise<number> {
+export async function runProgramCommand(
+  given: ParsedArguments,
+  profile: CommandProfile,
+  standIns: SignalStandIns,
+): Promise<number> {
   const problem = findUsageProblem(given)
   if (problem !== null)
     throw new ClusterError(
@@ -81,7 +85,7 @@ export async function runProgramCommand(given: ParsedArguments, profile: Command
       },
     }
     const isSealed = settings.readerKey !== undefined
-    return await runProgram({ ...work, service, directory, isSealed }, settings, printError)
+    return await runProgram({ ...work, service, directory, isSealed, standIns }, settings, printError)
   } catch (error) {
     const { code } = toPublicError(error)
     if (code === 'USAGE' || code === 'INTERNAL') throw error

@@ -6,7 +6,9 @@ import { type RunAgentSettings, startRunAgent } from './run-agent.ts'
 import { openRunDirectory } from './run-directory.ts'
 import { openRunFiles } from './run-files.ts'
 import { planRun, type RunRequest } from './run-plan.ts'
-import { listForwardedSignals, prepareExitBy, STOP_SIGNALS } from './run-signals.ts'
+import { onForwardedSignals, prepareExitBy, type SignalStandIns, STOP_SIGNALS } from './run-signals.ts'
+
+export type { SignalStandIns }
 
 const REMEDIES: Readonly<Record<string, string>> = {
   E2BIG: 'give a large secret as a file, not in a variable',
@@ -28,7 +30,7 @@ function refuseProgram(cause: unknown): never {
  * @throws the reason why the program was not started, or was stopped.
  */
 export async function runProgram(
-  request: RunRequest,
+  request: RunRequest & { readonly standIns: SignalStandIns },
   settings: RunAgentSettings,
   onLateError: (error: unknown) => void,
 ): Promise<number> {
@@ -39,15 +41,13 @@ export async function runProgram(
   let program: RunningProgram | null = null
   let hasEnded = false
   const fail = (error: unknown): void => (hasEnded ? onLateError(error) : stop.abort(error))
-  // The handlers are never removed, so that no signal ends this process before it has wiped the files.
-  for (const name of listForwardedSignals())
-    process.on(name, () => {
-      if (program !== null) program.forward(name)
-      else if (STOP_SIGNALS.includes(name)) {
-        hasEnded = true
-        stop.abort(name)
-      }
-    })
+  onForwardedSignals(request.standIns, (name, isPassedOn) => {
+    if (program !== null) program[isPassedOn ? 'signal' : 'forward'](name)
+    else if (STOP_SIGNALS.includes(name)) {
+      hasEnded = true
+      stop.abort(name)
+    }
+  })
   try {
     // The directory is checked first, so that a wrong flag does not use up a join token.
     await using directory = await openRunDirectory(plan)

@@ -114,7 +114,11 @@ export async function startProgram(
     return { code: child.exitCode, signal: child.signalCode }
   }
   const forward = async (name: NodeJS.Signals): Promise<void> => {
-    if (!isOver && (await groupSignals?.hasReachedGroup(name)) !== true) signal(name)
+    if (isOver) return
+    if ((await groupSignals?.hasReachedGroup(name)) !== true) signal(name)
+    // A program such as `timeout` makes a group of its own. The terminal sends nothing to that group.
+    else if (isRunning() && groupOf(pid).groupId === pid)
+      ifPermitted(() => sendSignal(systemProcesses, pid, name, 'group'))
   }
   return {
     pid,
