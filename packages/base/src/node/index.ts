@@ -43,6 +43,7 @@ export {
   type LogStore,
   type LogStoreRules,
   openLogStore,
+  type ResumableStore,
   type StateChange,
 } from './state/log-store.ts'
 export { AppState, MAX_STATE_BYTES } from './state/own-state.ts'

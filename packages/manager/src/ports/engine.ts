@@ -1,3 +1,4 @@
+import type { Notifier } from '@leastwise/base'
 import type { AnnounceManagerEvent } from '@leastwise/contract'
 import type { KeyWrapper, Membership } from '@leastwise/identity'
 import type { BackupSource, SealedLog, SnapshotSource } from '@leastwise/raftlog'
@@ -40,6 +41,13 @@ export interface PresenceDependencies {
   readonly isVisitor?: boolean
 }
 
+/** Tells whether a log on disk takes writes. */
+export interface WriteFailure {
+  /** Returns the error with which changes are refused now, or null. */
+  readonly current: () => Error | null
+  readonly changed: Pick<Notifier, 'wait'>
+}
+
 /** Stores the cluster's state: in a log of this manager alone, or in a log that several managers share. */
 export interface LogEngine {
   readonly kind: 'etcd' | 'file' | 'postgres'
@@ -52,7 +60,7 @@ export interface LogEngine {
   readonly openStore: (options: {
     readonly signal: AbortSignal
     readonly fail: (error: unknown) => void
-    /** Called when no more writes are possible until the next start. Durable data can still be read. */
+    /** Called when a log on disk stops taking writes. Durable data can still be read. */
     readonly onBroken?: (error: Error) => void
   }) => Promise<ClusterStore>
   /**
@@ -76,6 +84,8 @@ export interface LogEngine {
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /** Makes a small write to a shared store, to find out whether the store takes writes. Absent for a log on disk. */
   readonly probeWrite?: () => Promise<void>
+  /** Present for a log on disk, which recovers by itself. */
+  readonly writeFailure?: WriteFailure
   /** Whether only the current managers can read future log entries. */
   readonly isPrivate: (members: Membership) => boolean
   /**

@@ -19,6 +19,7 @@ import { createPresenceTracker } from '../state/presence-tracker.ts'
 import type { UnlockedManager } from '../stores/disk/unlock-manager.ts'
 import { configureJwtIssuer } from '../tasks/identities/change-task-keys.ts'
 import { createManagerClock } from './manager-clock.ts'
+import { createChangeAtStart } from './start-changes.ts'
 
 /** Options of {@link openLocalManagerComponents}. */
 export interface LocalManagerComponentsOptions extends ExternalRootKeyAccess {
@@ -45,12 +46,10 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   const { engine, keys, nodeId } = opened
   const clusterId = parseClusterId(opened.clusterId)
   checkIsExpectedCluster(settings, clusterId)
-  let isReadOnly = false
   const store = await engine.openStore({
     signal,
     fail,
     onBroken: (error) => {
-      isReadOnly = true
       announce({ event: 'log-failed', code: errorCodeOf(error) ?? 'INTERNAL' })
     },
   })
@@ -68,6 +67,8 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     ...(options.clock === undefined ? {} : { system: options.clock }),
   })
   const { now, sleep } = clock
+  const changeAtStart = createChangeAtStart(engine, options)
+  await changeAtStart(async () => {
   // This manager may have run release 0.1 before. So it announces which generation (format version) of events it can
   // read now. Replicas share one announcement, which has to hold for the oldest of them.
   const known = store.state().managers.get(nodeId)
@@ -79,6 +80,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
       buildAuditCommand({ kind: 'manager' }, updateSettings.path, now()),
     ])
   if (settings.issuer !== undefined) await configureJwtIssuer({ store, engine, now }, settings.issuer)
+  })
   checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })
   const signer: RootSigner | null =
     externalCa === null
@@ -116,6 +118,7 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     sightings,
     lastProofUse: opened.lastProofUse,
     rootSigner: signer,
-    isReadOnly: () => isReadOnly,
+    isReadOnly: () => (engine.writeFailure?.current() ?? null) !== null,
+    changeAtStart,
   }
 }

@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
+import type { ResumableStore } from '@leastwise/base/node'
 import type { SealedLog, Snapshot } from '@leastwise/raftlog'
 import { decideCluster, emptyCluster, evolveCluster, snapshotEventsOf } from './cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
@@ -26,10 +27,10 @@ export async function encodeClusterSnapshot(state: ClusterState, index: bigint, 
 }
 
 /**
- * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
- * accepts no more writes.
+ * @param onBroken - Is called when a write has failed. Until `resume`, the store serves its durable state and accepts no
+ * writes.
  */
-export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<ClusterStore> =>
+export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<ClusterStore & ResumableStore> =>
   await openLogStore(
     log,
     {

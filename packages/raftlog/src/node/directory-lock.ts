@@ -3,6 +3,7 @@ import { constants } from 'node:fs'
 import { link, open, readdir, readFile, readlink, rename, truncate, unlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isError } from '@leastwise/base'
+import { isDiskFullError } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import { isListening, listenIn } from './holder-socket.ts'
 import { ifThere, isPresent } from './system-error.ts'
@@ -37,6 +38,9 @@ interface Holder {
   readonly pid: number
   readonly text: string
 }
+
+const busy = (): RaftLogError =>
+  new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
 
 const PRIVATE_FILE = 0o600
 const MAX_HOLDER_BYTES = 1024
@@ -217,11 +221,13 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   } catch (error) {
     await unlink(own).catch(() => undefined)
     await release(taken === 'left' ? 'in-doubt' : 'in-order').catch(() => undefined)
-    throw error
+    // On a full disk, the caller must still learn that another process has the log.
+    const holder = isDiskFullError(error) ? await readHolder(path).catch(() => null) : null
+    throw holder !== null && (await isAlive(directory, holder)) ? busy() : error
   }
   if (taken === null) {
     await stopListening?.()
-    throw new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
+    throw busy()
   }
   return { isInherited: taken === 'left', release }
 }

@@ -26,7 +26,7 @@ export interface StoreLog {
 export interface StateChange<State, Event> {
   readonly before: State
   readonly after: State
-  /** The events of one log entry; null if a snapshot has replaced several entries. */
+  /** The events of one log entry; null if a snapshot has replaced several entries, or after `resume`. */
   readonly events: readonly Event[] | null
 }
 
@@ -47,6 +47,15 @@ export interface LogStore<State, Command, Event = unknown> {
   readonly onChange: (listener: (change: StateChange<State, Event>) => void) => void
   /** Returns a snapshot of the state. The snapshot's log index is `atLeast` or higher. */
   readonly snapshot: (atLeast: bigint) => Promise<Snapshot>
+}
+
+/** A store that can go on after a failed write. */
+export interface ResumableStore {
+  /**
+   * Accepts writes again. Call it after the log was opened again. An entry whose write has failed may be in the log
+   * after all, and is then applied.
+   */
+  readonly resume: () => Promise<void>
 }
 
 /** The functions that derive a state from a log. */
@@ -99,8 +108,8 @@ export function checkEntrySize(
 /**
  * Opens the store whose state is derived from a log.
  *
- * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
- * accepts no more writes.
+ * @param onBroken - Is called when a write has failed. Until `resume`, the store serves its durable state and accepts no
+ * writes.
  */
 export async function openLogStore<State, Command, Event>(
   log: StoreLog,
@@ -116,7 +125,7 @@ export async function openLogStore<State, Command, Event>(
     diskFullError,
   }: LogStoreRules<State, Command, Event>,
   onBroken: (error: Error) => void = () => undefined,
-): Promise<LogStore<State, Command, Event>> {
+): Promise<LogStore<State, Command, Event> & ResumableStore> {
   const kept = await log.loadSnapshot()
   let durable = kept === null ? initial : restore(kept.data)
   let durableIndex = kept?.index ?? 0n
@@ -132,7 +141,7 @@ export async function openLogStore<State, Command, Event>(
   }
 
   // Commands are decided on `ahead`, which includes changes that are not durable yet. So a command does not wait for
-  // the previous write, and concurrent commands are written together. A failed write stops the log permanently, and the
+  // the previous write, and concurrent commands are written together. A failed write stops the log, and the
   // changes in `ahead` are lost with it.
   let ahead = durable
   let lastWrite: Promise<unknown> = Promise.resolve()
@@ -145,7 +154,7 @@ export async function openLogStore<State, Command, Event>(
   }
 
   const listeners: ((change: StateChange<State, Event>) => void)[] = []
-  const publish = (state: State, index: bigint, events: readonly Event[]): void => {
+  const publish = (state: State, index: bigint, events: readonly Event[] | null): void => {
     const change = { before: durable, after: state, events }
     durable = state
     durableIndex = index
@@ -224,6 +233,16 @@ export async function openLogStore<State, Command, Event>(
       // may not be durable yet.
       await lastWrite
       return durable
+    },
+    resume: async () => {
+      await lastWrite.catch(() => undefined)
+      const newer = (log.snapshotAt?.index ?? 0n) > durableIndex ? await log.loadSnapshot() : null
+      if (newer !== null) publish(restore(newer.data), newer.index, null)
+      for await (const { data, index } of log.entries({ from: durableIndex + 1n }))
+        publish(replay(durable, data), index, null)
+      ahead = durable
+      lastWrite = Promise.resolve()
+      broken = null
     },
     onChange: (listener) => {
       listeners.push(listener)

@@ -159,7 +159,13 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
     async function* checks(): AsyncGenerator<boolean, void, void> {
       for (;;) yield await logHealth.check('background')
     }
-    const sources = engine.kind === 'file' ? [store.watch({ signal }), presence.watchHere({ signal })] : [checks()]
+    async function* writeFailures({ writeFailure }: typeof engine): AsyncGenerator<unknown, void, void> {
+      for (let seen: Error | null = null; writeFailure !== undefined; yield (seen = writeFailure.current())) {
+        if (seen === writeFailure.current()) await writeFailure.changed.wait(signal)
+        signal.throwIfAborted()
+      }
+    }
+    const sources = engine.kind === 'file' ? [store.watch({ signal }), presence.watchHere({ signal }), writeFailures(engine)] : [checks()]
     try {
       look()
       await Promise.all(sources.map(follow))

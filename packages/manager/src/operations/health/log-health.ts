@@ -77,7 +77,12 @@ export function createLogHealth(parts: Pick<ManagerComponents, 'engine' | 'now' 
       if (isDue && engine.probeWrite !== undefined) await checkWrite(engine.probeWrite)
       return true
     },
-    condition: () => unreachable ?? unwritable,
+    condition: () => {
+      if (engine.writeFailure === undefined) return unreachable ?? unwritable
+      const error = engine.writeFailure.current()
+      unwritable = error && { kind: 'log-unwritable', ...toFailure(error), since: unwritable?.since ?? now() }
+      return unwritable
+    },
     isCutOff: () => isCutOff,
   }
 }

@@ -4,6 +4,7 @@ import {
   checkEntrySize,
   type LogStoreRules,
   openLogStore as openBareStore,
+  type ResumableStore,
 } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
 import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog'
@@ -29,21 +30,22 @@ export interface LogStore<State, Command, Event = unknown> extends BareStore<Sta
 export const encodeLogEntry = (events: readonly unknown[], maxBytes: number): Uint8Array =>
   checkEntrySize(encodePlainData(events), maxBytes, RaftLogError)
 
+export const managerDiskFullError = (cause: unknown): Error =>
+  new ClusterError('DISK_FULL', 'the disk of the manager is full; make room, and try again', { cause })
+
 /**
  * Opens a manager's store on a log.
  *
- * @param onBroken - Is called once, when a write has failed. From then on the store serves its durable state and
- * accepts no more writes.
+ * @param onBroken - Is called when a write has failed. Until `resume`, the store serves its durable state and accepts no
+ * writes.
  */
 export async function openLogStore<State, Command, Event>(
   log: SealedLog,
   rules: Omit<LogStoreRules<State, Command, Event>, 'diskFullError' | 'encode'>,
   onBroken?: (error: Error) => void,
-): Promise<LogStore<State, Command, Event>> {
+): Promise<LogStore<State, Command, Event> & ResumableStore> {
   const encode = (events: readonly Event[]): Uint8Array => encodeLogEntry(events, MAX_ENTRY_BYTES)
-  const diskFullError = (cause: unknown): Error =>
-    new ClusterError('DISK_FULL', 'the disk of the manager is full; make room and restart the manager', { cause })
-  const store = await openBareStore(log, { ...rules, encode, diskFullError }, onBroken)
+  const store = await openBareStore(log, { ...rules, encode, diskFullError: managerDiskFullError }, onBroken)
   const changed = createNotifier()
   store.onChange(createBatchedNotify(changed))
   return {

@@ -1,16 +1,60 @@
 import { createSerialQueue } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { isDiskFullError, systemClock } from '@leastwise/base/node'
 import { createJob, errorCodeOf, type Job } from '@leastwise/contract'
 import { clearWrapper, type SealedLog } from '@leastwise/raftlog'
 import { listNodeIdsAwaitingSigning } from '../../ca/issuing/awaiting-signing.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { LeaderJobDependencies, LogEngine } from '../../ports/engine.ts'
 import { openStore } from '../../state/store.ts'
+import type { DiskLog } from './disk-log.ts'
+import { createLogRecovery } from './log-recovery.ts'
 
-const KEY_CHANGE_RETRY_MS = 1000
+const RETRY_MS = 1000
 
-/** Creates the default log engine: a single manager keeps the log in its data directory. */
-export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
+/** Asks the log without writing to it. An append checks the log before it looks at its signal. */
+const hasLogStopped = async (log: SealedLog): Promise<boolean> =>
+  errorCodeOf(await log.append([], { signal: AbortSignal.abort() }).catch((error: unknown) => error)) === 'LOG_FAILED'
+
+/** The store of a log on disk. Each write first tries to open a failed log again. */
+function createRecoveringWrites(log: SealedLog, disk: DiskLog | undefined) {
+  let opened: { readonly resume: () => Promise<void>; readonly onBroken?: ((error: Error) => void) | undefined } | null = null
+  const recovery = createLogRecovery({
+    disk,
+    resume: async () => await opened?.resume(),
+    onFailed: (error) => opened?.onBroken?.(error),
+  })
+  const open: LogEngine['openStore'] = async ({ onBroken }) => {
+    const { resume, ...store } = await openStore(log, recovery.fail)
+    opened = { resume, onBroken }
+    if (disk !== undefined && disk.startFailure !== null) recovery.fail(disk.startFailure)
+    return {
+      ...store,
+      commit: async (plan) => {
+        if (recovery.current() !== null) await recovery.recover()
+        return await store.commit(plan)
+      },
+    }
+  }
+  /** Runs a change of the log's keys, which does not go through the store. */
+  const changeKeys = async (change: () => Promise<void>): Promise<void> => {
+    await recovery.recover()
+    try {
+      await change()
+    } catch (error) {
+      if (await hasLogStopped(log)) recovery.fail(error)
+      throw error
+    }
+  }
+  return { recovery, open, changeKeys }
+}
+
+/**
+ * Creates the default log engine: a single manager keeps the log in its data directory.
+ *
+ * @param disk - Opens the log again after a failed write.
+ */
+export function createFileEngine(log: SealedLog, keys: ManagerKeys, disk?: DiskLog): LogEngine {
+  const { recovery, open, changeKeys } = createRecoveringWrites(log, disk)
   // True if a crash or a full disk interrupted a change of the data key, in this run or an earlier one.
   let isUnfinished = log.rotating
   const take = createSerialQueue()
@@ -18,31 +62,29 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
   const finish = async ({ store }: LeaderJobDependencies, job: Job): Promise<void> => {
     const { signal } = job
     for (;;) {
-      if (isUnfinished)
+      await recovery.recover().catch(() => undefined)
+      if (isUnfinished && recovery.current() === null)
         try {
-          await log.rotateDek({ snapshot: store.snapshot, signal })
+          await changeKeys(async () => await log.rotateDek({ snapshot: store.snapshot, signal }))
           isUnfinished = false
           job.succeeded()
         } catch (error) {
           if (signal.aborted) return
           job.failed(error)
-          const code = errorCodeOf(error)
-          // The log accepts no more writes. The change of the data key continues at the next start.
-          if (code === 'LOG_FAILED' || code === 'LOG_CLOSED') return
+          if (errorCodeOf(error) === 'LOG_CLOSED') return
         }
-      await systemClock.sleep(KEY_CHANGE_RETRY_MS, { signal })
+      await systemClock.sleep(RETRY_MS, { signal })
     }
   }
   return {
     kind: 'file',
     source: log,
     repairedBytes: log.repair?.droppedBytes ?? null,
-    openStore: async ({ onBroken }) => await openStore(log, onBroken),
+    writeFailure: recovery,
+    openStore: open,
     lock: async (wrapper, { identity, snapshot }) => {
       try {
-        await keys.withIdentity(identity, async () => {
-          await log.lock(wrapper, { snapshot })
-        })
+        await changeKeys(async () => await keys.withIdentity(identity, async () => await log.lock(wrapper, { snapshot })))
         return null
       } catch (error) {
         if (keys.wrapper() !== wrapper) throw error
@@ -53,7 +95,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
       }
     },
     unlock: async () => {
-      await log.rewrap(clearWrapper)
+      await changeKeys(async () => await log.rewrap(clearWrapper))
     },
     expel: async () => {
       // There is nothing to do. The only manager cannot be removed, and no other manager had the log's key.
@@ -64,7 +106,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
       // whole state and replaces all files. All calls that arrive before a rotation begins share that rotation.
       next ??= take(async () => {
         next = null
-        await log.rotateDek({ snapshot })
+        await changeKeys(async () => await log.rotateDek({ snapshot }))
       })
       await next
     },
@@ -78,7 +120,11 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys): LogEngine {
       await Promise.all([finishing, work.issuing.issueAll(listNodeIdsAwaitingSigning(work.store))])
     },
     close: async () => {
-      await log.close()
+      await recovery.stop()
+      // A full disk has no room for the mark at the end of the log. No entry depends on it.
+      await log.close().catch((error: unknown) => {
+        if (!isDiskFullError(error)) throw error
+      })
     },
   }
 }

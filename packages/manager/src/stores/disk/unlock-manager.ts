@@ -4,14 +4,13 @@ import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity'
 import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
 import { type LastUseRecord, openLastUseFile } from '@leastwise/peer'
 import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog'
-import { openLog } from '@leastwise/raftlog/node'
-import { rethrowWithRollbackHint } from '../../founding/rollback-refusal.ts'
 import { managerStatePathsOf } from '../../founding/state-directory.ts'
 import { createManagerKeys, decryptKeyFileEntries } from '../../keys/manager-keys.ts'
 import { type LastSeenFile, openLastSeenFile } from '../../nodes/last-seen-file.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerSettings } from '../../settings/manager-settings.ts'
 import { MEMBERSHIP_ENTRY_NAME } from '../shared/member.ts'
+import { openDiskLog } from './disk-log.ts'
 import { createFileEngine } from './file-engine.ts'
 import { recordRestore } from './record-restore.ts'
 
@@ -47,12 +46,14 @@ export interface UnlockOptions extends Pick<ManagerSettings, 'anchoring' | 'shar
    */
   readonly wrapper: DerivedKeyWrapper | null
   readonly now: () => number
+  /** If true, a log on a full disk is opened for reading, and takes changes when there is room. */
+  readonly mayOpenForReading?: boolean
 }
 
 /** Opens the manager's key file and its log. */
 export async function openManager(
   dataDirectory: string,
-  { wrapper, shared, anchoring, now, signal }: UnlockOptions,
+  { wrapper, shared, anchoring, now, signal, mayOpenForReading = false }: UnlockOptions,
 ): Promise<UnlockedManager> {
   const places = managerStatePathsOf(dataDirectory)
   if (existsSync(places.movedLog))
@@ -78,17 +79,10 @@ export async function openManager(
     )
   }
   if (bytes === null || shared === null) {
-    const log = await openLog({
-      directory: places.log,
-      clusterId,
-      logId: nodeId,
-      keys: keys.keyStore,
-      wrapper: used,
-      ...(anchoring === null ? {} : { anchoring }),
-    }).catch(rethrowWithRollbackHint)
+    const place = { directory: places.log, clusterId, logId: nodeId }
+    const disk = await openDiskLog({ ...place, keys, wrapper, anchoring, mayOpenForReading })
+    const { log } = disk
     try {
-      // One write encrypts the whole key file again, with a derived key that is used for nothing else.
-      if (wrapper !== null) await log.rewrap(wrapper)
       // The restore is recorded at every start with `acceptRolledBackLog`. An earlier start may have recorded the accepted
       // rollback when it opened the log, and then crashed before this step.
       if (anchoring?.[acceptRolledBackLog] !== undefined) await recordRestore(log, now())
@@ -96,8 +90,7 @@ export async function openManager(
       await log.close()
       throw error
     }
-    wrapper?.forget()
-    return { clusterId, nodeId, keys, sightingsFile, lastProofUse, engine: createFileEngine(log, keys) }
+    return { clusterId, nodeId, keys, sightingsFile, lastProofUse, engine: createFileEngine(log, keys, disk) }
   }
   const engine = await shared.open({ clusterId, nodeId, keys, bytes, wrapper, now, signal })
   return { clusterId, nodeId, keys, sightingsFile, lastProofUse, engine }

@@ -1,0 +1,36 @@
+import type { LogEngine } from '../ports/engine.ts'
+
+/** Makes a change that belongs to the start of a manager. */
+export type ChangeAtStart = (change: () => Promise<unknown>) => Promise<void>
+
+/**
+ * Lets a manager start although its disk is full. The changes of the start then wait, in their order, until the log
+ * takes writes again. If one of them is refused at that time, `fail` gets the error.
+ */
+export function createChangeAtStart(
+  { writeFailure }: Pick<LogEngine, 'writeFailure'>,
+  { signal, fail }: { readonly signal: AbortSignal; readonly fail: (error: unknown) => void },
+): ChangeAtStart {
+  let postponed: Promise<void> | null = null
+  const isUnwritable = (): boolean => (writeFailure?.current() ?? null) !== null
+  const attempt = async (change: () => Promise<unknown>): Promise<boolean> =>
+    await change().then(
+      () => true,
+      (error: unknown) => {
+        if (isUnwritable()) return false
+        throw error
+      },
+    )
+  const retry = async (change: () => Promise<unknown>): Promise<void> => {
+    do while (isUnwritable() && !signal.aborted) await writeFailure?.changed.wait(signal)
+    while (!signal.aborted && !(await attempt(change)))
+  }
+  return async (change) => {
+    if (postponed === null && (await attempt(change))) return
+    postponed = (postponed ?? Promise.resolve())
+      .then(async () => await retry(change))
+      .catch((error: unknown) => {
+        if (!signal.aborted) fail(error)
+      })
+  }
+}
