@@ -75,7 +75,7 @@ it('the page of the audit trail finds a record by any of its targets, and leads 
   expect([newest.rows, newest.text]).toEqual([[], expect.stringContaining('Records 7 to 2,006')])
   const older = await read(`/audit${linksOf(newest.html, 'http://app.invalid/audit').at(-1)!.search}`)
   expect([older.rows.length, older.text.includes('Older records')]).toEqual([1, false])
-  expect((await read('/audit?after=%3Cx')).status).toBe(200)
+  expect((await read('/audit?before=%3Cx')).status).toBe(200)
 })
 
 it('the page of operators has their rights and issuers, and leads to their records', async () => {

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { NetworkKeys, Node } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   isKeyRotationDue,
   networkKeysStatePart,
@@ -54,6 +54,40 @@ describe('network keys', () => {
     await bed.advance(12 * HOUR_MS)
     await until('the one after a restart', () => one.rings.length === 3)
     expect(numbersOf(one.rings[2])).toEqual([8, [6, 8, 10]])
+  })
+
+  it('a restore replaces all network keys, before any node gets the keys of the backup', async () => {
+    const { bed, manager, options, join } = await cluster()
+    await using _ = bed
+    const { rings } = ringsOf(await join('stays'))
+    await until('the ring', () => rings.length === 1)
+    await manager.close()
+    await (await bed.backUp('manager'))()
+    await bed.openManager({ ...options, listen: manager.address })
+    await until('the new ring', async () => {
+      await bed.advance(1000)
+      return rings.length > 1
+    })
+    const keys = rings.slice(0, 2).flatMap((ring) => [...ring.keys.values()].map((key) => key.toString('hex')))
+    expect(new Set(keys).size).toBe(6)
+  })
+
+  it('networkKeys warns if the manager does not have the option', async () => {
+    await using bed = createTestbed()
+    const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const node = await bed.openNode({ directory: 'node', managers: [manager.address], token })
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    const { rings } = ringsOf(node)
+    await until('the warning', () => warn.mock.calls.length > 0)
+    expect(warn.mock.calls[0]?.[0]).toContain('networkKeys: true')
+    warn.mockRestore()
+    await manager.close()
+    await bed.openManager({ directory: 'manager', listen: manager.address, networkKeys: true })
+    await until('the ring', async () => {
+      await bed.advance(1000)
+      return rings.length > 0
+    })
   })
 
   it('network keys are replaced within minutes after an eviction', async () => {

@@ -8,6 +8,8 @@ import {
   auditStatePart,
   buildAuditCommand,
   listAuditRecords,
+  listNumberedAuditRecords,
+  newestAuditNumberOf,
   MAX_AUDIT_RECORDS,
 } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
@@ -47,6 +49,25 @@ describe('the stored audit trail', () => {
       100_501,
       undefined,
     ])
+  })
+
+  it('keeps the offset of a restore in pages of release 0.5, and after the record of the restore is forgotten', () => {
+    let { audit } = emptyCluster
+    const add = (count: number, more = {}): void => {
+      const record = { at: 1, by, operation: 'x', targets: [{ kind: 'secret', offset: 7 }], ...more }
+      for (let at = 0; at < count; at += 1) audit = auditStatePart.evolve(audit, { type: 'change-recorded', record })
+    }
+    add(300)
+    add(1, { offset: 1000 })
+    add(700)
+    const older = { ...audit, pages: audit.pages.map(({ offset: _, ...page }) => page) }
+    for (const trail of [audit, older]) {
+      const firstAfter = (number: number) => listNumberedAuditRecords(trail, { number }).next().value?.number
+      expect([0, 299, 300, 900, 1301, 1750, 2000, 2001].map(firstAfter)).toEqual([1, 300, 1301, 1301, 1302, 1751, 2001, undefined])
+      expect(listNumberedAuditRecords(trail, { position: 400 }).next().value).toMatchObject({ number: 1401 })
+    }
+    audit = { ...audit, first: 501, pages: audit.pages.slice(2) }
+    expect([listNumberedAuditRecords(audit, {}).next().value?.number, newestAuditNumberOf(audit)]).toEqual([1501, 2001])
   })
 
   it('limits the number of targets and the length of their details', () => {

@@ -64,14 +64,14 @@ describe('a manager on a full disk', { timeout: 90_000 }, () => {
     const { token } = await first.tokens.create({ role: 'worker' })
     await using agent = await openAgent({ directory: join(tempDir(), 'agent'), managers: [first.address], token })
     await first.secrets.create({ name: 'db', value: 'heron' })
-    await first.secrets.grant('db', { node: agent.id })
+    await first.secrets.grant('db', { nodeId: agent.id })
     await first.close()
 
     disk.fill()
     const same = { ...options, listen: first.address }
     const manager = await openManager({ ...same, trustDomain: 'example.org' })
     expect(await conditionsOf(manager)).toEqual(['log-unwritable DISK_FULL'])
-    await until('the session', () => manager.nodes.inspect(agent.id).state === 'ready', 30_000)
+    await until('the session', () => manager.nodes.inspect(agent.id).state === 'ready')
     let isRead = false
     const reading = agent.secrets.get('db').finally(() => (isRead = true))
     await expect(manager.tokens.create({ role: 'worker' })).rejects.toThrowCode('DISK_FULL')
@@ -79,13 +79,13 @@ describe('a manager on a full disk', { timeout: 90_000 }, () => {
     expect(isRead).toBe(false)
 
     disk.free()
-    expect((await reading).text()).toBe('heron')
+    expect(String(await reading)).toBe('heron')
     await until('the change of the start', () => manager.settings.get().trustDomain === 'example.org')
     await manager.nodes.evict(agent.id)
     agent.closed.catch(() => undefined)
     await manager.close()
     await using again = await openManager(same)
-    expect(again.nodes.list().map(({ id }) => id)).toEqual([again.nodeId])
+    expect(again.nodes.list().map(({ id }) => id)).toEqual([again.id])
   })
 })
 

@@ -16,7 +16,12 @@ export async function checkAuditTrail({ openManager: manager }: System): Promise
   expect(
     records.map(({ number }) => number),
     'numbers of audit records',
-  ).toEqual(records.map((_, at) => at + 1))
+  ).toEqual(
+    records.map(({ operation, number }, at) => {
+      const next = (records[at - 1]?.number ?? 0) + 1
+      return operation === 'restore' ? Math.max(number, next) : next
+    }),
+  )
   expect(JSON.stringify(records), 'audit records').not.toContain(MARK)
   const replayed = new Set<string>()
   for (const { operation, targets } of records)

@@ -41,25 +41,28 @@ function renderTargets(context: ViewContext, { targets, omitted = 0 }: AuditReco
   return [shown.map((target) => renderTarget(context, target)), more > 0 && detail(`and ${formatNumber(more)} more`)]
 }
 
-/** Reads the records after a number, or else the newest ones. One more record shows that the trail begins earlier. */
-async function readRecords({ manager }: ViewContext, after: number | null) {
-  const records: AuditRecord[] = []
-  for await (const record of manager.audit?.(
-    after === null ? { last: MAX_RECORDS + 1 } : { after: Math.max(0, after - 1) },
-  ) ?? []) {
-    if (after !== null && record.number > after + MAX_RECORDS) break
-    records.push(record)
+/** Reads the newest records, or those before a number. One more record shows that the trail begins earlier. */
+async function readRecords({ manager }: ViewContext, before: number | null) {
+  const read = async (range: { readonly after: number } | { readonly last: number }): Promise<AuditRecord[]> => {
+    const records: AuditRecord[] = []
+    for await (const record of manager.audit?.(range) ?? []) {
+      if (record.number >= (before ?? Infinity)) break
+      if (records.push(record) > 2 * MAX_RECORDS) records.splice(0, MAX_RECORDS - 1)
+    }
+    return records
   }
-  const hasOlder = after === null ? records.length > MAX_RECORDS : records[0]?.number === after
-  return { hasOlder, records: records.slice(hasOlder ? 1 : 0) }
+  const after = Math.max(0, (before ?? 0) - MAX_RECORDS - 2)
+  const near = await read(before === null ? { last: MAX_RECORDS + 1 } : { after })
+  // The numbers have a gap at each restore, so older records may have much lower numbers.
+  const records = near.length > MAX_RECORDS || after === 0 ? near : await read({ after: 0 })
+  return { hasOlder: records.length > MAX_RECORDS, records: records.slice(-MAX_RECORDS) }
 }
 
 export async function showAudit(context: ViewContext): Promise<View> {
-  const [given, q] = [context.query.get('after') ?? '', context.query.get('q') ?? '']
-  const after = /^\d{1,15}$/.test(given) ? Number(given) : null
-  const { records, hasOlder } = await readRecords(context, after)
+  const [given, q] = [context.query.get('before') ?? '', context.query.get('q') ?? '']
+  const { records, hasOlder } = await readRecords(context, /^\d{1,15}$/.test(given) ? Number(given) : null)
   const [first, last] = [records[0]?.number ?? 0, records.at(-1)?.number ?? 0]
-  const older = pathOf(context, 'audit', { q, after: String(Math.max(0, first - 1 - MAX_RECORDS)) })
+  const older = pathOf(context, 'audit', { q, before: String(first) })
   const list = renderList(context, {
     noun: 'records',
     isMain: true,

@@ -23,7 +23,7 @@ export interface AuditTarget {
 
 /** One change in the audit trail. */
 export interface AuditRecord {
-  /** Records are numbered from 1, without gaps. */
+  /** Records are numbered from 1, without gaps. At the record `restore`, the numbers continue from the clock. */
   readonly number: number
   /** The time of the change on the manager's clock, in epoch milliseconds. */
   readonly at: number

@@ -38,9 +38,9 @@ export const signAudit: StreamOperation<NoFields, AuditRecord | ReceiptsFileHead
 export interface AuditMethods {
   /**
    * Yields the records of who changed what, the oldest first. A gap in their numbers means that the missing records are
-   * no longer kept.
+   * no longer kept. The gap before a record `restore` is an exception.
    *
-   * @throws ClusterError `NOT_FOUND` if `after` is above the newest number, for example after a restore.
+   * @throws ClusterError `NOT_FOUND` if `after` is above the newest number.
    */
   readonly audit: (options?: Abortable & AuditRange) => AsyncGenerator<AuditRecord, void, void>
   /** Returns the audit trail as lines of JSON that this manager has signed. `verifyAudit` checks them. */

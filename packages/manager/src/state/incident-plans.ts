@@ -1,3 +1,4 @@
+import { systemRandom } from '@leastwise/base/node'
 import type { RadiusStep } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
 import { STATE_PART_NAMES, typedStateParts } from './cluster-decider.ts'
@@ -9,13 +10,13 @@ import type {
   StatePartName,
   StatesByPart,
 } from './cluster-state.ts'
-import type { BreakIn, Incident, IncidentResponse, Measure, Retirement } from './incident.ts'
+import type { BreakIn, IncidentResponse, Measure, Restore, Retirement } from './incident.ts'
 
 type ClusterMeasure = Measure<StatesByPart, ClusterCommand>
 
 interface FactsByIncident {
   readonly breakIn: BreakIn<StatesByPart>
-  readonly restore: Incident<StatesByPart>
+  readonly restore: Restore<StatesByPart>
   readonly retirement: Retirement<StatesByPart>
 }
 
@@ -84,7 +85,7 @@ export const toIncidentPlan = (measures: readonly ClusterMeasure[]): IncidentPla
 
 /** Plans the first log entry after a restore or an accepted rollback. */
 export const planRestore = (cluster: ClusterState, now: number): IncidentPlan =>
-  toIncidentPlan(listMeasures('restore', { cluster, now }))
+  toIncidentPlan(listMeasures('restore', { cluster, now, random: systemRandom }))
 
 /** The log in which a manager is retired. */
 export interface RetirementPlace {

@@ -1,3 +1,4 @@
+import type { RandomSource } from '@leastwise/base'
 import type { RadiusStep } from '@leastwise/contract'
 
 /** One response of a state part to an incident. */
@@ -11,7 +12,7 @@ export interface Measure<State, Command> {
 }
 
 /** The facts that every incident has. `Cluster` names the other state parts that a declaration reads. */
-export interface Incident<Cluster> {
+interface Incident<Cluster> {
   readonly cluster: Cluster
   readonly now: number
 }
@@ -20,6 +21,11 @@ export interface Incident<Cluster> {
 export interface BreakIn<Cluster> extends Incident<Cluster> {
   readonly nodeId: string
   readonly isManager: boolean
+}
+
+/** The log has lost its newest entries. */
+export interface Restore<Cluster> extends Incident<Cluster> {
+  readonly random: RandomSource
 }
 
 /** A manager is removed or demoted. */
@@ -46,7 +52,7 @@ export interface IncidentResponses<State, Command, Cluster> {
    * counters does somebody else remember? A counter must continue above all lost numbers: see `last-restore.ts`.
    * The commands must give only events that every released manager can read.
    */
-  readonly restore: IncidentResponse<State, Command, Incident<Cluster>>
+  readonly restore: IncidentResponse<State, Command, Restore<Cluster>>
   /**
    * What does the manager still know or own? The commands go into the log entry that removes or demotes the manager.
    * `node rm` and `node demote` print the steps.

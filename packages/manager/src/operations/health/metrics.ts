@@ -1,3 +1,4 @@
+import { newestAuditNumberOf, oldestAuditNumberOf } from '../../state/parts/audit-trail.ts'
 import { valuesOfMap } from '@leastwise/base'
 import {
   CONDITION_KINDS,
@@ -160,13 +161,13 @@ export function formatMetrics(context: OperationContext): string {
       'gauge',
       'records_first',
       'The number of the oldest audit record or receipt that is kept.',
-      HISTORIES.map((of) => ({ value: state[of].first, labels: { of } })),
+      HISTORIES.map((of) => ({ value: of === 'audit' ? oldestAuditNumberOf(state.audit) : state[of].first, labels: { of } })),
     ),
     formatMetric(
       'gauge',
       'records_last',
       'The number of the newest audit record or receipt.',
-      HISTORIES.map((of) => ({ value: state[of].next - 1, labels: { of } })),
+      HISTORIES.map((of) => ({ value: of === 'audit' ? newestAuditNumberOf(state.audit) : state[of].next - 1, labels: { of } })),
     ),
     formatMetric('gauge', 'stored_bytes', 'What secrets and tasks take in the log.', state.storedBytes),
     formatMetric('gauge', 'stored_limit_bytes', 'What they may take.', MAX_STORED_BYTES),

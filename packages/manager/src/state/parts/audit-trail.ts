@@ -1,6 +1,11 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { type Actor, type AuditRecord, type AuditTarget, INITIAL_CHAIN_HASH, nextChainHash } from '@leastwise/contract'
+import { EARLIEST_PLAUSIBLE_TIME } from '../last-restore.ts'
 import type { StatePart } from '../state-part.ts'
+
+// A record has a position, which counts from 1 without gaps. The stored line and the signed export have the position as
+// their `number`. A restore uses the lost positions again, and a collector would skip those records. So `audit()` adds
+// an offset to the position. The record `restore` sets the offset for itself and for all later records.
 
 /**
  * Consecutive records that are compressed together. Each snapshot has the whole trail, and a manager writes one
@@ -14,11 +19,13 @@ interface AuditPage {
   readonly hash: string
   /** The lines of JSON, compressed with DEFLATE, in Base64. */
   readonly deflated: string
+  /** The offset before the first record. Release 0.5 writes none. */
+  readonly offset?: number
 }
 
 /** The record of who changed what. */
 export interface AuditTrail {
-  /** The numbers of the oldest kept record and of the next record. */
+  /** The positions of the oldest kept record and of the next record. */
   readonly first: number
   readonly next: number
   /** The value of the hash chain before the oldest kept record. */
@@ -28,10 +35,12 @@ export interface AuditTrail {
   readonly lines: readonly string[]
 }
 
-export type AuditCommand = Omit<AuditRecord, 'number'> & { readonly type: 'record' }
+type StoredRecord = AuditRecord & { readonly offset?: number }
+
+export type AuditCommand = Omit<StoredRecord, 'number'> & { readonly type: 'record' }
 
 export type AuditEvent =
-  | { readonly type: 'change-recorded'; readonly record: Omit<AuditRecord, 'number'> }
+  | { readonly type: 'change-recorded'; readonly record: Omit<StoredRecord, 'number'> }
   | { readonly type: 'audit-kept'; readonly trail: AuditTrail }
 
 export const AUDIT_GENERATION = 5
@@ -60,12 +69,38 @@ export const buildAuditCommand = (
   command: { type: 'record', at, by, operation, targets },
 })
 
+export const readPage = ({ deflated, chars }: AuditPage): readonly string[] =>
+  inflateRawSync(Buffer.from(deflated, 'base64'), { maxOutputLength: chars * MAX_BYTES_PER_CHAR })
+    .toString()
+    .split('\n')
+
+/** Returns the offset that the last of these records sets, if any does. */
+const findLastOffset = (lines: readonly string[]): number | undefined =>
+  lines
+    .filter((line) => line.includes('"offset":'))
+    .flatMap((line) => (JSON.parse(line) as StoredRecord).offset ?? [])
+    .at(-1)
+
+const lastOffsetByPage = new WeakMap<AuditPage, number | undefined>()
+
+/** Returns the offset before the page with this index. The index after the last page stands for the loose lines. */
+function offsetBefore(pages: readonly AuditPage[], index: number): number {
+  const [stored, previous] = [pages[index]?.offset, pages[index - 1]]
+  if (stored !== undefined || previous === undefined) return stored ?? 0
+  if (!lastOffsetByPage.has(previous)) lastOffsetByPage.set(previous, findLastOffset(readPage(previous)))
+  return lastOffsetByPage.get(previous) ?? offsetBefore(pages, index - 1)
+}
+
+/** Returns the number that `audit()` gives the newest record, or 0. */
+export const newestAuditNumberOf = ({ next, pages, lines }: AuditTrail): number =>
+  next - 1 + (findLastOffset(lines) ?? offsetBefore(pages, pages.length))
+
 /** Moves the lines into a new page, and drops the oldest pages that exceed a limit. */
 function closePage({ first, next, before, pages: closed, lines }: AuditTrail): AuditTrail {
   const text = lines.join('\n')
   const hash = lines.reduce(nextChainHash, closed.at(-1)?.hash ?? before)
   const deflated = deflateRawSync(text, { level: 1 }).toString('base64')
-  const pages = [...closed, { count: lines.length, chars: text.length, hash, deflated }]
+  const pages = [...closed, { count: lines.length, chars: text.length, hash, deflated, offset: offsetBefore(closed, closed.length) }]
   let trail: AuditTrail = { first, next, before, pages, lines: [] }
   let chars = pages.reduce((sum, page) => sum + page.chars, 0)
   for (const page of closed) {
@@ -76,12 +111,7 @@ function closePage({ first, next, before, pages: closed, lines }: AuditTrail): A
   return trail
 }
 
-const readPage = ({ deflated, chars }: AuditPage): readonly string[] =>
-  inflateRawSync(Buffer.from(deflated, 'base64'), { maxOutputLength: chars * MAX_BYTES_PER_CHAR })
-    .toString()
-    .split('\n')
-
-/** Yields the kept records whose number is above `after`, the oldest first. */
+/** Yields the stored form of the kept records whose position is above `after`, the oldest first. */
 export function* listAuditRecords(
   { first, next, pages, lines }: AuditTrail,
   after = 0,
@@ -95,6 +125,36 @@ export function* listAuditRecords(
     start += page.count
   }
   yield* parse(lines, firstLine)
+}
+
+/** Yields the kept records with their numbers, the oldest first. Both the number and the position must be above `after`. */
+export function* listNumberedAuditRecords(
+  { first, pages, lines }: AuditTrail,
+  { number: afterNumber = 0, position: afterPosition = 0 }: { readonly number?: number; readonly position?: number },
+): Generator<AuditRecord, void, void> {
+  let end = first - 1
+  for (let index = 0; index <= pages.length; index += 1) {
+    const [page, start] = [pages[index], end]
+    end += page?.count ?? lines.length
+    if (end <= afterPosition || (page !== undefined && end + offsetBefore(pages, index + 1) <= afterNumber)) continue
+    const [all, skipped] = [page === undefined ? lines : readPage(page), Math.max(0, afterPosition - start)]
+    let offset = findLastOffset(all.slice(0, skipped)) ?? offsetBefore(pages, index)
+    for (const line of all.slice(skipped)) {
+      const { offset: own, ...record } = JSON.parse(line) as StoredRecord
+      offset = own ?? offset
+      if (record.number + offset > afterNumber) yield { ...record, number: record.number + offset }
+    }
+  }
+}
+
+/** Returns the number that `audit()` gives the oldest kept record. */
+export const oldestAuditNumberOf = (trail: AuditTrail): number =>
+  listNumberedAuditRecords(trail, {}).next().value?.number ?? trail.first
+
+/** The record of a restore gets the time as its number, which is above all lost numbers. */
+function buildRestoreRecord(trail: AuditTrail, now: number): AuditCommand {
+  const number = Math.max(Math.floor(now), EARLIEST_PLAUSIBLE_TIME, newestAuditNumberOf(trail) + 1)
+  return { ...buildAuditCommand({ kind: 'manager' }, 'restore', now, [{ kind: 'cluster' }]).command, offset: number - trail.next }
 }
 
 export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
@@ -116,9 +176,7 @@ export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
 
   incidents: {
     breakIn: { unaffected: 'Records give no right. A hash from an earlier export reveals changes.' },
-    restore: (_trail, { now }) => [
-      { commands: [buildAuditCommand({ kind: 'manager' }, 'restore', now, [{ kind: 'cluster' }]).command] },
-    ],
+    restore: (trail, { now }) => [{ commands: [buildRestoreRecord(trail, now)] }],
     retirement: { unaffected: 'Records hold no part of a value.' },
   },
 

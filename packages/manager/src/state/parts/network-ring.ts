@@ -1,5 +1,7 @@
+import type { EvictionBook } from '@leastwise/identity'
 import { Secret } from '@leastwise/secrets'
 import type { NetworkKey } from '@leastwise/swarm'
+import { evictionSequenceAfterRestore, minNetworkKeyNumberOf } from '../last-restore.ts'
 import type { StatePart } from '../state-part.ts'
 
 /** The interval between two key rotations. Docker's managers use the same interval. */
@@ -34,7 +36,8 @@ export interface NetworkKeyRing {
 }
 
 export interface NetworkKeysCommand {
-  readonly type: 'change'
+  /** `change` replaces the oldest key if that is due. `replace-all` keeps no key. */
+  readonly type: 'change' | 'replace-all'
   /** Fresh random keys, enough to fill a new ring. */
   readonly fresh: readonly Uint8Array[]
   readonly evictions: number
@@ -65,14 +68,14 @@ export function isKeyRotationDue(
 }
 
 /** The state is null if the application has not enabled network keys. */
-export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysCommand, NetworkKeysEvent> = {
+export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysCommand, NetworkKeysEvent, { readonly evictions: EvictionBook }> = {
   initial: null,
 
   decide(ring: NetworkKeyRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {
-    if (!isKeyRotationDue(ring, command)) return []
+    if (command.type === 'change' && !isKeyRotationDue(ring, command)) return []
     const { fresh, evictions, minNumber = 1, now } = command
-    const kept = (ring?.keys ?? []).slice(1).map((key) => ({ ...key, value: copySecretBytes(key.value) }))
-    const first = Math.max((kept.at(-1)?.number ?? 0) + 1, minNumber)
+    const kept = (command.type === 'change' ? (ring?.keys ?? []) : []).slice(1).map((key) => ({ ...key, value: copySecretBytes(key.value) }))
+    const first = Math.max((ring?.keys.at(-1)?.number ?? 0) + 1, minNumber)
     const added = fresh
       .slice(0, KEY_RING_SIZE - kept.length)
       .map((value, at) => ({ number: first + at, evictions, value }))
@@ -98,7 +101,14 @@ export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysC
   readers: { none: 'Network keys encrypt no secret.' },
   incidents: {
     breakIn: { unaffected: 'Each eviction causes the replacement of all keys.' },
-    restore: { unaffected: 'The keys rotate by themselves, and `minNumber` makes new keys skip the lost numbers.' },
+    // A node that joined and was evicted after the backup may have these keys. The new keys get the position of the
+    // eviction list from before the restore, so they rotate each minute. Docker engines take only one key at a time.
+    restore: (ring, { cluster: { evictions }, now, random }) => {
+      if (ring === null) return []
+      const fresh = Array.from({ length: KEY_RING_SIZE }, () => random.bytes(NETWORK_KEY_BYTES))
+      const minNumber = minNetworkKeyNumberOf({ evictions: { ...evictions, sequence: evictionSequenceAfterRestore(now) } })
+      return [{ commands: [{ type: 'replace-all', fresh, evictions: evictions.sequence, minNumber, now }] }]
+    },
     retirement: {
       unaffected: 'A demoted manager may have the keys, like every member. Each eviction causes their replacement.',
     },
