@@ -55,7 +55,7 @@ export const CLUSTER_ERROR_CODES = [
   // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // No space is left on the disk. `status` says `read-only`. Cause: The log or other files have filled the disk.
-  // Remedy: Free some space, and restart the manager.
+  // Remedy: Free some space. A running manager then takes changes again by itself.
   'DISK_FULL',
   // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added.
   // Remedy: Start the manager with the options of its first start.

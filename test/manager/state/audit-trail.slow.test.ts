@@ -9,8 +9,8 @@ import {
   buildAuditCommand,
   listAuditRecords,
   listNumberedAuditRecords,
-  newestAuditNumberOf,
   MAX_AUDIT_RECORDS,
+  newestAuditNumberOf,
 } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
@@ -63,7 +63,16 @@ describe('the stored audit trail', () => {
     const older = { ...audit, pages: audit.pages.map(({ offset: _, ...page }) => page) }
     for (const trail of [audit, older]) {
       const firstAfter = (number: number) => listNumberedAuditRecords(trail, { number }).next().value?.number
-      expect([0, 299, 300, 900, 1301, 1750, 2000, 2001].map(firstAfter)).toEqual([1, 300, 1301, 1301, 1302, 1751, 2001, undefined])
+      expect([0, 299, 300, 900, 1301, 1750, 2000, 2001].map(firstAfter)).toEqual([
+        1,
+        300,
+        1301,
+        1301,
+        1302,
+        1751,
+        2001,
+        undefined,
+      ])
       expect(listNumberedAuditRecords(trail, { position: 400 }).next().value).toMatchObject({ number: 1401 })
     }
     audit = { ...audit, first: 501, pages: audit.pages.slice(2) }

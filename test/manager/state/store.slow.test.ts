@@ -191,9 +191,7 @@ describe('a state store whose log fails', () => {
     breakDown()
     const commits = await Promise.allSettled([1, 2, 3].map(async () => await store.commit(() => [createSecret('a')])))
     expect(commits.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected'])
-    expect(heard.map(({ message }) => message)).toEqual([
-      'the disk of the manager is full; make room and restart the manager',
-    ])
+    expect(heard.map(({ message }) => message)).toEqual(['the disk of the manager is full; make room, and try again'])
   })
 
   it('rejects all pending commits, and causes no unhandled rejection', async () => {

@@ -25,7 +25,9 @@ function mountSmallDisk() {
 }
 
 const conditionsOf = async (manager: Manager): Promise<readonly string[]> =>
-  ((await manager.status()).conditions ?? []).filter(({ kind }) => kind.startsWith('log-')).map(({ kind, code }) => `${kind} ${code}`)
+  ((await manager.status()).conditions ?? [])
+    .filter(({ kind }) => kind.startsWith('log-'))
+    .map(({ kind, code }) => `${kind} ${code}`)
 const namesOf = (manager: Manager): readonly string[] => manager.secrets.list().map(({ name }) => name)
 
 describe('a manager on a full disk', { timeout: 90_000 }, () => {
@@ -36,7 +38,9 @@ describe('a manager on a full disk', { timeout: 90_000 }, () => {
     const manager = await openManager({ ...options, onEvent: ({ event }) => events.push(event) })
     for (const name of ['first', 'second']) {
       disk.fill()
-      await expect(manager.secrets.create({ name: 'large', value: Buffer.alloc(400_000, 1) })).rejects.toThrowCode('DISK_FULL')
+      await expect(manager.secrets.create({ name: 'large', value: Buffer.alloc(400_000, 1) })).rejects.toThrowCode(
+        'DISK_FULL',
+      )
       await expect(manager.secrets.create({ name, value: 'heron' })).rejects.toThrowCode('DISK_FULL')
       await until('the event', () => events.includes('condition-began'))
       expect(await manager.status()).toMatchObject({ state: 'read-only', degraded: true })
@@ -80,7 +84,7 @@ describe('a manager on a full disk', { timeout: 90_000 }, () => {
 
     disk.free()
     expect(String(await reading)).toBe('heron')
-    await until('the change of the start', () => manager.settings.get().trustDomain === 'example.org')
+    await until('the change of the start', async () => (await manager.signedAudit()).includes('example.org'))
     await manager.nodes.evict(agent.id)
     agent.closed.catch(() => undefined)
     await manager.close()
@@ -109,6 +113,7 @@ describe('a manager after one failed write', { timeout: 60_000 }, () => {
     const { faults, log } = createFailingAnchor()
     const options = { directory: join(tempDir(), 'manager'), listen, log }
     const manager = await openManager(options)
+    await manager.tokens.create({ role: 'worker' })
     faults.next = new RaftLogError('ANCHOR_UNREACHABLE', 'a fault of this test')
     await expect(manager.secrets.create({ name: 'a', value: 'x' })).rejects.toThrowCode('ANCHOR_UNREACHABLE')
     await until('the recovery', async () => (await manager.status()).state === 'ready')

@@ -5,8 +5,8 @@
  * - `log-unreachable` begins when this manager gets an error from etcd or PostgreSQL, or no answer for 5 seconds (2
  *   seconds if a command asks). It ends when the store answers.
  * - `log-unwritable` begins when etcd or PostgreSQL can be read, but refuses a test write or does not confirm it within
- *   5 seconds. The database may be read-only or full, or its synchronous standby may be away. It ends when a test write
- *   succeeds.
+ *   5 seconds. The database may be read-only or full, or its synchronous standby may be away. A log on disk has the condition
+ *   after a failed write. It ends when a test write succeeds.
  * - `engine-unreachable` begins when the container engine of a connected worker does not answer. The worker asks it
  *   every 2 seconds. It ends when the engine answers, or the worker disconnects.
  * - `zone-not-ready` begins when a zone has workers, and none is ready. Without `zone`: workers have no zone, and no
@@ -41,7 +41,7 @@ export interface Condition {
    * `renewal-refused`: nodes of the join rule `rule`, such as `nodeId`, cannot renew their certificates.
    * `engine-unreachable`: `nodeId` cannot run containers.
    * `node-held-back`: `nodeId` keeps a lost value instead of `version` of the secret.
-   * `log-unwritable`: the shared log can be read, but takes no writes.
+   * `log-unwritable`: the log can be read, but takes no writes.
    * `sealed-value-refused`: `nodeId` does not use `version` of the secret. `trust-expiring`: `role` ends at `expiresAt`.
    */
   readonly kind:

@@ -69,17 +69,17 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   const { now, sleep } = clock
   const changeAtStart = createChangeAtStart(engine, options)
   await changeAtStart(async () => {
-  // This manager may have run release 0.1 before. So it announces which generation (format version) of events it can
-  // read now. Replicas share one announcement, which has to hold for the oldest of them.
-  const known = store.state().managers.get(nodeId)
-  if (known !== undefined && (await engine.replicas?.hasOlderReplica()) !== true)
-    await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
-  if (trustDomain !== null)
-    await store.commit(() => [
-      { part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } },
-      buildAuditCommand({ kind: 'manager' }, updateSettings.path, now()),
-    ])
-  if (settings.issuer !== undefined) await configureJwtIssuer({ store, engine, now }, settings.issuer)
+    // This manager may have run release 0.1 before. So it announces which generation (format version) of events it can
+    // read now. Replicas share one announcement, which has to hold for the oldest of them.
+    const known = store.state().managers.get(nodeId)
+    if (known !== undefined && (await engine.replicas?.hasOlderReplica()) !== true)
+      await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address: known.address } }])
+    if (trustDomain !== null)
+      await store.commit(() => [
+        { part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } },
+        buildAuditCommand({ kind: 'manager' }, updateSettings.path, now()),
+      ])
+    if (settings.issuer !== undefined) await configureJwtIssuer({ store, engine, now }, settings.issuer)
   })
   checkRootSettingsMatchLog(requireFoundedAuthority(store.state()), { externalCa, rootSigner, issueFrom })
   const signer: RootSigner | null =

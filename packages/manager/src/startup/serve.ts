@@ -48,8 +48,10 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
   const { address, swarm, tls, services, identity, recheck } = listening
   if (settings.replicas?.isVisitor !== true) {
     const keepsGeneration = engine.replicas !== undefined
-    await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address, keepsGeneration } }])
-    if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
+    await parts.changeAtStart(async () => {
+      await store.commit(() => [{ part: 'managers', command: { type: 'announce', nodeId, address, keepsGeneration } }])
+      if (!(await identity.settle(keys.locked()).catch(() => false))) listening.renewal.request()
+    })
   }
 
   const sources = createExternalSources(settings.sources, { store, now, sleep, announce }, signal)

@@ -150,7 +150,9 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
   }
   const open = async (unlockKey: Uint8Array | null): Promise<void> => {
     const wrapper = unlockKey === null ? null : createWrapperFromUnlockKeyInput(unlockKey)
-    await serve(await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal, mayOpenForReading: true }))
+    await serve(
+      await openManager(directory, { wrapper, shared, anchoring, now: Date.now, signal, mayOpenForReading: true }),
+    )
   }
   const startInDirectory = async (): Promise<void> => {
     if (root?.kind === 'signer') rootSigner = await root.open()

@@ -30,7 +30,10 @@ export async function encodeClusterSnapshot(state: ClusterState, index: bigint, 
  * @param onBroken - Is called when a write has failed. Until `resume`, the store serves its durable state and accepts no
  * writes.
  */
-export const openStore = async (log: SealedLog, onBroken?: (error: Error) => void): Promise<ClusterStore & ResumableStore> =>
+export const openStore = async (
+  log: SealedLog,
+  onBroken?: (error: Error) => void,
+): Promise<ClusterStore & ResumableStore> =>
   await openLogStore(
     log,
     {

@@ -165,7 +165,10 @@ export function createHealthConditionTracker(parts: HealthConditionTrackerOption
         signal.throwIfAborted()
       }
     }
-    const sources = engine.kind === 'file' ? [store.watch({ signal }), presence.watchHere({ signal }), writeFailures(engine)] : [checks()]
+    const sources =
+      engine.kind === 'file'
+        ? [store.watch({ signal }), presence.watchHere({ signal }), writeFailures(engine)]
+        : [checks()]
     try {
       look()
       await Promise.all(sources.map(follow))

@@ -1,4 +1,3 @@
-import { newestAuditNumberOf, oldestAuditNumberOf } from '../../state/parts/audit-trail.ts'
 import { valuesOfMap } from '@leastwise/base'
 import {
   CONDITION_KINDS,
@@ -10,6 +9,7 @@ import {
 import { listNodes } from '@leastwise/identity'
 import { certificateValidityOf } from '../../keys/identity-views.ts'
 import { currentRootCertificate } from '../../state/founded-cluster.ts'
+import { newestAuditNumberOf, oldestAuditNumberOf } from '../../state/parts/audit-trail.ts'
 import { TASK_STATES } from '../../state/parts/task-list.ts'
 import { MAX_STORED_BYTES } from '../../state/stored-size.ts'
 import { nodeStateOf } from '../node-answer.ts'
@@ -161,13 +161,19 @@ export function formatMetrics(context: OperationContext): string {
       'gauge',
       'records_first',
       'The number of the oldest audit record or receipt that is kept.',
-      HISTORIES.map((of) => ({ value: of === 'audit' ? oldestAuditNumberOf(state.audit) : state[of].first, labels: { of } })),
+      HISTORIES.map((of) => ({
+        value: of === 'audit' ? oldestAuditNumberOf(state.audit) : state[of].first,
+        labels: { of },
+      })),
     ),
     formatMetric(
       'gauge',
       'records_last',
       'The number of the newest audit record or receipt.',
-      HISTORIES.map((of) => ({ value: of === 'audit' ? newestAuditNumberOf(state.audit) : state[of].next - 1, labels: { of } })),
+      HISTORIES.map((of) => ({
+        value: of === 'audit' ? newestAuditNumberOf(state.audit) : state[of].next - 1,
+        labels: { of },
+      })),
     ),
     formatMetric('gauge', 'stored_bytes', 'What secrets and tasks take in the log.', state.storedBytes),
     formatMetric('gauge', 'stored_limit_bytes', 'What they may take.', MAX_STORED_BYTES),

@@ -19,5 +19,8 @@ export function hasRootRotatedSinceBackup({ pages, lines }: AuditTrail): boolean
   })
   const all = [...ofPages, ...listOperations(lines)]
   const backup = all.lastIndexOf(writeBackup.path)
-  return backup >= 0 && all.some((one, at) => at > backup && one === rotateRoot.path && all[at + 1] !== abortRootRotation.path)
+  return (
+    backup >= 0 &&
+    all.some((one, at) => at > backup && one === rotateRoot.path && all[at + 1] !== abortRootRotation.path)
+  )
 }

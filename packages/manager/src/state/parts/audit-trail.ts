@@ -100,7 +100,10 @@ function closePage({ first, next, before, pages: closed, lines }: AuditTrail): A
   const text = lines.join('\n')
   const hash = lines.reduce(nextChainHash, closed.at(-1)?.hash ?? before)
   const deflated = deflateRawSync(text, { level: 1 }).toString('base64')
-  const pages = [...closed, { count: lines.length, chars: text.length, hash, deflated, offset: offsetBefore(closed, closed.length) }]
+  const pages = [
+    ...closed,
+    { count: lines.length, chars: text.length, hash, deflated, offset: offsetBefore(closed, closed.length) },
+  ]
   let trail: AuditTrail = { first, next, before, pages, lines: [] }
   let chars = pages.reduce((sum, page) => sum + page.chars, 0)
   for (const page of closed) {
@@ -154,7 +157,10 @@ export const oldestAuditNumberOf = (trail: AuditTrail): number =>
 /** The record of a restore gets the time as its number, which is above all lost numbers. */
 function buildRestoreRecord(trail: AuditTrail, now: number): AuditCommand {
   const number = Math.max(Math.floor(now), EARLIEST_PLAUSIBLE_TIME, newestAuditNumberOf(trail) + 1)
-  return { ...buildAuditCommand({ kind: 'manager' }, 'restore', now, [{ kind: 'cluster' }]).command, offset: number - trail.next }
+  return {
+    ...buildAuditCommand({ kind: 'manager' }, 'restore', now, [{ kind: 'cluster' }]).command,
+    offset: number - trail.next,
+  }
 }
 
 export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {

@@ -68,13 +68,20 @@ export function isKeyRotationDue(
 }
 
 /** The state is null if the application has not enabled network keys. */
-export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysCommand, NetworkKeysEvent, { readonly evictions: EvictionBook }> = {
+export const networkKeysStatePart: StatePart<
+  NetworkKeyRing | null,
+  NetworkKeysCommand,
+  NetworkKeysEvent,
+  { readonly evictions: EvictionBook }
+> = {
   initial: null,
 
   decide(ring: NetworkKeyRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {
     if (command.type === 'change' && !isKeyRotationDue(ring, command)) return []
     const { fresh, evictions, minNumber = 1, now } = command
-    const kept = (command.type === 'change' ? (ring?.keys ?? []) : []).slice(1).map((key) => ({ ...key, value: copySecretBytes(key.value) }))
+    const kept = (command.type === 'change' ? (ring?.keys ?? []) : [])
+      .slice(1)
+      .map((key) => ({ ...key, value: copySecretBytes(key.value) }))
     const first = Math.max((ring?.keys.at(-1)?.number ?? 0) + 1, minNumber)
     const added = fresh
       .slice(0, KEY_RING_SIZE - kept.length)
@@ -106,7 +113,9 @@ export const networkKeysStatePart: StatePart<NetworkKeyRing | null, NetworkKeysC
     restore: (ring, { cluster: { evictions }, now, random }) => {
       if (ring === null) return []
       const fresh = Array.from({ length: KEY_RING_SIZE }, () => random.bytes(NETWORK_KEY_BYTES))
-      const minNumber = minNetworkKeyNumberOf({ evictions: { ...evictions, sequence: evictionSequenceAfterRestore(now) } })
+      const minNumber = minNetworkKeyNumberOf({
+        evictions: { ...evictions, sequence: evictionSequenceAfterRestore(now) },
+      })
       return [{ commands: [{ type: 'replace-all', fresh, evictions: evictions.sequence, minNumber, now }] }]
     },
     retirement: {

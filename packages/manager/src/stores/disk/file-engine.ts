@@ -17,7 +17,10 @@ const hasLogStopped = async (log: SealedLog): Promise<boolean> =>
 
 /** The store of a log on disk. Each write first tries to open a failed log again. */
 function createRecoveringWrites(log: SealedLog, disk: DiskLog | undefined) {
-  let opened: { readonly resume: () => Promise<void>; readonly onBroken?: ((error: Error) => void) | undefined } | null = null
+  let opened: {
+    readonly resume: () => Promise<void>
+    readonly onBroken?: ((error: Error) => void) | undefined
+  } | null = null
   const recovery = createLogRecovery({
     disk,
     resume: async () => await opened?.resume(),
@@ -84,7 +87,9 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys, disk?: DiskL
     openStore: open,
     lock: async (wrapper, { identity, snapshot }) => {
       try {
-        await changeKeys(async () => await keys.withIdentity(identity, async () => await log.lock(wrapper, { snapshot })))
+        await changeKeys(
+          async () => await keys.withIdentity(identity, async () => await log.lock(wrapper, { snapshot })),
+        )
         return null
       } catch (error) {
         if (keys.wrapper() !== wrapper) throw error

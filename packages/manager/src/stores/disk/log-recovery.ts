@@ -46,7 +46,13 @@ export function createLogRecovery({ disk, resume, onFailed }: LogRecoveryOptions
   }
   const toFailure = (error: unknown): Error => (isDiskFullError(error) ? managerDiskFullError(error) : asError(error))
   const tryToRecover = async ({ testWrite, reopen }: NonNullable<typeof disk>): Promise<void> => {
-    if (!(await testWrite().then(() => true, () => false))) return
+    if (
+      !(await testWrite().then(
+        () => true,
+        () => false,
+      ))
+    )
+      return
     const began = performance.now()
     try {
       await reopen()
