@@ -117,7 +117,7 @@ describe('a manager after one failed write', { timeout: 60_000 }, () => {
     faults.next = new RaftLogError('ANCHOR_UNREACHABLE', 'a fault of this test')
     await expect(manager.secrets.create({ name: 'a', value: 'x' })).rejects.toThrowCode('ANCHOR_UNREACHABLE')
     await until('the recovery', async () => (await manager.status()).state === 'ready')
-    await expect(manager.secrets.create({ name: 'a', value: 'x' })).rejects.toThrowCode('SECRET_EXISTS')
+    expect(namesOf(manager)).toEqual(['a'])
     await manager.secrets.create({ name: 'b', value: 'x' })
     await manager.close()
     await using again = await openManager(options)
