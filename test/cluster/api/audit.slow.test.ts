@@ -166,7 +166,7 @@ describe('the audit trail', () => {
     await restored.secrets.create({ name: 'c', value: 'x' })
     expect(await readRecords(restored, { after: late.last })).toMatchObject([{ number }, { number: number + 1 }])
     expect(await readRecords(restored, { last: 1 })).toMatchObject([{ number: number + 1 }])
-    expect(await restored.metrics()).toContain(`leastwise_records_last{of="audit"} ${number + 1}`)
+    expect(restored.metrics()).toContain(`leastwise_records_last{of="audit"} ${number + 1}`)
     await expect(readRecords(restored, { after: number + 2 })).rejects.toThrowCode('NOT_FOUND')
   })
 })
