@@ -6,6 +6,7 @@ import { type KeyFile, openKeyFile } from '@leastwise/identity/node'
 import type { IdentityStore, RuleJoinRecord } from '../settings/node-storage.ts'
 import { deleteTaskHistory } from '../tasks/task-history.ts'
 import { deleteEvictionsFile } from './evictions.ts'
+import { deleteSignedLists } from './signed-lists.ts'
 
 /**
  * Opens a key file in the node's data directory. The directory may be writable for its group, as some volumes are. The
@@ -69,6 +70,7 @@ export async function openIdentityFiles(directory: string): Promise<IdentityStor
     deleteState: async () => {
       await deleteTaskHistory(directory)
       deleteEvictionsFile(directory)
+      deleteSignedLists(directory)
       rmSync(recoveryPath, { force: true })
     },
   }

@@ -11,6 +11,7 @@ import { openTaskHistory, type TaskHistory } from '../tasks/task-history.ts'
 import { openEvictions } from './evictions.ts'
 import { openIdentityFiles, openNodeKeyFile, replaceJsonFile } from './identity-store.ts'
 import { openLastProofUse } from './last-proof.ts'
+import { openSignedLists } from './signed-lists.ts'
 
 /** Reads the managers that the node learned of earlier. The file is only a cache, so invalid content is ignored. */
 function readManagers(path: string): readonly string[] {
@@ -69,6 +70,7 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
         history = await openTaskHistory(path)
         return {
           evictions,
+          signedLists: openSignedLists(path),
           history,
           recoveryKey,
           saveRecoveryKey: async (key) => {

@@ -152,7 +152,7 @@ export async function loadIdentityOrJoin(context: IdentityContext): Promise<Firs
 /** Gets a new identity for a running node, with a join token. */
 export const joinWithToken = async (
   context: IdentityContext,
-  request: Pick<JoinRequest, 'addresses' | 'signal' | 'token'>,
+  request: Pick<JoinRequest, 'addresses' | 'beforeSave' | 'signal' | 'token'>,
   clusterId: string,
 ): Promise<NodeCredentials> => await joinAndSave(context, { ...request, clusterId })
 

@@ -70,6 +70,32 @@ export async function rejoinWithToken(
     }
 }
 
+/**
+ * Makes one attempt to join with the option `token`, while the node still has its identity. Returns null if the node
+ * gets no token, or the manager refuses it.
+ *
+ * @param beforeSave - Called when the join has succeeded.
+ * @throws an error that passes by itself, such as `MANAGER_UNREACHABLE`.
+ */
+export async function tryToken(
+  { token: source }: NodeSettings,
+  member: Member,
+  signal: AbortSignal,
+  beforeSave: () => Promise<void>,
+): Promise<NodeCredentials | null> {
+  try {
+    return await member.joinWithToken({
+      addresses: member.managers,
+      token: await source.obtain(signal),
+      signal,
+      beforeSave,
+    })
+  } catch (error) {
+    if (signal.aborted || PASSING_ERROR_CODES.has(errorCodeOf(error) ?? '')) throw error
+    return null
+  }
+}
+
 export function createRejoiner(
   rule: string,
   { announce, clock = systemClock, findManagers, openLink }: NodeSettings,

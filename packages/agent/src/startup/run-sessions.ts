@@ -13,6 +13,7 @@ import { createDepartureAnnouncer } from './departure.ts'
 export interface SessionParts
   extends Pick<
     RunAgentOptions,
+    | 'afterRestore'
     | 'description'
     | 'onDuplicatedNodes'
     | 'onFormerRoots'

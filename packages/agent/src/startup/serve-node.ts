@@ -10,10 +10,10 @@ import {
 import { checkUnusedJoinToken, createRuleJoin } from '@leastwise/peer'
 import type { AgentEvent, NodeCredentials, NodeDescription } from '@leastwise/swarm'
 import type { Member } from '../joining/join-node.ts'
-import { createRejoiner, rejoinWithToken } from '../joining/rejoin.ts'
+import { createRejoiner, rejoinWithToken, tryToken } from '../joining/rejoin.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import { connectIdentitiesToSessions } from './identity-sessions.ts'
-import { runSessions, type SessionsEnd, stopTasks } from './run-sessions.ts'
+import { runSessions, type SessionParts, type SessionsEnd, stopTasks } from './run-sessions.ts'
 import { nodeClosedError, type RunningNode } from './running-node.ts'
 
 const describeThisNode = (labels: NodeDescription['labels'], name = hostname()): NodeDescription => ({
@@ -102,7 +102,15 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
   await node.expose()
 
   /** Whether a node without a join rule has to replace its identity. An evicted one must not. */
-  const token = { isNeeded: false }
+  const token: { isNeeded: boolean; joined: NodeCredentials | null } = { isNeeded: false, joined: null }
+  const announceLoss = async (): Promise<void> => {
+    announce({ event: 'identity-lost', nodeId: node.credentials().nodeId })
+    await Promise.resolve()
+  }
+  const afterRestore: SessionParts['afterRestore'] = {
+    signedLists: member.signedLists,
+    joinAgain: async (attempt) => (token.joined = await tryToken(settings, member, attempt, announceLoss)) !== null,
+  }
   const identityLine = connectIdentitiesToSessions(node.identities, settings.managers.length)
   const onEvent = async (event: AgentEvent): Promise<boolean> => {
     if (event.type === 'renewed' || event.type === 'trust-bundle') node.adopt(event.credentials)
@@ -131,6 +139,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
       worker: { ...secretReader.wrap(node.executor().worker), labels, onIdentityCalls: identityLine.onCalls },
       ...(recoveryKey === null ? {} : { recoveryKey }),
       ...(byRule === null ? { onIdentityLost: () => void (token.isNeeded = true) } : { renewalJwt: byRule.jwt }),
+      afterRestore,
       onFormerRoots: (drain) => {
         node.tls.onFormerRoots(drain)
         observer?.onFormerRoots(drain)
@@ -164,21 +173,29 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
       signal,
     })
 
+  const replaceIdentity = async (): Promise<NodeCredentials | null> => {
+    node.identities.connect('unreachable')
+    if (token.joined !== null) {
+      // A session of the former identity may have saved its credentials meanwhile.
+      await member.saveCredentials(token.joined)
+      return token.joined
+    }
+    await announceLoss()
+    return await (rejoiner?.rejoin(node.credentials()) ?? rejoinWithToken(settings, member, life))
+  }
+
   // No session is opened before the comparison, so the node gets no secret and no task of another zone.
   const fits = member.origin !== 'unchecked' || (await ruleClient?.awaitComparison(member.credentials)) === true
   let end = fits ? await serve(member.recoveryKey) : LOST
   while (end.isLost && (rejoiner !== undefined || token.isNeeded) && !signal.aborted) {
-    announce({ event: 'identity-lost', nodeId: node.credentials().nodeId })
-    node.identities.connect('unreachable')
-    const joining = rejoiner?.rejoin(node.credentials()) ?? rejoinWithToken(settings, member, life)
-    const next = await joining.catch(async (error: unknown) => {
+    const next = await replaceIdentity().catch(async (error: unknown) => {
       if (signal.aborted) await stopTasks(node.executor(), settings.kill)
       // The node is being stopped. If it was to leave the cluster, it has nothing left to do.
       if (!leaves()) throw error
       return null
     })
     if (next === null) break
-    token.isNeeded = false
+    Object.assign(token, { isNeeded: false, joined: null })
     await node.takeIdentity(next)
     node.identities.connect('connecting')
     end = await serve(null)

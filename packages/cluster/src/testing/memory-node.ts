@@ -23,10 +23,16 @@ import type { PendingKey } from '@leastwise/swarm/node'
  */
 const MAX_EVICTIONS_KEPT_AFTER_CLOSE = 100
 
+/** About a megabyte, as in a data directory. */
+const MAX_SIGNED_LISTS = 1000
+
 /** The state of a node that has no data directory. */
 export interface InMemoryNodeState {
   credentials: NodeCredentials | null
   evictions: EvictionView | null
+  signedLists: readonly Uint8Array[]
+  /** The key of a pending request for the next certificate. */
+  recoveryKey: PendingKey | null
   readonly tasks: Map<string, TaskEnd>
   hasTrust: boolean
   /** The verified metadata of a node with a reader key. */
@@ -38,6 +44,8 @@ export interface InMemoryNodeState {
 export const createEmptyInMemoryNodeState = (): InMemoryNodeState => ({
   credentials: null,
   evictions: null,
+  signedLists: [],
+  recoveryKey: null,
   tasks: new Map(),
   hasTrust: false,
   trust: null,
@@ -81,6 +89,7 @@ export const openTestbedPrograms: NonNullable<NodeSettings['openPrograms']> = as
 const createMemoryIdentityStore = (memory: InMemoryNodeState): IdentityStore => ({
   load: async () => await Promise.resolve(memory.credentials),
   save: async (credentials) => {
+    if (credentials.privateKey !== memory.credentials?.privateKey) memory.recoveryKey = null
     memory.credentials = credentials
     await Promise.resolve()
   },
@@ -96,6 +105,7 @@ const createMemoryIdentityStore = (memory: InMemoryNodeState): IdentityStore => 
   },
   deleteState: async () => {
     memory.evictions = null
+    memory.signedLists = []
     memory.tasks.clear()
     await Promise.resolve()
   },
@@ -129,8 +139,18 @@ export async function openInMemoryNodeStorage(memory: InMemoryNodeState, setting
     saveManagers: nothing,
     openIdentityState: async ({ clusterId }) =>
       await Promise.resolve({
-        recoveryKey: null,
-        saveRecoveryKey: nothing,
+        recoveryKey: memory.recoveryKey,
+        saveRecoveryKey: async (key) => {
+          memory.recoveryKey = key
+          await nothing()
+        },
+        signedLists: {
+          keep: async (list) => {
+            memory.signedLists = [...memory.signedLists, list.slice()].slice(-MAX_SIGNED_LISTS)
+            await nothing()
+          },
+          read: async () => await Promise.resolve(memory.signedLists),
+        },
         history: createMemoryTaskHistory(memory.tasks),
         evictions: holdEvictions({
           clusterId: parseClusterId(clusterId),

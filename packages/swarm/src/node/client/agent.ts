@@ -17,21 +17,18 @@ import { createSessionTimeout, RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../clien
 import { buildTlsReport } from '../../client/tls-report.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
 import { provideDepartureFunctions } from './agent-departure.ts'
-import {
-  type AgentIdentity,
-  type CertificateRenewer,
-  createAgentIdentity,
-  createCertificateRenewer,
-  isEvictionError,
-} from './agent-identity.ts'
+import { type AgentIdentity, createAgentIdentity, isEvictionError } from './agent-identity.ts'
 import { openSessionLinks } from './agent-links.ts'
 import { createSessionNoticeHandler, type SessionNoticeHandler } from './agent-notices.ts'
 import { askManagerTime } from './ask-time.ts'
+import { type CertificateRenewer, createCertificateRenewer } from './certificate-renewer.ts'
 import type { ManagerLink } from './manager-link.ts'
 import { RECOVERY_POLL_MS } from './recover.ts'
+import { RETURN_PAUSES } from './return-to-manager.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 import { watchEvictionListExpiry } from './session/agent-evictions.ts'
 import { runSession } from './session/agent-session.ts'
+import { createEvictionOffers } from './session/eviction-offers.ts'
 
 /**
  * Opens the connection for the next session while the former session continues. A manager ends the former session when
@@ -72,6 +69,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
   let address = pool.pick(randomFraction(random))
   const registrations = createRegistrationRateLimit()
   const sessionTimeout = createSessionTimeout()
+  const evictionOffers = options.afterRestore && createEvictionOffers(options.afterRestore.signedLists)
   let lastSessionId = ''
   /** While the current session is with a manager that is cut off: the next address to try, and the pauses. */
   let search: { address: string; readonly pauses: Backoff } | null = null
@@ -123,6 +121,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
           },
           worker,
           evictions,
+          evictionOffers,
           trustBundle: () => current().trustBundle,
           clock,
           random,
@@ -173,11 +172,11 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
         backoffMs = nextSessionBackoff(good ? 0 : backoffMs)
         const limitMs = errorCodeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
         // A node with an expired certificate cannot open a session. Such a node retries with long pauses, but retries
-        // at once when its identity is recovered.
-        const retryInMs = expired()
-          ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
-          : Math.max(backoffMs * randomFraction(random), limitMs)
-        await renewal.watch.failed(error, signal)
+        // at once when its identity is recovered. So does a node that a restored manager does not know.
+        const slowMs = expired() ? RECOVERY_POLL_MS : renewal.isReturning() ? RETURN_PAUSES.maxMs : 0
+        const retryInMs =
+          slowMs > 0 ? slowMs * (1 - randomFraction(random) / 2) : Math.max(backoffMs * randomFraction(random), limitMs)
+        if (!renewal.isReturning()) await renewal.watch.failed(error, signal)
         emit({ type: 'disconnected', code: errorCodeForEvent(error), address, retryInMs })
         // The manager no longer accepts the current certificate. That means that an earlier renewal request was
         // granted, so the node fetches the new certificate.

@@ -1,5 +1,5 @@
 import { awaitUnlessAborted, equalBytes } from '@leastwise/base'
-import { parseCertificateChain } from '@leastwise/identity'
+import { hasKeyLink, parseCertificateChain } from '@leastwise/identity'
 import type { NodeCredentials } from '../../client/events.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'
@@ -7,12 +7,13 @@ import { type ManagerLink, runUnaryCall } from './manager-link.ts'
 /**
  * What a manager's records say about the identity that a node holds.
  *
+ * - `behind`: the manager knows only an older certificate of the node, or none, as after its restore.
  * - `granted`: the certificate is not accepted, but the manager has one for the node's pending key.
  * - `lost`: the manager will never accept the identity again.
  * - `removed`: an operator has removed the node.
  * - `usable`: nothing shows that the identity is lost.
  */
-export type IdentityVerdict = 'granted' | 'lost' | 'removed' | 'usable'
+export type IdentityVerdict = 'behind' | 'granted' | 'lost' | 'removed' | 'usable'
 
 /** Options of {@link readIdentityVerdict}. */
 export interface IdentityQuestion {
@@ -33,6 +34,17 @@ export const IDENTITY_REFUSAL_CODES: ReadonlySet<string> = new Set([
 ])
 
 const serialOf = (chain: string): string => parseCertificateChain(chain)[0]?.serial ?? ''
+
+/** Whether the node has had the key of the recorded certificate, or has got its own certificate later. */
+function isOlderThanHeld(
+  recorded: string,
+  { certificateChain, keyLinks = new Uint8Array() }: NodeCredentials,
+): boolean {
+  const [theirs, own] = [recorded, certificateChain].map((chain) => parseCertificateChain(chain)[0])
+  if (theirs === undefined || own === undefined) return false
+  const { publicKey } = theirs
+  return hasKeyLink(keyLinks, publicKey) || equalBytes(publicKey, own.publicKey) || theirs.notBefore < own.notBefore
+}
 
 /**
  * Asks a manager about an identity. The manager reads its log to the end before it answers.
@@ -63,9 +75,11 @@ export async function readIdentityVerdict(
     const csr = pendingCsr()
     if (newest === undefined) return 'usable'
     if (csr !== null && equalBytes(csr, newest.csr)) return 'granted'
-    return standing === 'lost' || serialOf(new TextDecoder().decode(newest.certificate)) !== serial ? 'lost' : 'usable'
+    const recorded = new TextDecoder().decode(newest.certificate)
+    if (serialOf(recorded) === serial) return standing === 'lost' ? 'lost' : 'usable'
+    return isOlderThanHeld(recorded, held) ? 'behind' : 'lost'
   } catch (error) {
-    if (errorCodeOf(error) === 'NODE_UNKNOWN') return 'lost'
+    if (errorCodeOf(error) === 'NODE_UNKNOWN') return 'behind'
     throw error
   }
 }

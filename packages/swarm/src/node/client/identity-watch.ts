@@ -1,4 +1,4 @@
-import { createDeadline, readMonotonic } from '@leastwise/base'
+import { createDeadline, createNotifier, readMonotonic } from '@leastwise/base'
 import type { NodeCredentials } from '../../client/events.ts'
 import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
 import { SwarmError } from '../../errors.ts'
@@ -22,6 +22,8 @@ export interface IdentityWatchOptions
   readonly open: () => ManagerLink
   /** Called if a certificate for the pending key can be fetched. */
   readonly onGranted: () => void
+  /** Called if the manager knows too little. Without it, the identity then counts as lost. */
+  readonly onBehind: (() => void) | undefined
 }
 
 /** Finds out whether the failures of a node mean that its identity is lost. */
@@ -30,10 +32,13 @@ export interface IdentityWatch {
   readonly failed: (error: unknown, signal: AbortSignal) => Promise<void>
   /** Call it when a session has begun. */
   readonly accepted: () => void
+  /** Resolves when the next session has begun, or when the signal aborts. */
+  readonly untilAccepted: (signal: AbortSignal) => Promise<void>
 }
 
 export function createIdentityWatch(options: IdentityWatchOptions): IdentityWatch {
-  const { clock, current, open, pendingCsr, onGranted, onIdentityLost } = options
+  const { clock, current, open, pendingCsr, onBehind, onGranted, onIdentityLost } = options
+  const sessions = createNotifier()
   let silentSince: number | null = null
   const isWorthAsking = (code: string, { notAfter, temporary }: NodeCredentials): boolean => {
     // With an expired certificate each session fails, and the recovery tells why. The managers forget a temporary node
@@ -49,7 +54,9 @@ export function createIdentityWatch(options: IdentityWatchOptions): IdentityWatc
   return {
     accepted: () => {
       silentSince = null
+      sessions.notify()
     },
+    untilAccepted: sessions.wait,
     failed: async (error, outer) => {
       const [held, code] = [current(), errorCodeOf(error) ?? '']
       if (onIdentityLost === undefined || !isWorthAsking(code, held)) return
@@ -63,7 +70,10 @@ export function createIdentityWatch(options: IdentityWatchOptions): IdentityWatc
         throw new SwarmError('NODE_EVICTED', 'this node was removed from the cluster; let it join with a new token')
       // A renewal may have ended meanwhile.
       if (current() !== held) return
-      if (verdict === 'lost') onIdentityLost()
+      // An unknown node with an expired certificate cannot be approved. Usually its eviction has ended and was dropped.
+      const mayReturn = onBehind !== undefined && !(code === 'NODE_UNKNOWN' && clock.now() > held.notAfter)
+      if (verdict === 'behind' && mayReturn) onBehind()
+      else if (verdict === 'behind' || verdict === 'lost') onIdentityLost()
       if (verdict === 'granted') onGranted()
     },
   }

@@ -25,6 +25,8 @@ export interface RecoverOptions {
   readonly key: PendingKey
   /** Opens another connection to the manager, in case the first connection stops responding. */
   readonly reopen?: () => ManagerLink
+  /** Set it if the manager knows only an older certificate of the node, or none. */
+  readonly newer?: { readonly waits: boolean; readonly evictionLists: Uint8Array[] }
   readonly clock: Clock
   readonly random: RandomSource
   readonly signal: AbortSignal
@@ -37,9 +39,14 @@ export interface RecoverOptions {
  * and the errors of a renewal.
  */
 export async function recoverIdentity(link: ManagerLink, options: RecoverOptions): Promise<NodeCredentials> {
-  const { credentials, key, reopen, clock, random, signal } = options
-  const { nodeId, clusterId, trustBundle } = credentials
-  const serial = parseCertificateChain(credentials.certificateChain)[0]?.serial ?? ''
+  const { credentials, key, newer, reopen, clock, random, signal } = options
+  const { nodeId, clusterId, trustBundle, certificateChain, keyLinks } = credentials
+  const serial = parseCertificateChain(certificateChain)[0]?.serial ?? ''
+  const evidence = newer && {
+    ...newer,
+    certificate: new TextEncoder().encode(certificateChain),
+    ...(keyLinks === undefined ? {} : { keyLinks }),
+  }
   const issue = async (): Promise<string> => {
     const asked = await runUnaryCall(signal, async (calling) => await link.recovery.challenge({}, calling))
     const challenge = asked.challenge.slice()
@@ -49,7 +56,7 @@ export async function recoverIdentity(link: ManagerLink, options: RecoverOptions
       { clusterId, nodeId, serial, challenge, csr: parseCsr(key.csr) },
       { signer: openSigner(credentials.privateKey), digest: systemDigest },
     )
-    const request = { nodeId, serial, csr: key.csr, challenge, signature }
+    const request = { nodeId, serial, csr: key.csr, challenge, signature, ...evidence }
     const answer = await runUnaryCall(signal, async (calling) => await link.recovery.recover(request, calling))
     if (validateIdField(answer.nodeId, 'manager', 'node id') !== nodeId) throw wrongNodeError()
     return nodeId

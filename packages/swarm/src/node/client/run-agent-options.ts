@@ -63,6 +63,23 @@ export interface RunAgentOptions extends AgentOptions, LinkOptions {
    */
   readonly onIdentityLost?: () => void
   /**
+   * Lets the node return to a manager that was restored from a backup. The agent adds `keyLinks` to its credentials,
+   * and reports the evictions that the manager has lost. If the manager refuses the node for 15 minutes,
+   * `onIdentityLost` is called. Without this option, it is called at once.
+   */
+  readonly afterRestore?: {
+    /** Stores signed lists of evictions. `read` gives at least the newest megabyte of them, the oldest first. */
+    readonly signedLists: {
+      readonly keep: (list: Uint8Array) => Promise<void>
+      readonly read: () => Promise<readonly Uint8Array[]>
+    }
+    /**
+     * Called if the key links do not suffice. Resolve with true if the application has joined as a new node, with false
+     * to wait for an operator's approval, and reject to be called again.
+     */
+    readonly joinAgain: (signal: AbortSignal) => Promise<boolean>
+  }
+  /**
    * Returns the JWT for a certificate renewal, for a node that has joined through a join rule. Such a node cannot
    * recover an expired identity. If its certificate expires, the agent ends as if the node were evicted.
    */

@@ -9,12 +9,17 @@ import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link followEvictions}. */
 export interface FollowEvictionsOptions
-  extends Pick<AgentSessionOptions, 'address' | 'calls' | 'clock' | 'emit' | 'random' | 'signal' | 'trustBundle'> {
+  extends Pick<
+    AgentSessionOptions,
+    'address' | 'calls' | 'clock' | 'emit' | 'evictionOffers' | 'random' | 'signal' | 'trustBundle'
+  > {
   readonly evictions: HeldEvictions
 }
 
+/** Resolves if the stream has to be opened again, to offer lists to a restored manager. */
 async function readEvictionStream({
   evictions,
+  evictionOffers: offers,
   calls,
   trustBundle,
   clock,
@@ -22,14 +27,25 @@ async function readEvictionStream({
   signal,
 }: FollowEvictionsOptions): Promise<void> {
   const known = BigInt(evictions.view.sequence)
-  const messages = runStreamingCall(signal, (options) => calls().evictions.follow({ known }, options))
+  const evictionLists = offers?.owed() ?? []
+  const messages = runStreamingCall(signal, (options) => calls().evictions.follow({ known, evictionLists }, options))
   const intake = evictions.intake()
+  let isInParts = false
   for await (const { list } of messages) {
     const { roots } = parseTrustBundle(trustBundle())
-    const view = await intake.take(list, { roots, now: clock.now() })
+    const [before, now] = [evictions.view, clock.now()]
+    if (evictionLists.length > 0) offers?.delivered()
+    // A list that could not be saved applies all the same.
+    const taking = intake.take(list, { roots, now })
+    const view = await taking.catch(() => evictions.view)
+    const single = isInParts ? null : list
+    isInParts = view === null
     if (view === null) continue
+    const isOwed = view !== before && (await offers?.took(single, before, view, now)) === true
+    await taking
     const { sequence, validUntil, set } = view
     emit({ type: 'evictions', sequence, evictions: set.size, validUntil })
+    if (isOwed) return
   }
   throw new SwarmError('MANAGER_UNREACHABLE', 'manager ended the stream of evictions, ask again')
 }

@@ -5,6 +5,7 @@ import type { Clock, RandomSource } from '../../../ports.ts'
 import type { SessionNotice } from '../../../wire/session-message.ts'
 import type { ManagerLink } from '../manager-link.ts'
 import type { RunAgentOptions } from '../run-agent-options.ts'
+import type { EvictionOffers } from './eviction-offers.ts'
 import type { ReportOffers } from './report-offers.ts'
 
 /** The options of one session. */
@@ -32,6 +33,7 @@ export interface AgentSessionOptions {
   readonly worker: Worker
   /** The node's eviction list; `null` if the node does not use eviction lists. */
   readonly evictions: HeldEvictions | null
+  readonly evictionOffers?: EvictionOffers | undefined
   /** Returns the root certificates that the node trusts now, in PEM. */
   readonly trustBundle: () => Uint8Array
   readonly clock: Clock

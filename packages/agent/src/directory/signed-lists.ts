@@ -1,0 +1,58 @@
+import { constants, rmSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { replaceAtomically } from '@leastwise/base/node'
+import type { IdentityState } from '../settings/node-storage.ts'
+
+/** A node offers a megabyte of lists, which is this much in Base64. The file is cut to this size when it has doubled. */
+const KEPT_BYTES = 1_400_000
+
+const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
+
+const pathIn = (directory: string): string => join(directory, 'evictions.signed')
+
+/** Returns the whole lines among the last bytes of the file. */
+async function readNewest(path: string): Promise<string> {
+  const file = await open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
+  try {
+    const { size } = await file.stat()
+    const buffer = Buffer.alloc(Math.min(size, KEPT_BYTES))
+    const { bytesRead } = await file.read(buffer, 0, buffer.length, size - buffer.length)
+    const text = buffer.toString('latin1', 0, bytesRead)
+    return text.slice(Math.max(0, text.indexOf('\n')))
+  } finally {
+    await file.close()
+  }
+}
+
+/**
+ * Opens the file of the signed eviction lists that a node keeps for a restored manager. Each list is appended in
+ * Base64, between an LF and a full stop. So a write that a crash has cut off is recognized, and spoils no other list.
+ */
+export function openSignedLists(directory: string): IdentityState['signedLists'] {
+  const path = pathIn(directory)
+  const append = async (line: string): Promise<number> => {
+    const file = await open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, 0o600)
+    try {
+      await file.appendFile(line)
+      return (await file.stat()).size
+    } finally {
+      await file.close()
+    }
+  }
+  return {
+    keep: async (list) => {
+      if ((await append(`\n${Buffer.from(list).toString('base64')}.`)) <= 2 * KEPT_BYTES) return
+      rmSync(`${path}.tmp`, { force: true })
+      await replaceAtomically(path, `${path}.tmp`, [Buffer.from(await readNewest(path), 'latin1')])
+    },
+    read: async () =>
+      (await readNewest(path))
+        .split('\n')
+        .flatMap((line) => (/^[\w+/=]+\.$/.test(line) ? [Buffer.from(line.slice(0, -1), 'base64')] : [])),
+  }
+}
+
+export function deleteSignedLists(directory: string): void {
+  rmSync(pathIn(directory), { force: true })
+}

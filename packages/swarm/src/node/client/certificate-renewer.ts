@@ -1,0 +1,331 @@
+import { awaitUnlessAborted, createNotifier, joinSignals, readMonotonic } from '@leastwise/base'
+import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
+import { createRenewer, type NextKey, type Renewer } from '@leastwise/identity/node'
+import { randomFraction } from '../../client/backoff.ts'
+import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
+import type { RetryPauses } from '../../client/retry-pauses.ts'
+import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
+import { SwarmError } from '../../errors.ts'
+import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
+import { type AgentIdentity, isEvictionError } from './agent-identity.ts'
+import { obtainCredentials } from './certificate-request.ts'
+import { createIdentityWatch, type IdentityWatch } from './identity-watch.ts'
+import type { ManagerLink } from './manager-link.ts'
+import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
+import { returnToManager } from './return-to-manager.ts'
+import type { RunAgentOptions } from './run-agent-options.ts'
+
+/** The dependencies of an agent's certificate renewal. */
+interface RenewalDependencies {
+  readonly identity: AgentIdentity
+  /** Returns the address of the current manager. */
+  readonly address: () => string
+  readonly emit: (event: AgentEvent) => void
+  readonly pauses: RetryPauses
+  /** Called when the node was evicted, to end the agent. The renewal loop itself retries after every error. */
+  readonly onEvicted: (error: unknown) => void
+}
+
+/** The shortest time between two attempts that `renewIfExpired` starts. Each request of the program may call it. */
+const EXPIRY_WAKE_SPACING_MS = 10_000
+
+/** The renewals of a node's certificate. */
+export interface CertificateRenewer {
+  readonly renewForever: (signal: AbortSignal) => Promise<void>
+  readonly askForRenewal: () => void
+  readonly watch: IdentityWatch
+  /** True while the node asks a manager that knows only an older certificate of the node, or none. */
+  readonly isReturning: () => boolean
+  /** Starts the recovery if the certificate has expired. Timers stand still while a machine is suspended. */
+  readonly renewIfExpired: () => void
+  /** Resolves when no attempt is requested or under way, or when the signal aborts. */
+  readonly whenIdle: (options: { readonly signal: AbortSignal }) => Promise<void>
+  /** Repeats a failed renewal at once. */
+  readonly retryNow: () => void
+  /** True if a manager may already have granted an earlier certificate request. */
+  readonly wasAsked: () => boolean
+  /**
+   * Fires after each renewal. The session listens to this trigger, because the session must switch to the new
+   * certificate.
+   */
+  readonly certified: Trigger
+  /** Fires after each renewal. A node with an expired certificate waits for this trigger before reconnecting. */
+  readonly expiryEnded: Trigger
+}
+
+/**
+ * Waits for the TLS handshake, with a separate timeout. The timeout of a call is too short to cover both the handshake
+ * and the answer of a busy manager.
+ */
+async function waitForHandshake(
+  link: ManagerLink,
+  clock: RunAgentOptions['clock'],
+  signal: AbortSignal,
+): Promise<void> {
+  using handshakeWait = joinSignals(signal)
+  await awaitUnlessAborted(
+    Promise.race([link.open?.(), clock.sleep(RESPONSIVE_MANAGER_TIMEOUT_MS, handshakeWait)]),
+    signal,
+  ).finally(() => {
+    handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
+  })
+}
+
+/**
+ * Gets the next certificate with the current one.
+ *
+ * @param dependencies - With `fetches`, the manager has that certificate already, and does not accept the current one.
+ */
+async function askForNext(
+  { clock, random, renewalJwt }: RunAgentOptions,
+  { identity, address, fetches }: Pick<RenewalDependencies, 'address' | 'identity'> & { readonly fetches: boolean },
+  nextKey: NextKey,
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  const { current } = identity
+  const { nodeId, clusterId } = current()
+  const open = (): ManagerLink => (fetches ? identity.linkAnonymously : identity.linkTo)(address(), current())
+  const fetchInstead = (): string => {
+    nextKey.hold()
+    return nodeId
+  }
+  const jwt = await renewalJwt?.(clusterId, { signal })
+  const again = nextKey.wasAsked()
+  const key = await nextKey.take()
+  using link = open()
+  await waitForHandshake(link, clock, signal)
+  return await obtainCredentials(link, {
+    reopen: open,
+    ...(fetches ? { issue: async () => await Promise.resolve(nodeId) } : {}),
+    key,
+    ...(jwt === undefined ? {} : { proof: { jwt } }),
+    ...(again ? { fetchInstead } : {}),
+    trustBundle: current().trustBundle,
+    expected: { nodeId, clusterId, role: null },
+    clock,
+    random,
+    signal,
+  })
+}
+
+/** Gets a new certificate from a manager that has lost the current one. */
+async function returnToRestoredManager(
+  options: RunAgentOptions,
+  line: Omit<RenewalDependencies, 'onEvicted'> & {
+    readonly setActive: (isActive: boolean) => void
+    readonly watch: IdentityWatch
+  },
+  nextKey: NextKey,
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  const { identity, address, emit, pauses, setActive } = line
+  const key = await nextKey.take()
+  nextKey.hold()
+  return await returnToManager({
+    ...options,
+    current: identity.current,
+    untilAccepted: line.watch.untilAccepted,
+    key,
+    signal,
+    open: () => identity.linkAnonymously(address(), identity.current()),
+    pause: async (retryInMs, code) => {
+      if (code === 'RECOVERY_AWAITS_APPROVAL') emit({ type: 'recovery-waits', code, retryInMs })
+      setActive(false)
+      await pauses.sleep(retryInMs, signal)
+      setActive(true)
+    },
+  })
+}
+
+/** Gets a new certificate with the key of the expired one. */
+async function recoverIdentity(
+  { clock, random, renewalJwt }: RunAgentOptions,
+  { identity, address, emit, pauses }: Omit<RenewalDependencies, 'onEvicted'>,
+  nextKey: NextKey,
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  if (renewalJwt !== undefined)
+    throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
+  const began = identity.current()
+  const key = await nextKey.take()
+  nextKey.hold()
+  return await recoverWhenApproved({
+    credentials: identity.current(),
+    key,
+    clock,
+    random,
+    signal,
+    open: () => identity.linkAnonymously(address(), began),
+    pause: async (retryInMs) => {
+      emit({ type: 'recovery-waits', code: 'RECOVERY_AWAITS_APPROVAL', retryInMs })
+      await pauses.sleep(retryInMs, signal)
+    },
+  })
+}
+
+/** Knows whether an attempt to renew is under way. A wait for an operator's approval does not count. */
+function trackAttempts(emit: RenewalDependencies['emit']) {
+  const ended = createNotifier()
+  let isActive = false
+  const set = (next: boolean): void => {
+    isActive = next
+    if (!next) ended.notify()
+  }
+  return {
+    set,
+    emit: (event: AgentEvent): void => {
+      if (event.type === 'recovery-waits') set(false)
+      emit(event)
+    },
+    whenIdle: async ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
+      if (isActive) await ended.wait(signal)
+    },
+  }
+}
+
+/**
+ * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
+ * certificate has expired.
+ */
+export function createCertificateRenewer(
+  options: RunAgentOptions,
+  { identity, address, emit, pauses, onEvicted }: RenewalDependencies,
+): CertificateRenewer {
+  const { clock, random } = options
+  const { current, expired, learnBridges } = identity
+  const expiryEnded = createTrigger()
+  const certified = createTrigger()
+  let renewing = false
+  let asked = false
+  // True if a renewal was requested. Several sessions may request a renewal before it begins, and cause only one
+  // renewal.
+  let requested = false
+  let clockSkew: ClockSkew | null = null
+  const activity = trackAttempts(emit)
+
+  const request = (): void => {
+    if (!requested) void renewer.renewNow()
+    requested = true
+    activity.set(true)
+  }
+  const askForRenewal = (): void => {
+    if (renewing) return
+    asked = true
+    request()
+  }
+
+  let wokenAt = -Infinity
+  const renewIfExpired = (): void => {
+    if (renewing || !expired() || readMonotonic(clock) - wokenAt < EXPIRY_WAKE_SPACING_MS) return
+    request()
+  }
+
+  let savedKey = options.recoveryKey ?? null
+  /** True if the certificate for the pending key has to be fetched, because the current one is not accepted. */
+  let isGranted = false
+  let isBehind = false
+  const isReturning = (): boolean => isBehind
+  const watch = createIdentityWatch({
+    ...options,
+    current,
+    open: () => identity.linkAnonymously(address(), current()),
+    pendingCsr: () => (renewer.wasAsked() ? (savedKey?.csr ?? null) : null),
+    onGranted: () => {
+      isGranted = true
+      askForRenewal()
+    },
+    onBehind:
+      options.afterRestore &&
+      (() => {
+        isBehind = true
+        if (!renewing) request()
+      }),
+  })
+
+  const obtain = async (isExpired: boolean, nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
+    const line = { identity, address, emit: activity.emit, pauses }
+    const fetches = isGranted
+    isGranted = false
+    try {
+      if (isExpired && !isReturning()) return await recoverIdentity(options, line, nextKey, signal)
+      if (!isReturning()) return await askForNext(options, { ...line, fetches }, nextKey, signal)
+    } catch (error) {
+      if (isEvictionError(error)) throw error
+      await learnBridges(error, address(), signal)
+      if (isExpired) await watch.failed(error, signal)
+      if (!isReturning()) throw error
+    }
+    return await returnToRestoredManager(options, { ...line, setActive: activity.set, watch }, nextKey, signal)
+  }
+
+  const renew = async (nextKey: NextKey, signal: AbortSignal): Promise<NodeCredentials> => {
+    renewing = true
+    requested = false
+    activity.set(true)
+    if (expired()) wokenAt = readMonotonic(clock)
+    const [wasExpired, wasAsked] = [expired(), asked]
+    try {
+      const next = await identity.adopt(await obtain(wasExpired, nextKey, signal))
+      const reason = wasExpired || isReturning() ? 'recovered' : wasAsked ? 'asked' : 'due'
+      asked = false
+      if (isBehind) pauses.end()
+      expiryEnded.request()
+      certified.request()
+      emit({ type: 'renewed', credentials: next, reason })
+      return next
+    } catch (error) {
+      if (isEvictionError(error)) onEvicted(error)
+      throw error
+    } finally {
+      isBehind = false
+      renewing = false
+      activity.set(requested)
+    }
+  }
+
+  let isUnreachable = false
+  let isFailing = false
+  const renewer: Renewer<NodeCredentials> = createRenewer({
+    current,
+    savedKey,
+    saveKey: async (key) => {
+      await options.saveRecoveryKey?.(key)
+      savedKey = key
+    },
+    renew,
+    clock,
+    jitter: () => randomFraction(random),
+    issuerClock,
+    // In two cases the pause stays short, no matter how long the failures have lasted. First, the certificate has
+    // expired and the manager is unreachable, so the node can do no work. Second, the node renews with a JWT, so it
+    // stops when its certificate expires.
+    shortPauseMs: () =>
+      (options.renewalJwt === undefined ? isUnreachable && expired() : isFailing)
+        ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
+        : null,
+    onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
+      if (nextRenewalAt === null) return
+      isFailing = lastError !== null
+      isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
+      if (measured !== null && measured !== clockSkew) {
+        clockSkew = measured
+        emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
+      }
+      if (lastError === null) emit({ type: 'renewal-scheduled', at: nextRenewalAt })
+      else emit({ type: 'renewal-failed', code: errorCodeForEvent(lastError), retryAt: nextRenewalAt })
+    },
+  })
+
+  return {
+    renewForever: renewer.run,
+    askForRenewal,
+    watch,
+    isReturning,
+    renewIfExpired,
+    whenIdle: activity.whenIdle,
+    retryNow: () => (isFailing && !renewing ? request() : undefined),
+    wasAsked: renewer.wasAsked,
+    certified,
+    expiryEnded,
+  }
+}
