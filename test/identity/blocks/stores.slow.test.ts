@@ -47,6 +47,20 @@ describe('a block on a store with faults', () => {
     expect(tokens.list()).toMatchObject([{ uses: 1 }])
   })
 
+  it('does not repeat a change whose append has thrown, if its record is already trimmed', async () => {
+    const [real, unlockKey, { trustBundle }] = [memoryStore(), generateUnlockKey(), await memoryCa()]
+    const append = vi.fn(real.append)
+    const tokens = closedAtEnd(await openJoinTokens({ store: { ...real, append }, unlockKey, trustBundle }))
+    const other = closedAtEnd(await openJoinTokens({ store: real, unlockKey, trustBundle }))
+    append.mockImplementationOnce(async (...call) => {
+      await real.append(...call)
+      await other.lock({ unlockKey })
+      throw new Error('lost')
+    })
+    await expect(tokens.create({ role: 'worker' })).rejects.toThrowCode('STORE_FAILED')
+    expect(tokens.list()).toHaveLength(1)
+  })
+
   it('names a wrong result, a missing method, and a directory beside the store', async () => {
     const record = new Uint8Array(1)
     for (const result of [
@@ -150,6 +164,17 @@ describe('a block on a store with faults', () => {
       expect((await store.read('ca', 0))[0]?.index).toBeGreaterThan(0)
     }
   })
+})
+
+it('a running block follows a change to its second unlock key, and its snapshots keep that key', async () => {
+  const [store, former, next] = [memoryStore(), generateUnlockKey(), generateUnlockKey()]
+  const running = await memoryCa({ store, unlockKey: [former, next] })
+  await (await memoryCa({ store, unlockKey: [next, former] })).close()
+  const firstIndex = async () => (await store.read('ca', 0))[0]!.index
+  for (let snapshots = 0; snapshots < 2; snapshots += 1)
+    for (const before = await firstIndex(); (await firstIndex()) === before; ) await running.evict(newGrant().nodeId)
+  await expect(openCa({ store, unlockKey: former })).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
+  expect((await memoryCa({ store, unlockKey: next })).clusterId).toBe(running.clusterId)
 })
 
 it('an eviction at one manager holds at the other within a second', async () => {

@@ -31,7 +31,7 @@ type UnlockKey = string | Uint8Array
 
 /** The options of a block, with `directory` or `store`, and with one unlock key or a pair. */
 export type WithStorage<Options extends BlockOptions> = Omit<Options, 'directory' | 'unlockKey'> & {
-  /** With `[next, former]`, either key opens the state. The block then locks the state with `next`. */
+  /** With `[next, former]`, either key opens the state. The block locks the state with `next` when it opens. */
   readonly unlockKey?: UnlockKey | readonly UnlockKey[]
 } & ({ readonly directory: string; readonly store?: never } | { readonly store: Store; readonly directory?: never })
 
@@ -85,7 +85,10 @@ export interface Block {
   readonly place: string
   /** Returns the path of the file `NAME.ENDING` in the directory, such as `ca.state`. */
   readonly pathOf: (ending: string, name?: BlockName) => string
-  /** Returns the key wrapper for the former key of a pair while the block opens, and otherwise null. */
+  /**
+   * Returns the key wrapper for the second key of a pair, or null. A block with a store keeps it until `lock`, because
+   * another process may lock the state with that key.
+   */
   readonly formerWrapper: () => KeyWrapper | null
   readonly isOpen: () => boolean
   /** Returns the key wrapper for the current unlock key, or null if no unlock key is set. */
@@ -221,6 +224,7 @@ export async function openBlock<Opened>(
       await inTurn(async () => {
         await rewrap(next)
         wrapper = next
+        formerWrapper = null
       })
     }
     return { lock, close, [Symbol.asyncDispose]: close }
@@ -247,7 +251,7 @@ export async function openBlock<Opened>(
       inTurn,
       methods,
     })
-    formerWrapper = null
+    if (store === null) formerWrapper = null
     return opened
   } catch (error) {
     isClosing = true

@@ -39,11 +39,11 @@ export interface DecodedStateFile {
 }
 
 /** Creates the header of a state file, with a new random file key. */
-export async function createHeader({ name }: Block, wrapper: KeyWrapper | null, version: number): Promise<FileHeader> {
+export async function createHeader(block: Block, wrapper: KeyWrapper | null, version: number): Promise<FileHeader> {
   const key = randomBytes(BOX_KEY_BYTES)
   const stored = Buffer.from((await wrapper?.wrap(key)) ?? key).toString('base64')
-  const line = `leastwise-${name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${stored}`
-  return { line, key, version, hasFormerKey: false }
+  const line = `leastwise-${block.name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${stored}`
+  return { line, key, version, hasFormerKey: wrapper !== null && wrapper === block.formerWrapper() }
 }
 
 /** Encrypts events as one line of a state file, including the line end. */

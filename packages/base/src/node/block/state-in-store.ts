@@ -82,8 +82,11 @@ export async function openStateInStore<State, Event>(
     }
     // An append that has failed may have been stored.
     const added = await readToEnd()
-    if (added.length > 0) return added.some((stored) => tagOf(stored) === next.position.tag)
+    const stored = added.find(({ index }) => index === next.index)
+    if (stored !== undefined) return tagOf(stored) === next.position.tag
+    // The record may have been stored and then trimmed. Another attempt could apply its events twice.
     if (outcome.status === 'rejected') throw outcome.reason
+    if (added.length > 0) return false
     throw new Refusal('STORE_FAILED', 'store.append has refused the next index; let read return every stored record')
   }
 
@@ -134,7 +137,9 @@ export async function openStateInStore<State, Event>(
         for (;;) {
           const events = decide(state)
           if (events.length === 0 || position === null) return state
-          if (position.roomBytes <= 0) await writeSnapshot(rules.snapshot(state), block.wrapper())
+          // A routine snapshot keeps the unlock key, because other processes may have only that key.
+          const wrapper = position.header.hasFormerKey ? block.formerWrapper() : block.wrapper()
+          if (position.roomBytes <= 0) await writeSnapshot(rules.snapshot(state), wrapper)
           else if (await write(sealEvents(position, events))) return state
         }
       })
