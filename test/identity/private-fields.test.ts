@@ -1,8 +1,13 @@
-import { createServer, type TlsOptions } from 'node:tls'
+import { createServer, type TLSSocket, type TlsOptions } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { contextSettingsOf, type HotTls, hotGrpcChannel, hotTls, serveGrpc } from '@leastwise/identity/node'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { serverOf, sessionIdContextOf, watchGrpcCall } from '../../packages/identity/src/node/private-fields.ts'
+import {
+  serverOf,
+  sessionIdContextOf,
+  sessionOf,
+  watchGrpcCall,
+} from '../../packages/identity/src/node/private-fields.ts'
 import { type TestNode, testCluster } from '../support/test-authority.ts'
 import { listening } from './hot-tls-support.ts'
 import { dial, identityOf, listen } from './tls-support.ts'
@@ -40,6 +45,13 @@ describe('the private members of @grpc/grpc-js', () => {
     const channel = await openChannel(hotTls(identityOf(node), { admit }), grpc.credentials)
     expect(await errorOfCall(channel)).toMatchObject({ code: grpc.status.UNIMPLEMENTED })
     expect(admit).toHaveBeenCalledOnce()
+  })
+
+  it('the socket of a channel shows its HTTP/2 session', async () => {
+    const hot = hotTls(identityOf(node))
+    const dialed = vi.spyOn(hot, 'dial')
+    await errorOfCall(await openChannel(hot, grpc.credentials))
+    expect(sessionOf(dialed.mock.results[0]!.value as TLSSocket)).toMatchObject({ alpnProtocol: 'h2' })
   })
 
   it('a call fails if the library ignores the replaced _createSecureConnector', async () => {

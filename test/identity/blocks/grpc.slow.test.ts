@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { connect as connectTcp } from 'node:net'
+import { connect as connectTcp, createServer as createTcpServer, type Socket } from 'node:net'
 import { connect } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { openIdentity, secureContextOptions } from '@leastwise/identity/node'
@@ -154,4 +154,40 @@ describe('gRPC with an identity', () => {
     expect(() => worker.grpcChannel(grpc, wrong({ target, nodeId: undefined }))).toThrow(TypeError)
     expect(() => worker.grpcChannel(grpc, wrong({ target, role: undefined }))).toThrow(TypeError)
   })
+})
+
+/** Forwards connections to the target, with a delay in each direction. */
+async function behindSlowNetwork(target: string): Promise<string> {
+  const forward = (from: Socket, to: Socket): void => {
+    const later = (step: () => unknown): void => void setTimeout(step, 40)
+    from.on('data', (data) => later(() => to.write(data)))
+    from.on('end', () => later(() => to.end())).on('error', () => later(() => to.destroy()))
+  }
+  const options = { allowHalfOpen: true, noDelay: true }
+  return await addressOf(
+    createTcpServer(options, (near) => {
+      const far = connectTcp({ ...options, host: '127.0.0.1', port: Number(target.split(':')[1]) })
+      forward(near, far)
+      forward(far, near)
+    }),
+  )
+}
+
+it('no gRPC call fails while two distant servers behind round robin renew at once', async () => {
+  const ca = await testCa()
+  const managers = [await testMachine(ca, 'manager'), await testMachine(ca, 'manager')]
+  const targets = managers.map(async (each) => await behindSlowNetwork(await serveCalls(each, () => 'served')))
+  const channel = { 'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] }) }
+  const target = `ipv4:${(await Promise.all(targets)).join()}`
+  const client = clientOn((await testMachine(ca)).grpcChannel(grpc, { target, channel }))
+  const calls: Promise<string>[] = []
+  // The calls do not wait for each other, so the connections are never quiet.
+  const traffic = setInterval(() => calls.push(askGrpc(client).catch(String)), 10)
+  onTestFinished(() => clearInterval(traffic))
+  for (let round = 0; round < 3; round += 1) {
+    for (let count = 0; count < 8; count += 1) await askGrpc(client)
+    if (round < 2) await Promise.all(managers.map(async (each) => await each.renewNow()))
+  }
+  clearInterval(traffic)
+  expect(new Set(await Promise.all(calls))).toEqual(new Set(['served']))
 })

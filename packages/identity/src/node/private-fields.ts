@@ -1,6 +1,7 @@
 // The private and undocumented members of Node and `@grpc/grpc-js` that this package uses. SECURITY.md says what
 // happens without each.
 
+import type { Http2Session } from 'node:http2'
 import { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 
@@ -37,6 +38,29 @@ export function watchGrpcCall(call: unknown, onEnd: () => void): boolean {
 
 /** Returns the server that has accepted a socket. An `SNICallback` gets the socket as `this`, and no server. */
 export const serverOf = (socket: object): unknown => Reflect.get(socket, 'server')
+
+/** Returns the HTTP/2 session that uses a socket. Node stores it under an undocumented key, and gRPC hides it. */
+export const sessionOf = (socket: Socket): Http2Session | undefined =>
+  Reflect.ownKeys(socket)
+    .map((key) => Reflect.get(socket, key) as Partial<Http2Session> | null | undefined)
+    .find((value): value is Http2Session => typeof value?.goaway === 'function')
+
+/**
+ * Calls `listener` with the session that a gRPC client opens on a socket. Call it just before gRPC gets the socket.
+ *
+ * gRPC removes all listeners when the server's settings arrive. Node's own listeners are put back, because without them
+ * the session reports no ping.
+ */
+export function onGrpcSession(socket: Socket, listener: (session: Http2Session) => void): void {
+  process.nextTick(() => {
+    const session = sessionOf(socket)
+    const nodeListeners = (session?.listeners('newListener') ?? []) as (() => void)[]
+    session?.once('remoteSettings', () => {
+      if (session.listenerCount('newListener') === 0) for (const each of nodeListeners) session.on('newListener', each)
+      listener(session)
+    })
+  })
+}
 
 /** Returns the option `sessionIdContext` with which a server was created. */
 export const sessionIdContextOf = (server: Server): unknown => Reflect.get(server, 'sessionIdContext')

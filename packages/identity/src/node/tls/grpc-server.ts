@@ -1,7 +1,9 @@
+import type { ServerHttp2Session } from 'node:http2'
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
 import { checkHasProperty } from '@leastwise/base'
 import type { HotTls } from '../hot-tls-types.ts'
-import { onCertificateRead } from '../private-fields.ts'
+import { onCertificateRead, sessionOf } from '../private-fields.ts'
+import { drainSession } from './drain-session.ts'
 
 /** The methods of a connection injector of `@grpc/grpc-js` that {@link serveGrpc} needs. */
 export interface GrpcInjector {
@@ -75,7 +77,12 @@ function createGrpcConnections(hot: HotTls, createInjector: () => GrpcInjector):
       }
       finishers.add(finish)
       injector.injectConnection(socket)
-      hot.finishWith(socket.once('close', finish), finish)
+      hot.finishWith(socket.once('close', finish), () => {
+        // The injector would refuse the calls in transit. gRPC repeats a call once, maybe at a server that drains too.
+        const session = sessionOf(socket)
+        if (session === undefined) finish()
+        else drainSession(session as ServerHttp2Session)
+      })
     },
     drain: () => {
       for (const finish of finishers) finish()

@@ -1,8 +1,9 @@
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
 import type { Dialer, HotTls } from '../hot-tls-types.ts'
-import { type GrpcCredentials, replaceGrpcHandshake, watchGrpcCall } from '../private-fields.ts'
+import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from '../private-fields.ts'
 import type { ManagerServerName } from '../tls-options.ts'
+import { onDrainNotice } from './drain-session.ts'
 import { whenAdmitted } from './when-admitted.ts'
 
 /** The methods of a channel of `@grpc/grpc-js` that {@link hotGrpcChannel} forwards to its current inner channel. */
@@ -71,9 +72,11 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
     const made = grpc.credentials.createFromSecureContext(createSecureContext(hot.clientOptions(servername)), verify)
     replaceGrpcHandshake(made, async (plain) => {
       const socket = await secure(hot, plain, servername)
-      hot.finishWith(socket, () => {
+      const replace = (): void => {
         if (isOpen && current === opened) swap()
-      })
+      }
+      hot.finishWith(socket, replace)
+      onGrpcSession(socket, (session) => onDrainNotice(session, replace))
       return { socket, secure: true }
     })
     const opened = { channel: new grpc.Channel(target, made as never, channel as never), calls: 0 }
