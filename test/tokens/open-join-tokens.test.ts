@@ -18,6 +18,25 @@ async function open(options: Partial<JoinTokensOptions> = {}) {
 }
 
 describe('openJoinTokens', () => {
+  it('lists a token of a former root as revoked, also after a snapshot and a restart', async () => {
+    const [directory, unlockKey, next] = [tempDir(), generateUnlockKey(), (await testCluster()).root.pem]
+    let current = trustBundle
+    const tokens = await open({ directory, trustBundle: wrong(() => current) })
+    const { token } = await tokens.create({ role: 'worker' })
+    current = next
+    await tokens.create({ role: 'worker' })
+    await expect(tokens.redeem(token)).rejects.toThrowCode('CA_DIGEST_MISMATCH')
+    expect(tokens.list().map(({ state }) => state)).toEqual(['revoked', 'live'])
+    await tokens.lock({ unlockKey })
+    await tokens.close()
+    const again = await open({ directory, unlockKey, trustBundle: next })
+    expect(again.list().map(({ state }) => state)).toEqual(['revoked', 'live'])
+  })
+
+  it('refuses a token of several megabytes by its size', async () => {
+    await expect((await open()).redeem(new Uint8Array(2 ** 21))).rejects.toThrow('more than 1048576 bytes')
+  })
+
   it('does not consume a use for an empty certificate request', async () => {
     const tokens = await open()
     const { token } = await tokens.create({ role: 'worker' })

@@ -12,12 +12,14 @@ import {
 import { TokenError } from '../errors.ts'
 import { createId } from '../id.ts'
 import { createJoinToken, parseJoinToken } from '../join-token.ts'
+import { get, put } from '../persistent-map.ts'
 import { tokenRegistry } from '../registry/registry.ts'
 import type { TokenCommand, TokenEvent } from '../registry/registry-messages.ts'
 import {
   listTokens,
   type Redemption,
   redemptionOf,
+  type StoredToken,
   type TokenRecord,
   type TokenRegistry,
 } from '../registry/registry-state.ts'
@@ -77,11 +79,30 @@ export interface JoinTokens extends BlockMethods {
    * @throws TokenError `TOKEN_UNKNOWN`, `ID_MALFORMED`.
    */
   readonly revoke: (id: string) => Promise<void>
-  /** Returns the tokens without their secrets, the oldest first. */
+  /**
+   * Returns the tokens without their secrets, the oldest first. A token for another trust bundle, such as the one
+   * before a root rotation, has the state `revoked`.
+   */
   readonly list: () => readonly TokenRecord[]
 }
 
-type StoredEvent = TokenEvent | { readonly type: 'tokens-kept'; readonly registry: TokenRegistry }
+/** The SHA-256 of the trust bundle that a token names, in hex. A token of release 0.5 lacks it. */
+interface ForBundle {
+  readonly bundleHash?: string
+}
+
+type StoredEvent = (TokenEvent & ForBundle) | { readonly type: 'tokens-kept'; readonly registry: TokenRegistry }
+
+function evolveTokens(before: TokenRegistry, event: StoredEvent): TokenRegistry {
+  if (event.type === 'tokens-kept') return event.registry
+  const registry = tokenRegistry.evolve(before, event)
+  const token = event.type === 'token-minted' ? get(registry.tokens, event.id) : null
+  if (token === null || event.bundleHash === undefined) return registry
+  const marked: StoredToken & ForBundle = { ...token, bundleHash: event.bundleHash }
+  return { ...registry, tokens: put(registry.tokens, token.id, marked) }
+}
+
+const hashOfBundle = (bundle: Uint8Array): string => formatHex(systemDigest.sha256(bundle))
 
 const HOUR_MS = 3_600_000
 const TYPES = { ...OPTION_TYPES, 'a number': (value: unknown): boolean => typeof value === 'number' }
@@ -149,14 +170,21 @@ export async function openJoinTokens(
   return await openBlock('tokens', options, TokenError, async (block) => {
     const file = await openBlockState<TokenRegistry, StoredEvent>(block, {
       initial: tokenRegistry.initial,
-      evolve: (registry, event) =>
-        event.type === 'tokens-kept' ? event.registry : tokenRegistry.evolve(registry, event),
+      evolve: evolveTokens,
       snapshot: (registry) => [{ type: 'tokens-kept', registry }],
       create: () => [],
     })
     const clockNow = (): number => Math.floor(block.clock.now())
-    const run = async (command: TokenCommand): Promise<TokenRegistry> =>
-      await file.commit((registry) => tokenRegistry.decide(registry, command))
+    const run = async (command: TokenCommand, mark: ForBundle = {}): Promise<TokenRegistry> =>
+      await file.commit((registry) =>
+        tokenRegistry
+          .decide(registry, command)
+          .map((event) => (event.type === 'token-minted' ? { ...event, ...mark } : event)),
+      )
+    const opened = { minted: file.state().minted, bundleHash: hashOfBundle(bundle()) }
+    /** Whether a token names this bundle. Without a record of its bundle, it is assumed to have worked at the start. */
+    const isForBundle = (token: (StoredToken & ForBundle) | null, bundleHash: string): boolean =>
+      bundleHash === (token?.bundleHash ?? ((token?.serial ?? 0) < opened.minted ? opened.bundleHash : bundleHash))
 
     // Pruning looks at every token, so it runs once an hour at most.
     let prunedAt = -Infinity
@@ -169,9 +197,11 @@ export async function openJoinTokens(
         prunedAt = now
         await run({ type: 'prune', now })
       }
-      const made = createJoinToken({ trustDigest: trustDigestOf(bundle(), systemDigest), random: systemRandom })
+      const roots = bundle()
+      const made = createJoinToken({ trustDigest: trustDigestOf(roots, systemDigest), random: systemRandom })
       using secret = made.secret
-      await run({ ...kind, id, role, secretHash: hashTokenSecret(secret, systemDigest), now, ttlMs, maxUses })
+      const secretHash = hashTokenSecret(secret, systemDigest)
+      await run({ ...kind, id, role, secretHash, now, ttlMs, maxUses }, { bundleHash: hashOfBundle(roots) })
       return { id, role, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs, maxUses }
     }
 
@@ -195,7 +225,12 @@ export async function openJoinTokens(
       },
       list: () => {
         block.checkOpen()
-        return listTokens(file.state(), clockNow())
+        const [registry, bundleHash] = [file.state(), hashOfBundle(bundle())]
+        return listTokens(registry, clockNow()).map((token) =>
+          token.state === 'live' && !isForBundle(get(registry.tokens, token.id), bundleHash)
+            ? { ...token, state: 'revoked' }
+            : token,
+        )
       },
       ...block.methods(file.rewrap),
     }
