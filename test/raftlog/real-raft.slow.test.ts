@@ -29,7 +29,7 @@ function writeAdapter(): string {
   return pathToFileURL(file).href
 }
 
-it("the adapter of the manual loses no committed write under etcd's Raft, while nodes are killed", async () => {
+it("the adapter of the manual loses no committed write under etcd's Raft, while nodes are killed and one is added", async () => {
   const [root, adapter, unlockKey] = [tempDir(), writeAdapter(), generateUnlockKey()]
   const running = new Map<string, ChildProcess>()
   const states = new Map<string, readonly string[]>()
@@ -86,15 +86,26 @@ it("the adapter of the manual loses no committed write under etcd's Raft, while 
       for (let count = 0; count < WRITES_PER_ROUND; count += 1) await write(`correct horse ${round}.${count}`)
     for (const id of victims) start(id)
   }
+  start('d')
+  await expect
+    .poll(() => {
+      for (const child of running.values()) child.send({ member: 'd' })
+      return (states.get('d')?.length ?? 0) > 0 || faults.length > 0
+    }, PATIENCE)
+    .toBe(true)
+  // Three of four members are a majority only with the new member.
+  await kill('a')
+  await write('with the new member')
+  start('a')
   await write('last')
   await expect
-    .poll(() => IDS.map((id) => states.get(id)?.length), PATIENCE)
+    .poll(() => [...running.keys()].map((id) => states.get(id)?.length), PATIENCE)
     .toSatisfy((lengths: unknown[]) => lengths.every((length) => length === committed.length))
   expect(faults).toEqual([])
   expect(committed.length).toBeGreaterThan(7 * WRITES_PER_ROUND)
   expect(restores).toBeGreaterThan(0)
 
-  await Promise.all(IDS.map(kill))
+  await Promise.all([...running.keys()].map(kill))
   const files = readdirSync(root, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   expect(files.length).toBeGreaterThan(IDS.length)
   for (const { parentPath, name } of files)

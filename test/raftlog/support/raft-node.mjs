@@ -11,8 +11,11 @@ const controller = require.resolve('@coaty/consensus.raft/non-ported/raft-contro
 require.cache[controller] = { id: controller, loaded: true, exports: { emptyRaftData: null } }
 const { RaftConfig } = require('@coaty/consensus.raft/ported/raft.js')
 const {
+  ConfChange,
+  ConfChangeType,
   ConfState,
   Entry,
+  EntryType,
   Message,
   MessageType,
   Snapshot,
@@ -32,20 +35,24 @@ const reads = readsOf(storage, VOTERS)
 const limits = { electionTick: 10, heartbeatTick: 1, maxSizePerMsg: 65_536, maxInflightMsgs: 64 }
 const node = RawNode.NewRawNode(new RaftConfig({ id, storage: reads, preVote: true, ...limits }))
 let values = reads.Snapshot()[0].data ?? []
+let { confState } = reads.Snapshot()[0].metadata
 
 async function handle(ready) {
   await saveReady(storage, ready)
   for (const message of ready.messages) process.send({ message })
   const isRestored = !ready.snapshot.isEmptySnap()
-  if (isRestored) values = ready.snapshot.data
-  for (const { data } of ready.committedEntries) if (data !== null) values.push(data)
+  if (isRestored) [values, confState] = [ready.snapshot.data, ready.snapshot.metadata.confState]
+  const before = confState
+  for (const { type, data } of ready.committedEntries)
+    if (type === EntryType.EntryConfChange) confState = node.applyConfChange(new ConfChange(data))
+    else if (data !== null) values.push(data)
   if (isRestored || ready.committedEntries.length > 0) process.send({ values, isRestored })
   node.advance(ready)
   for (const { type, to } of ready.messages)
     if (type === MessageType.MsgSnap) node.reportSnapshot(to, SnapshotStatus.SnapshotFinish)
   const applied = ready.committedEntries.at(-1)?.index ?? 0
-  if (applied >= storage.firstIndex + ENTRIES_BETWEEN_SNAPSHOTS)
-    await compactAt(storage, applied, new ConfState({ voters: VOTERS }), values)
+  if (confState !== before || applied >= storage.firstIndex + ENTRIES_BETWEEN_SNAPSHOTS)
+    await compactAt(storage, applied, confState, values)
 }
 
 let turn = Promise.resolve()
@@ -64,8 +71,13 @@ function revive({ entries, snapshot: { data, metadata }, ...fields }) {
   return new Message({ ...fields, snapshot, entries: entries.map((entry) => new Entry(entry)) })
 }
 
-process.on('message', ({ message, value }) =>
-  step(() => (message === undefined ? node.propose(value) : node.step(revive(message)))),
+process.on('message', ({ message, value, member }) =>
+  step(() => {
+    if (message !== undefined) node.step(revive(message))
+    else if (member === undefined) node.propose(value)
+    else if (!confState.voters.includes(member) && node.basicStatus().softState.lead === id)
+      node.proposeConfChange(new ConfChange({ type: ConfChangeType.ConfChangeAddNode, nodeId: member }))
+  }),
 )
 process.on('disconnect', () => process.exit())
 setInterval(() => step(() => node.tick()), TICK_MS)
