@@ -11,6 +11,19 @@ import { describe, expect, it } from 'vitest'
 const secret = (value: string): ReadonlyMap<string, Secret> => new Map([['a', Secret.copyOf(Buffer.from(value))]])
 
 describe('a template', () => {
+  it.each([
+    ['A=1\nURL="{{ a }}"/${DB}', 1],
+    ['A=1\nURL="{{ a }}";', 1],
+    ["A=1\nURL='{{ a }}';", 1],
+    ['A=1\nURL="$HOST/{{ a }}" x', 1],
+    ['A="x";\nURL="$HOST/{{ a }}" # a comment\r\n', 0],
+    ['URL="{{ a }}"/db', 0],
+  ])('in the format env with the text %j warns %i times of text after a closing quote', async (text, count) => {
+    const warnings: string[] = []
+    renderTemplate(await parseTemplate(text, 'env'), secret('maple'), (message) => warnings.push(message))
+    expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^in line 2, .* text after its closing quote/)))
+  })
+
   it.each<readonly [TemplateFormat, string, RegExp]>([
     ['json', '{"a": {{ a }},}', /no JSON/],
     ['json', '{"a": "\\{{ a }}"}', /no JSON/],

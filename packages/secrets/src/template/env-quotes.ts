@@ -1,4 +1,5 @@
 import type { Secret } from '../secret.ts'
+import { hasTextAfterQuote, statementsOf } from './env-statements.ts'
 import { ESCAPES } from './escapes.ts'
 import type { Placeholder, Template } from './placeholder.ts'
 
@@ -17,12 +18,24 @@ const WAY_OUT = 'or give the format shell if only a shell reads the file'
 const NOT_PLAIN = `a character that Node, dotenv and a shell read differently there; make the value one quoted text without $ and \\, ${WAY_OUT}`
 const NO_TEXT = `a carriage return or bytes that are not UTF-8, which Node and dotenv change; write it with | url, ${WAY_OUT}`
 const NO_QUOTES = `an apostrophe together with one of " $ \\ \` in its value, which no quotes hold for Node, dotenv and a shell alike; write it with | url, ${WAY_OUT}`
+const TEXT_AFTER_QUOTE = `text after its closing quote, so dotenv keeps the quotes, and may read a line of the secret as another variable; move that text into the quotes, ${WAY_OUT}`
 
 type Part = Template[number]
 
 const isNoText = (bytes: Uint8Array): boolean =>
   bytes.includes(CARRIAGE_RETURN) || bytes.includes(0) || ESCAPES.json(bytes, () => undefined) !== null
 const isSpecial = (bytes: Uint8Array): boolean => bytes.some((byte) => SPECIAL_IN_DOUBLE_QUOTES.has(byte))
+
+/** Returns those of the placeholders, by index, whose statement has text after the closing quote of its value. */
+function findBeforeStrayText(parts: Template, indices: readonly number[]): readonly number[] {
+  if (indices.length === 0) return []
+  const texts = parts.map((part) => (typeof part === 'string' ? part : 'z'))
+  const stray = statementsOf(texts.join('')).filter(hasTextAfterQuote)
+  return indices.filter((at) => {
+    const offset = texts.slice(0, at).reduce((sum, { length }) => sum + length, 0)
+    return stray.some(({ from, text }) => from <= offset && offset < from + text.length)
+  })
+}
 
 /**
  * Chooses the quotes in a `.env` template according to the values, so that Node, dotenv and a shell all read the exact
@@ -82,6 +95,7 @@ export function forEnvReaders(
     return null
   }
 
+  const unquoted: number[] = []
   for (let at = 1; at < template.length - 1; at += 1) {
     const place = template[at] ?? ''
     if (typeof place === 'string' || place.env === undefined) continue
@@ -89,6 +103,8 @@ export function forEnvReaders(
     if (unfit !== null && place.orShell !== true) throw refuse(...unfit)
     if (unfit !== null) warn(...unfit)
     if (place.env === 'value') at = Math.max(at, template.indexOf("'", at))
+    else if (unfit === null) unquoted.push(at)
   }
+  for (const at of findBeforeStrayText(parts, unquoted)) warn(TEXT_AFTER_QUOTE, at)
   return parts
 }

@@ -59,6 +59,10 @@ export function statementsOf(text: string): readonly Statement[] {
 export const readByNode = ({ text, head }: Statement): string =>
   head === null ? '' : (READ_BY_NODE.exec(text.slice(head.length))?.[0] ?? '')
 
+/** Whether more than a comment follows the closing quote of a value. Node drops that text, and dotenv keeps the quotes. */
+export const hasTextAfterQuote = ({ text, head }: Statement): boolean =>
+  head !== null && /^(?:'[^']*'|"[^"]*")[ \t]*[^\s#]/.test(text.slice(head.length))
+
 /**
  * Returns an assignment with quotes added around its unquoted value. It adds them only if the value stays the same, and
  * all readers then agree on it.

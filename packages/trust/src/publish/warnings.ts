@@ -68,8 +68,11 @@ export function* roleNameWarnings(role: string, others: Iterable<string>): Gener
     yield `the name of the role ${role} differs from another only in case; some file systems cannot hold both files`
 }
 
-/** Returns a warning for each pattern of a policy that looks like a mistaken name of an image. */
+/** Returns a warning for each name in a policy that looks like a mistake. */
 export function* patternWarnings({ rules }: Policy): Generator<string> {
+  for (const name of new Set(rules.flatMap(({ names = [], zones = [] }) => [...names, ...zones])))
+    if (name !== name.trim())
+      yield `the name or zone ${JSON.stringify(name)} in the policy has spaces around it, which count as a part of it; remove them`
   for (const pattern of new Set(rules.flatMap(({ names = [] }) => names))) {
     if (/^https?:\/\//.test(pattern)) yield 'a rule has a URL among its names, which fits no image; write REGISTRY/PATH'
     else if (/@sha256|\/.*@\*$/.test(pattern))
