@@ -123,7 +123,6 @@ describe('parseCsr', () => {
       named(encodeSequence(text(0x0c, 0x61))),
       named(attribute(text(2, 1))),
       named(attribute(text(0x0c, 0xff))),
-      named(attribute(text(0x13, 0x40))),
       named(attribute(text(0x16, 0xe4))),
       named(encodeSequence(OID, text(0x0c, 0x61), text(0x0c, 0x62))),
     ])

@@ -38,7 +38,7 @@ describe('openManager', () => {
   it("creates a cluster with the application's own CA, and reopens the cluster with the same options", async () => {
     const { certificate, privateKey } = await createRoot({ now: Date.now(), serial: new Uint8Array(20).fill(7) })
     const pem = `-----BEGIN PRIVATE KEY-----\n${Buffer.from(privateKey).toString('base64')}\n-----END PRIVATE KEY-----\n`
-    const ownCa = { certificates: certificate.pem, privateKey: pem }
+    const ownCa = { certificates: `\uFEFF${certificate.pem.replaceAll('\n', '\r\n').trim()}`, privateKey: pem }
     await (await open('own', { ownCa })).close()
     await using again = await open('own', { ownCa })
     expect(parseTrustBundle(again.trustBundle).roots.map(({ pem: root }) => root)).toEqual([

@@ -7,10 +7,11 @@ import { IdentityError, openExternalAuthority, parseCsr } from '@leastwise/ident
 import { openIdentity, systemVerifier } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { encodeSignatureAlgorithm, type SignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
-import { explicit } from '../../../packages/identity/src/der/tags.ts'
+import { explicit, PRINTABLE_STRING, SET } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
   encodeElement,
+  encodeOid,
   encodeSequence,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
@@ -43,6 +44,15 @@ function createRequest(
 }
 
 describe('openCa with rsa: true', () => {
+  it.each(['ops@shop.example', '*.shop_1', 'Müller'])('signs a request with the PrintableString %s', async (text) => {
+    const attribute = encodeSequence(encodeOid('2.5.4.3'), encodeElement(PRINTABLE_STRING, Buffer.from(text)))
+    const subject = encodeSequence(encodeElement(SET, attribute))
+    const tbs = encodeSequence(encodeUnsigned(Uint8Array.of(0)), subject, publicKey, encodeElement(explicit(0)))
+    const signature = encodeBitString(sign('sha256', tbs, privateKey))
+    const csr = encodeSequence(tbs, encodeSignatureAlgorithm('rsa-sha256'), signature)
+    expect(spkiOf(await (await testCa({ rsa: true })).sign(csr, newGrant()))).toEqual(publicKey)
+  })
+
   it.each(Object.entries(accepted))('signs a request of this kind: %s', async (_title, csr) => {
     const [ca, grant] = [await testCa({ rsa: true }), newGrant()]
     for (const given of [csr, derOf(csr), Buffer.from(csr, 'utf16le')]) {

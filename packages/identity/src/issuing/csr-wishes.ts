@@ -4,8 +4,9 @@ import { ascend, descend, fault, peekTag, skipAny, skipContent } from '../der/re
 import { explicit, IA5_STRING, PRINTABLE_STRING, SEQUENCE, SET, UTF8_STRING } from '../der/tags.ts'
 import { skipOid } from '../der/values.ts'
 
-// NumericString, TeletexString, UniversalString and BMPString. Some tools still write these older string types.
-const OTHER_STRINGS: readonly number[] = [0x12, 0x14, 0x1c, 0x1e]
+// node-forge writes any text as a PrintableString, such as an e-mail address. The numbers are NumericString,
+// TeletexString, UniversalString and BMPString, which some tools still write.
+const UNCHECKED_STRINGS: readonly number[] = [PRINTABLE_STRING, 0x12, 0x14, 0x1c, 0x1e]
 
 /** Skips a SET or SEQUENCE that has at least one element. `skipOne` validates and skips each element. */
 function skipSome(reader: DerReader, tag: number, skipOne: () => void): void {
@@ -35,8 +36,8 @@ export function skipWishedName(reader: DerReader): void {
 
 function skipString(reader: DerReader): void {
   const tag = peekTag(reader)
-  if (tag === UTF8_STRING || tag === PRINTABLE_STRING || tag === IA5_STRING) skipText(reader, tag)
-  else if (OTHER_STRINGS.includes(tag)) skipContent(reader, tag)
+  if (tag === UTF8_STRING || tag === IA5_STRING) skipText(reader, tag)
+  else if (UNCHECKED_STRINGS.includes(tag)) skipContent(reader, tag)
   else throw fault(reader, 'has a name that is no text')
 }
 

@@ -6,7 +6,7 @@ import {
   type ReceiptsFileSignature,
   toTerminalSafeJson,
 } from '@leastwise/contract'
-import { type ClusterId, IdentityError, parseClusterId } from '@leastwise/identity'
+import { type ClusterId, IdentityError, parseClusterId, pemInFile } from '@leastwise/identity'
 import { encodePlainData } from '../state/log/plain-data.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 import { signStatement, verifySignedByManagerCertificate } from './signed-statements.ts'
@@ -84,14 +84,25 @@ function readClusterId(kind: HistoryKind, head: Readonly<Record<string, unknown>
   }
 }
 
+/** A root from a variable or from Windows has other line ends. Text without a root is kept, and verifies nothing. */
+function toCanonicalPem(trustBundle: string): string {
+  try {
+    return pemInFile('root certificate', trustBundle)
+  } catch {
+    return trustBundle
+  }
+}
+
 /** Splits an exported file into its first line, its entries and the line with its signature. */
 function parseFile(kind: HistoryKind, text: string) {
   const { code, noun } = HISTORIES[kind]
   // Editors and Windows may add a byte order mark and change the line endings.
-  const lines = text.replace(/^\uFEFF/, '').split(/\r?\n/)
-  while (lines.at(-1)?.trim() === '') lines.pop()
-  if (lines.length < 2) throw alteredError(kind, `there are no signed ${noun}s in the file`)
-  const [head = {}, ...rest] = lines.map((line, at) => parseLine(kind, line, at + 1))
+  const content = text.replace(/^\uFEFF/, '').trimEnd()
+  if (!content.includes('\n')) throw alteredError(kind, `there are no signed ${noun}s in the file`)
+  // Each line is checked before the next one is cut out, so that a wrong file is refused at its first line.
+  const [head = {}, ...rest] = Array.from(content.matchAll(/([^\n]*)\n|([^\n]+)/g), ([, line, last = ''], at) =>
+    parseLine(kind, line?.replace(/\r$/, '') ?? last, at + 1),
+  )
   const seal = rest.pop() ?? {}
   if (!('signature' in seal))
     throw new ClusterError(
@@ -153,7 +164,7 @@ export async function verifySignedHistory(
             signature: Buffer.from(readStringField(seal, 'signature'), 'base64'),
             chain: readStringField(seal, 'certificates'),
           },
-          { trustBundle, clusterId, now: chain.signedAt },
+          { trustBundle: toCanonicalPem(trustBundle), clusterId, now: chain.signedAt },
         )
   if (manager === null)
     throw new ClusterError(

@@ -77,7 +77,9 @@ async function readJwtFile(path: string): Promise<string> {
   }
   const found = await stat(path).catch(refuse)
   if (!found.isFile() || found.size > MAX_JWT_FILE_BYTES)
-    throw unusableJwtError('the JWT file is not a small regular file; name a file that holds a JWT')
+    throw unusableJwtError(
+      `the JWT file is not a regular file of at most ${MAX_JWT_FILE_BYTES} bytes; name a file that holds a JWT`,
+    )
   return decodeText(await readFile(path).catch(refuse))
 }
 
@@ -115,7 +117,9 @@ async function obtainJwt({ jwt, jwtFile = '' }: RuleJoinOptions, audience: strin
  * that JWT to authenticate to that audience.
  */
 function validateJwt(given: unknown, audience: string): string {
-  const jwt = typeof given === 'string' ? given.trim() : ''
+  // A JWT that was copied from JSON, such as by `jq` without `-r`, has quotes around it.
+  const text = typeof given === 'string' ? given.trim() : ''
+  const jwt = /^["']/.test(text) && text.endsWith(text.charAt(0)) ? text.slice(1, -1).trim() : text
   if (jwt.length > MAX_JOIN_JWT_BYTES)
     throw unusableJwtError(`the JWT has more than ${MAX_JOIN_JWT_BYTES} bytes; ask the issuer for fewer claims`)
   const claims = readUnverifiedClaims(jwt)

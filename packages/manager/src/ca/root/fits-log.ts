@@ -1,5 +1,5 @@
 import { ClusterError, type IssueFrom } from '@leastwise/contract'
-import { type FoundedAuthority, parseCertificate } from '@leastwise/identity'
+import { type FoundedAuthority, parseCertificate, pemInFile } from '@leastwise/identity'
 import type { ExternalRootKeyAccess } from '../../ports/root-signer.ts'
 
 /**
@@ -28,7 +28,11 @@ export function checkRootSettingsMatchLog(
       'this cluster holds its key itself; start the manager without --external-ca, or with --external-ca-for-next-root to move there',
     )
   const { root: named = null } = settings
-  if (named !== null && parseCertificate(named).pem !== parseCertificate(root.certificate).pem)
+  if (
+    named !== null &&
+    parseCertificate(pemInFile('certificate', named, 'the file of the root')).pem !==
+      parseCertificate(root.certificate).pem
+  )
     throw new ClusterError(
       'EXTERNAL_CA_DIFFERS',
       'this cluster was founded on another root than --external-ca-root names; name its own, or leave the option out',

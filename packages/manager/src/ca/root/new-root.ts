@@ -4,6 +4,7 @@ import {
   importAuthority,
   parseCertificateChain,
   parseTrustBundle,
+  pemInFile,
   selfSignedRoot,
   verifyTrustBundleRoots,
 } from '@leastwise/identity'
@@ -45,7 +46,9 @@ export async function importSuppliedCa(
   { certificates, privateKey }: SuppliedCa & { readonly privateKey: Uint8Array },
   { now, lifetimeMs }: { readonly now: number; readonly lifetimeMs: number },
 ): Promise<NewRoot> {
-  const chain = parseCertificateChain(certificates).map(({ pem }) => pem)
+  const chain = parseCertificateChain(pemInFile('certificate', certificates, 'the file of the CA')).map(
+    ({ pem }) => pem,
+  )
   const signer = openSigner(privateKey)
   const root = await importAuthority({ chain, signer, privateKey, now, lifetimeMs, verifier: systemCrypto.verifier })
   return { root, signer, discard: doNothing }
@@ -57,7 +60,7 @@ export async function importSuppliedCa(
  * @throws ClusterError `USAGE`, with `refusal` as its message, if the file has more than one root.
  */
 export async function parseSingleRoot(pem: string, now: number, refusal: string): Promise<Certificate> {
-  const bundle = parseTrustBundle(pem)
+  const bundle = parseTrustBundle(pemInFile('root certificate', pem, 'the file of the root'))
   await verifyTrustBundleRoots(bundle, { verifier: systemCrypto.verifier, now })
   const [root, ...others] = bundle.roots
   if (root === undefined || others.length > 0) throw new ClusterError('USAGE', refusal)
