@@ -13,17 +13,21 @@ const CREDENTIAL_PATTERNS = {
   'unlock key': /SWMKEY-[0-9A-Za-z+/=-]+/g,
 } as const
 
+const MAX_CREDENTIAL_TEXT_BYTES = 1024 * 1024
+
 /**
  * Finds the join token or unlock key anywhere in a user's input: in quotes, after a name, or inside a command's output.
  * If the input contains no token or key, the trimmed input is returned, and the parser refuses it later.
  *
- * @param refuse - Creates the error for an input that contains several tokens or keys.
+ * @param refuse - Creates the error for an input that contains several tokens or keys, or is too large.
  */
 export function findCredential(
   kind: CredentialKind,
   given: string | Uint8Array,
   refuse: (message: string) => Error,
 ): string {
+  if (given.length > MAX_CREDENTIAL_TEXT_BYTES)
+    throw refuse(`the text has more than ${MAX_CREDENTIAL_TEXT_BYTES} bytes; give only the ${kind}`)
   const text = typeof given === 'string' ? given : decodeText(given)
   const [found, ...more] = new Set(text.match(CREDENTIAL_PATTERNS[kind]))
   if (more.length > 0) throw refuse(`the text has ${more.length + 1} different ${kind}s; give only one`)

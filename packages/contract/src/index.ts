@@ -25,6 +25,8 @@ export {
   isSafeToEcho,
   isStreamedAnswer,
   MAX_BODY_BYTES,
+  MAX_ENV_FILE_BYTES,
+  maxBodyBytesOf,
   type OperatorCall,
   type RequestResponder,
   type StreamedAnswer,

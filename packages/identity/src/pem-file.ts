@@ -27,6 +27,22 @@ const KINDS: Readonly<Record<PemFileKind, Kind>> = {
   'private key': { labels: /^(?:(?:EC|RSA|ENCRYPTED) )?PRIVATE KEY$/, label: null, code: 'PRIVATE_KEY_MALFORMED' },
 }
 
+const TOO_LARGE = {
+  certificate: 'CERTIFICATE_TOO_LARGE',
+  'certificate request': 'CSR_TOO_LARGE',
+  'root certificate': 'TRUST_BUNDLE_TOO_LARGE',
+  'private key': 'PRIVATE_KEY_MALFORMED',
+} as const
+
+/** A bundle of all public roots has less than 1 MiB, also in UTF-16. */
+const MAX_PEM_FILE_BYTES = 16 * 1024 * 1024
+
+/** Refuses a file above the limit, before any work on it. */
+export function checkPemFileSize(kind: PemFileKind, file: string | Uint8Array, name: string, maxBytes: number): void {
+  if (file.length > maxBytes)
+    throw new IdentityError(TOO_LARGE[kind], `${name} is larger than ${maxBytes} bytes; pass only the ${kind}`)
+}
+
 interface Block {
   readonly label: string
   readonly body: string
@@ -102,10 +118,11 @@ function problemOf(kind: PemFileKind, letters: string, blocks: readonly Block[],
  * @param name - The name of the file in error messages.
  * @throws {@link IdentityError} `CERTIFICATE_MALFORMED`, `TRUST_BUNDLE_MALFORMED`, `CSR_MALFORMED` or
  *   `PRIVATE_KEY_MALFORMED` if the file has no such content, or if a key has a passphrase. The message names the kind
- *   of content that was found, and quotes none of it.
+ *   of content that was found, and quotes none of it. A file above 16 MiB gives the `…_TOO_LARGE` code of its kind.
  */
 export function pemInFile(kind: PemFileKind, file: string | Uint8Array, name = 'the file'): string {
   const { labels, label: strict, code } = KINDS[kind]
+  checkPemFileSize(kind, file, name, MAX_PEM_FILE_BYTES)
   const letters = lettersOf(file)
   const blocks = blocksIn(letters)
   const found = new Set<string>()

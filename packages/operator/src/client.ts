@@ -10,7 +10,7 @@ import {
   errorCodeOf,
   isUrl,
   type ListPage,
-  MAX_BODY_BYTES,
+  maxBodyBytesOf,
   type OperatorCall,
   operatorSocketPath,
   parseAddress,
@@ -169,9 +169,10 @@ async function sendRequestOnce(target: Target, call: OperatorCall, signal?: Abor
   const search = new URLSearchParams(call.query ?? {}).toString()
   const raw = call.body instanceof Uint8Array
   const body = raw ? Buffer.from(call.body) : Buffer.from(JSON.stringify(call.body ?? {}))
-  if (body.length > MAX_BODY_BYTES) {
+  const maxBytes = maxBodyBytesOf(call.path)
+  if (body.length > maxBytes) {
     body.fill(0)
-    throw new RefusedError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`)
+    throw new RefusedError('INPUT_TOO_LARGE', `a request has at most ${maxBytes} bytes`)
   }
   const { send, where, failure } = await resolveManagerTransport(target)
   return await new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parse } from 'dotenv'
@@ -101,6 +101,31 @@ describe('secrets.import', () => {
     }
     await manager.secrets.rotate('OPEN', { change })
     expect(manager.secrets.list({ name: 'NEW' })).toEqual([])
+  })
+
+  it('warns if a # cuts a value, and not of a comment after a space or a quote', async () => {
+    const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    const file = 'CUT=her#on\nGONE=#heron\nSPACED=her #on\nQUOTED="her#on"#note\nNONE=""#note\nLATER= # note'
+    const { warnings } = await manager.secrets.import(file, { skipEmpty: true })
+    expect(warnings).toEqual([expect.stringContaining('value of CUT (line 1), GONE (line 2); if')])
+    expect(warning).toHaveBeenCalledWith(warnings![0], { code: 'LEASTWISE_IMPORT_CUT' })
+    warning.mockRestore()
+    writeFileSync(join(root, 'cut.env'), 'CUT=her#on')
+    const { stderr } = await operate(['secret', 'import', join(root, 'cut.env'), '--data', directory])
+    expect(String(stderr)).toMatch(/warning: a # has ended the value of CUT/)
+  })
+
+  it('the command takes a file above the limit of other requests, and both ways refuse one above 32 MiB', async () => {
+    const path = join(root, 'large.env')
+    const run = async () => await operate(['secret', 'import', path, '--data', directory])
+    writeFileSync(path, [1, 2, 3].map((at) => `LARGE_${at}=${'x'.repeat(400_000)}`).join('\n'))
+    await Promise.all([run(), run()])
+    expect(manager.secrets.list({ name: ['LARGE_1', 'LARGE_2', 'LARGE_3'] })).toHaveLength(3)
+    truncateSync(path, 2 ** 33)
+    expect(String((await run()).stderr)).toContain('the limit is 33554432 bytes')
+    await expect(manager.secrets.import(new Uint8Array(2 ** 25 + 1))).rejects.toThrow('at most 33554432 bytes')
+    const value = new Uint8Array(2 ** 30)
+    await expect(manager.secrets.create({ name: 'huge', value })).rejects.toThrowCode('SECRET_VALUE_SIZE')
   })
 
   it('puts the prefix before each name, skips empty values, and grants in the same step', async () => {

@@ -5,6 +5,7 @@ import {
   importSecrets,
   inspectSecret,
   listSecrets,
+  MAX_ENV_FILE_BYTES,
   readSecretVersions,
   removeSecret,
   retireSecretVersion,
@@ -36,9 +37,6 @@ const formatSecretVersion = ({ id, name, valueVersion }: SecretAnswer): string =
 const isSealed = ({ sealed }: SecretAnswer): boolean => sealed === true
 
 const MAX_LISTED_HOLDER_IDS = 3
-
-/** The size limit for the imported file. It equals the limit of a request to a manager. */
-const MAX_ENV_FILE_BYTES = 1024 * 1024
 
 function readGrantFlags(given: ParsedArguments): Pick<SecretImport, 'grant'> {
   const [grant, second] = [

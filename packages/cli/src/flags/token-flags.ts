@@ -1,7 +1,7 @@
-import { readFileSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import type { NodeOptions } from '@leastwise/agent'
 import { ClusterError, decodeText, extractCredential } from '@leastwise/contract'
-import { describeReadError } from '@leastwise/contract/read-file'
+import { describeReadError, readBeginning } from '@leastwise/contract/read-file'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /** The size limit for a token file. A token has 86 characters, but the file may have other text around it. */
@@ -39,7 +39,7 @@ export function readJoinToken(given: ParsedArguments, need?: 'optional'): string
   let content: Uint8Array
   try {
     const isSkipped = need === 'optional' && !statSync(file).isFile()
-    content = isSkipped ? new Uint8Array() : readFileSync(file).subarray(0, MAX_TOKEN_FILE_BYTES)
+    content = isSkipped ? new Uint8Array() : readBeginning(file, MAX_TOKEN_FILE_BYTES)
   } catch (cause) {
     throw new ClusterError(
       'TOKEN_NEEDED',

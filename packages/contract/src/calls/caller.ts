@@ -18,6 +18,7 @@ import {
   type ReadOperation,
   type StreamOperation,
 } from './operation.ts'
+import { maxBodyBytesOf } from './wire-form.ts'
 
 /** Where a manager runs: in this process, or in another one. */
 export type Place = 'here' | 'remote'
@@ -69,6 +70,12 @@ export interface Abortable {
 
 const methodNameOf = ({ method, path }: AnyOperation): string => (typeof method === 'string' ? method : path)
 
+/** Cuts a value one unit above the limit of a request. The rest is not copied, because the value will be refused. */
+function cutAboveLimit(value: unknown, { path }: AnyOperation): unknown {
+  const end = maxBodyBytesOf(path) + 1
+  return typeof value === 'string' ? value.slice(0, end) : (value as Uint8Array | undefined)?.subarray(0, end)
+}
+
 /**
  * Validates the arguments and options of a method. Returns a copy of the input, with preset values for missing fields.
  *
@@ -96,7 +103,8 @@ export function validateMethodInput<Input>(
   for (const [name, { kind, preset, unlimited }] of fields) {
     if (unlimited === true && isLifted(name)) continue
     const given: unknown = Reflect.get(name in args ? args : options, name)
-    const value = given === undefined ? preset : given
+    const whole = given === undefined ? preset : given
+    const value = kind === 'bytes' ? cutAboveLimit(whole, operation) : whole
     if (value !== undefined) input[name] = (RULES_BY_FIELD_KIND[kind] as FieldKindRules<unknown>).copy?.(value) ?? value
   }
   operation.validate?.(input as Input)

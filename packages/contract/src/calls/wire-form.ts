@@ -11,6 +11,13 @@ import {
 // Limit (Connections to a manager): request of an operator | $ | `INPUT_TOO_LARGE`
 export const MAX_BODY_BYTES: number = 1024 * 1024
 
+/** It has room for the 16 MiB that one command may write, also in UTF-16. */
+// Limit (Secrets and tasks): file of one `secret import` | $ | `INPUT_TOO_LARGE`
+export const MAX_ENV_FILE_BYTES: number = 32 * 1024 * 1024
+
+/** Returns the size limit for the body of an operation's request. */
+export const maxBodyBytesOf = (path: string): number => (path === 'secret/import' ? MAX_ENV_FILE_BYTES : MAX_BODY_BYTES)
+
 /** One request to a manager. */
 export interface OperatorCall {
   /** The path of the operation, such as `secret/create`. */

@@ -1,10 +1,13 @@
 import type { SecretVersion } from '@leastwise/secrets'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
+import { MAX_ENV_FILE_BYTES } from '../calls/wire-form.ts'
+import { ClusterError } from '../errors.ts'
 import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt } from '../secrets/receipt.ts'
 import type { RotateSecret, RotationEnd } from '../secrets/rotation-stage.ts'
 import { hasSealedMember, toSealedFields } from '../secrets/sealed-value.ts'
+import { warnOnce } from '../system/warn-once.ts'
 import {
   createSecret,
   explainSecret,
@@ -77,7 +80,7 @@ export interface SecretMethods<Where extends Place = 'here'> {
    * together have to fit into one log entry of 1 MiB.
    *
    * @param content - The content of the file, not its path.
-   * @throws ClusterError `USAGE` for a line that `dotenv` would skip.
+   * @throws ClusterError `USAGE` for a line that `dotenv` would skip, `INPUT_TOO_LARGE` above 32 MiB.
    * @throws SecretsError `SECRET_NAME_INVALID`, or `SECRET_VALUE_SIZE` for an empty value. The message names the lines.
    * `SECRET_EXISTS` if the import has `zone` or `grant`, and a secret of that name belongs to another zone or node.
    *
@@ -162,6 +165,10 @@ export interface SecretMethods<Where extends Place = 'here'> {
   readonly remove: (secret: string) => Promise<void>
 }
 
+/** Returns 0 for a value of a wrong type, which the call then refuses. */
+const sizeOf = (content: unknown): number =>
+  typeof content === 'string' ? Buffer.byteLength(content) : ArrayBuffer.isView(content) ? content.byteLength : 0
+
 export const createSecretMethods = <Where extends Place>({
   call,
   read,
@@ -179,7 +186,13 @@ export const createSecretMethods = <Where extends Place>({
     const fields = hasSealedMember(value) ? toSealedFields('secrets.update', value.sealed) : { value, isSealed: false }
     return await call(updateSecret, { secret, ...fields }, options)
   },
-  import: async (content, options = {}) => await call(importSecrets, { content }, options),
+  import: async (content, options = {}) => {
+    if (sizeOf(content) > MAX_ENV_FILE_BYTES)
+      throw new ClusterError('INPUT_TOO_LARGE', `an .env file has at most ${MAX_ENV_FILE_BYTES} bytes; split the file`)
+    const imported = await call(importSecrets, { content }, options)
+    for (const warning of imported.warnings ?? []) warnOnce('LEASTWISE_IMPORT_CUT', warning)
+    return imported
+  },
   grant: async (secret, to) => await call(grantSecret, { secret }, to),
   revoke: async (secret, from) => await call(revokeSecret, { secret }, from ?? {}),
   rollback: async (secret, options = {}) => await call(rollBackSecret, { secret, isSealed: false }, options),

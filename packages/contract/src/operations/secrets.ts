@@ -87,6 +87,8 @@ export interface ImportedSecrets {
    * as `line N`, because it may be the end of a Base64 value.
    */
   readonly skipped?: readonly string[]
+  /** Names the variables whose value a `#` has cut. Absent if there are none. */
+  readonly warnings?: readonly string[]
 }
 
 interface SecretNameInput {

@@ -1,6 +1,7 @@
-import { closeSync, fsyncSync, openSync, readFileSync, type Stats, statSync, writeSync } from 'node:fs'
+import { closeSync, fsyncSync, openSync, type Stats, statSync, writeSync } from 'node:fs'
 import { hasModeBits, isWindows } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '../errors.ts'
+import { readUnlessLarger } from './read-file.ts'
 import { acceptKeyModeSetByMount, restrictKeyPermissionsInVolume } from './volumes/mounted-key.ts'
 
 /**
@@ -28,8 +29,9 @@ export function readPrivateFile(
     const stat = statSync(path)
     if (isAccessibleToOtherUsers(stat) && !acceptKeyModeSetByMount(path, `the key file ${path}`))
       throw refuse('can be read by others; run chmod 600 on it')
-    if (stat.size > maxBytes) throw refuse('is too large; name the right one')
-    return readFileSync(path)
+    const bytes = readUnlessLarger(path, maxBytes)
+    if (bytes === null) throw refuse(`is too large, because the limit is ${maxBytes} bytes; name the right one`)
+    return bytes
   } catch (cause) {
     throw cause instanceof ClusterError ? cause : refuse(unreadable, { cause })
   }

@@ -1,4 +1,4 @@
-import { readFileSync, realpathSync, statSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ClusterError, errorCodeOf } from '../errors.ts'
 import { decodeText } from './typed-text.ts'
@@ -17,20 +17,50 @@ const READ_ERROR_TEXTS: Readonly<Record<string, string>> = {
 export const describeReadError = (cause: unknown): string =>
   READ_ERROR_TEXTS[errorCodeOf(cause) ?? ''] ?? 'cannot be read'
 
+/** The first buffer for a file of unknown size, such as a pipe. */
+const FIRST_BUFFER_BYTES = 4096
+
+/** Reads the first `maxBytes` of a file, a pipe or a device. */
+export function readBeginning(path: string, maxBytes: number): Buffer {
+  const file = openSync(path, 'r')
+  try {
+    let bytes = Buffer.alloc(Math.min(maxBytes, Math.max(FIRST_BUFFER_BYTES, fstatSync(file).size + 1)))
+    for (let size = 0; ; ) {
+      const count = readSync(file, bytes, size, bytes.length - size, null)
+      size += count
+      if (count === 0 || size === maxBytes) return bytes.subarray(0, size)
+      if (size < bytes.length) continue
+      const full = bytes
+      bytes = Buffer.alloc(Math.min(maxBytes, 2 * size))
+      bytes.set(full)
+      full.fill(0)
+    }
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** Reads a whole file. Returns null if it has more than `maxBytes`. A regular file is then not read at all. */
+export function readUnlessLarger(path: string, maxBytes: number): Uint8Array | null {
+  const found = statSync(path)
+  const bytes = found.isFile() && found.size > maxBytes ? null : readBeginning(path, maxBytes + 1)
+  return bytes === null || bytes.length > maxBytes ? null : bytes
+}
+
 /**
  * Reads a file of at most `maxBytes`.
  *
  * @param name - What the file is called in error messages.
  */
 export function readLimitedFile(path: string, name: string, maxBytes: number = DEFAULT_MAX_FILE_BYTES): Uint8Array {
-  let bytes: Uint8Array
+  let bytes: Uint8Array | null
   try {
-    bytes = readFileSync(path)
+    bytes = readUnlessLarger(path, maxBytes)
   } catch (cause) {
     throw new ClusterError('USAGE', `${name} ${describeReadError(cause)}; name another one`, { cause })
   }
-  if (bytes.length > maxBytes) throw new ClusterError('USAGE', `${name} is too large; name the right one`)
-  return bytes
+  if (bytes !== null) return bytes
+  throw new ClusterError('USAGE', `${name} is too large, because the limit is ${maxBytes} bytes; name the right one`)
 }
 
 const OTHERS_READ_OR_WRITE_BITS = 0o006

@@ -1,4 +1,4 @@
-import { ClusterError, decodeText } from '@leastwise/contract'
+import { ClusterError, decodeText, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
 
 /** One variable of an .env file. */
 export interface EnvEntry {
@@ -6,7 +6,15 @@ export interface EnvEntry {
   readonly value: string
   /** The number of the line on which the variable begins, from 1. */
   readonly line: number
+  /** Whether a `#` without a space before it has ended the value. It may have been meant as a part of the value. */
+  readonly isCut: boolean
 }
+
+// Limit (Secrets and tasks): variables in one `secret import` | $ | `INPUT_TOO_LARGE`
+export const MAX_IMPORTED_SECRETS = 1000
+
+export const tooManyVariablesError = (): ClusterError =>
+  new ClusterError('INPUT_TOO_LARGE', `an import has at most ${MAX_IMPORTED_SECRETS} variables; split the file`)
 
 const QUOTED_VALUE_PATTERN = ["'", '"', '`']
   .map((quote) => String.raw`${quote}(?:\\${quote}|[^${quote}])*${quote}`)
@@ -26,6 +34,11 @@ const MAX_ITEMS_LISTED_IN_ERROR = 10
 export const formatShortList = (all: readonly (number | string)[]): string =>
   `${all.slice(0, MAX_ITEMS_LISTED_IN_ERROR).join(', ')}${all.length > MAX_ITEMS_LISTED_IN_ERROR ? ` and ${all.length - MAX_ITEMS_LISTED_IN_ERROR} more` : ''}`
 
+function isCutByComment(statement: string, value: string): boolean {
+  const before = statement.slice(0, Math.max(0, statement.indexOf('#')))
+  return before.endsWith(value === '' ? '=' : value)
+}
+
 /**
  * Reads an .env file with `dotenv`. If two variables have the same name, the later one is used. The file is parsed one
  * statement at a time, because `dotenv` skips what it cannot read, and gives no line numbers.
@@ -34,8 +47,11 @@ export const formatShortList = (all: readonly (number | string)[]): string =>
  * which may be a secret.
  */
 export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[]> {
+  if (bytes.length > MAX_ENV_FILE_BYTES)
+    throw new ClusterError('INPUT_TOO_LARGE', `an .env file has at most ${MAX_ENV_FILE_BYTES} bytes; split the file`)
   const { parse } = (await import('dotenv')).default
   const entries = new Map<string, EnvEntry>()
+  const withValue = new Set<string>()
   const unreadable: number[] = []
   let line = 1
   for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT_PATTERN)) {
@@ -45,7 +61,11 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
       // A value with the character U+FFFD is refused, because it would be stored damaged. The decoder inserts that
       // character for bytes that are not valid in the file's encoding.
       if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
-      else entries.set(found[0], { name: found[0], value: found[1], line })
+      else {
+        const [name, value] = found
+        entries.set(name, { name, value, line, isCut: isCutByComment(text, value) })
+        if (value !== '' && withValue.add(name).size > MAX_IMPORTED_SECRETS) throw tooManyVariablesError()
+      }
     }
     line += statement.split('\n').length - 1
   }

@@ -35,11 +35,8 @@ import {
 } from './change-grants.ts'
 import { checkSealing } from './check-sealing.ts'
 import { parseRequestedRestrictions } from './create-secret.ts'
-import { type EnvEntry, formatShortList, readEnvFile } from './env-file.ts'
+import { type EnvEntry, formatShortList, MAX_IMPORTED_SECRETS, readEnvFile, tooManyVariablesError } from './env-file.ts'
 import { checkNotFromSource, toExternalSecret } from './sources/sourced-secrets.ts'
-
-// Limit (Secrets and tasks): variables in one `secret import` | $ | `INPUT_TOO_LARGE`
-const MAX_IMPORTED_SECRETS = 1000
 
 /**
  * Matches variable names that are safe to include in an error message. Names in mixed case are excluded, because the
@@ -68,8 +65,7 @@ function checkEntries(entries: readonly EnvEntry[], prefix: string): void {
       'SECRET_NAME_INVALID',
       'a prefix has at most 63 characters of a-z, A-Z, 0-9, dot, dash and underscore, with a letter or digit first; correct the prefix',
     )
-  if (entries.length > MAX_IMPORTED_SECRETS)
-    throw new ClusterError('INPUT_TOO_LARGE', `an import has at most ${MAX_IMPORTED_SECRETS} variables; split the file`)
+  if (entries.length > MAX_IMPORTED_SECRETS) throw tooManyVariablesError()
   const invalid = entries.filter(({ name }) => isInvalidName(prefix + name))
   if (invalid.length > 0)
     throw new SecretsError(
@@ -181,18 +177,21 @@ export async function readImportedValues(
 ): Promise<
   { readonly values: readonly { readonly name: string; readonly value: Uint8Array }[] } & Pick<
     ImportedSecrets,
-    'skipped'
+    'skipped' | 'warnings'
   >
 > {
   const all = await readEnvFile(content)
   const entries = all.filter(({ value }) => value !== '' || !skipEmpty)
   checkEntries(entries, prefix)
   const values = entries.map(({ name, value }) => ({ name: prefix + name, value: new TextEncoder().encode(value) }))
-  if (!skipEmpty) return { values }
+  const cut = all.filter(({ isCut }) => isCut)
+  const warning = `a # has ended the value of ${describeEntries(cut)}; if the # belongs to the value, put the value in quotes and import again`
+  const read = cut.length === 0 ? { values } : { values, warnings: [warning] }
+  if (!skipEmpty) return read
   const skipped = all.flatMap(({ name, value, line }) =>
     value !== '' ? [] : SAFE_TO_ECHO_NAME_PATTERN.test(name) ? name : `line ${line}`,
   )
-  return { values, skipped }
+  return { ...read, skipped }
 }
 
 /** Creates or updates a secret for each variable of an .env file, in one commit. */

@@ -1,11 +1,13 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createSerialQueue } from '@leastwise/base'
 import { listenExclusively } from '@leastwise/base/node'
 import {
   ClusterError,
   formatStackTrace,
   isStreamedAnswer,
   MAX_BODY_BYTES,
+  maxBodyBytesOf,
   operatorSocketPath,
   type RequestResponder,
   type StreamedAnswer,
@@ -19,15 +21,20 @@ import { serializeAnswer } from '../operations/lists.ts'
  */
 export const MAX_HEADER_BYTES = 2 * 1024 * 1024
 
-async function readBody(request: IncomingMessage): Promise<Uint8Array> {
+/** Requests above the usual limit take turns, so that many of them cannot fill the memory. */
+const inTurnOfLargeRequests = createSerialQueue()
+
+async function readBody(request: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
+  // The client may have left while the request waited for its turn.
+  if (request.destroyed) throw new ClusterError('USAGE', 'the request was cancelled; send it again')
   const chunks: Buffer[] = []
   let size = 0
   // The body is read with stream events, because an async iterator would double the processing time of a request.
   await new Promise<void>((resolve, reject) => {
     request.on('data', (chunk: Buffer) => {
       size += chunk.length
-      if (size <= MAX_BODY_BYTES) chunks.push(chunk)
-      else reject(new ClusterError('INPUT_TOO_LARGE', `a request has at most ${MAX_BODY_BYTES} bytes`))
+      if (size <= maxBytes) chunks.push(chunk)
+      else reject(new ClusterError('INPUT_TOO_LARGE', `a request has at most ${maxBytes} bytes`))
     })
     request.once('end', resolve)
     request.once('error', reject)
@@ -75,7 +82,11 @@ export async function answerOperatorRequest(
     const respond = request.method === 'POST' ? find(path.slice(1)) : undefined
     if (respond === undefined)
       throw new ClusterError('USAGE', 'the manager knows no such operation; is the command of the same version?')
-    const answer = await respond({ query: new URLSearchParams(query), bytes: await readBody(request), isLocal })
+    const maxBytes = maxBodyBytesOf(path.slice(1))
+    const run = async (limit: number): Promise<unknown> =>
+      await respond({ query: new URLSearchParams(query), bytes: await readBody(request, limit), isLocal })
+    const isLarge = maxBytes > MAX_BODY_BYTES && Number(request.headers['content-length']) > MAX_BODY_BYTES
+    const answer = await (isLarge ? inTurnOfLargeRequests(async () => await run(maxBytes)) : run(MAX_BODY_BYTES))
     if (isStreamedAnswer(answer)) {
       await sendStreamedAnswer(response, answer)
       return

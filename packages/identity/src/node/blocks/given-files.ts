@@ -1,6 +1,5 @@
 import { isBytes, OPTION_TYPES, type ValueCheck } from '@leastwise/base'
-import { IdentityError } from '../../errors.ts'
-import { type PemFileKind, pemInFile } from '../../pem-file.ts'
+import { checkPemFileSize, type PemFileKind, pemInFile } from '../../pem-file.ts'
 
 /**
  * A certificate or a certificate request: PEM, DER, or an `X509Certificate` or `Pkcs10CertificateRequest` of
@@ -23,20 +22,12 @@ export const TYPES: typeof OPTION_TYPES &
 /** No accepted file comes near this size, also in UTF-16 and with text around the PEM blocks. */
 const MAX_FILE_BYTES = 256 * 1024
 
-const TOO_LARGE = {
-  certificate: 'CERTIFICATE_TOO_LARGE',
-  'certificate request': 'CSR_TOO_LARGE',
-  'root certificate': 'TRUST_BUNDLE_TOO_LARGE',
-  'private key': 'PRIVATE_KEY_MALFORMED',
-} as const
-
 /**
  * Converts a certificate, request or key from the caller to canonical PEM. A file may have any line ends, encoding and
  * comments.
  */
 export function readPem(kind: PemFileKind, given: X509Input, name: string): string {
   const file = typeof given === 'string' || isBytes(given) ? given : new Uint8Array(given.rawData)
-  if (file.length > MAX_FILE_BYTES)
-    throw new IdentityError(TOO_LARGE[kind], `${name} is larger than ${MAX_FILE_BYTES} bytes; pass only the ${kind}`)
+  checkPemFileSize(kind, file, name, MAX_FILE_BYTES)
   return pemInFile(kind, file, name)
 }
