@@ -2,6 +2,7 @@ import { equalBytes } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { BASIC_CONSTRAINTS, CLIENT_AUTH, type KeyUsage, SERVER_AUTH } from '../certificate/extensions.ts'
 import { isWithin } from '../certificate/validity.ts'
+import { IdentityError } from '../errors.ts'
 import { checkExtensionTypes } from './allowed-extensions.ts'
 import { countAltNames, listExtensions } from './extension-list.ts'
 import { mismatch } from './issued-mismatch.ts'
@@ -38,14 +39,25 @@ export async function verifyCrossSigned(
   const { root, now } = expected
   if (!equalBytes(certificate.publicKey, root.publicKey))
     throw mismatch('ISSUED_KEY_MISMATCH', 'is for another key than that of the new root')
-  if (!equalBytes(certificate.subject.der, root.subject.der))
-    throw mismatch('ISSUED_SUBJECT_MISMATCH', 'has another name than the new root, or the same in other string types')
+  if (!equalBytes(certificate.subject.der, root.subject.der)) throw subjectMismatch(certificate, root)
   checkExtensions(certificate, expected)
   if (!isWithin(certificate, now) || certificate.notAfter > root.notAfter + ISSUED_TOLERANCE_MS)
     throw mismatch('ISSUED_LIFETIME_MISMATCH', 'is not valid now, or ends later than the new root')
   await verifyVouched(certificate, expected)
   return certificate
 }
+
+const sortedAttributesOf = ({ subject }: Certificate): string =>
+  JSON.stringify(subject.attributes.map(({ type, value }) => `${type}=${value}`).sort())
+
+/** cfssl encodes each name anew, and no profile changes that. So only another root helps. */
+const subjectMismatch = (certificate: Certificate, root: Certificate): IdentityError =>
+  sortedAttributesOf(certificate) === sortedAttributesOf(root)
+    ? new IdentityError(
+        'ISSUED_SUBJECT_MISMATCH',
+        'the external ca has encoded the name of the new root in another string type or order, as cfssl does with a name that is no PrintableString; make the new root with cfssl genkey -initca, and then rotate again if you need this root',
+      )
+    : mismatch('ISSUED_SUBJECT_MISMATCH', 'has another name than the new root')
 
 function checkExtensions(certificate: Certificate, { root, roots, intermediates = [] }: CrossSignedExpectation): void {
   const extensions = listExtensions(certificate)

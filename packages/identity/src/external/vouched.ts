@@ -49,6 +49,6 @@ export async function verifyVouched(certificate: Certificate, vouchers: Vouchers
 const untrusted = (options?: ErrorOptions): IdentityError =>
   new IdentityError(
     'ISSUED_ISSUER_UNTRUSTED',
-    'certificate of the external ca was signed under no root of this cluster; point to the ca that holds its key',
+    'certificate of the external ca was signed under no root of this cluster; point to the ca that holds its key, or give openCa the signing intermediate as external.intermediates',
     options,
   )

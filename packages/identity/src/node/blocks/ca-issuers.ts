@@ -19,10 +19,11 @@ import { allowShortLifetime, type Grant } from '../../issuing/issue.ts'
 import { parseClusterId, parseNodeId } from '../../membership/node-identity.ts'
 import type { Signer } from '../../ports.ts'
 import { crossSignRoot } from '../../rotation/cross-sign.ts'
+import { formatCertificateChain } from '../../verifying/chain.ts'
 import { connectExternalCa } from '../external/connect-external-ca.ts'
 import { createNodeKey, openSigner, systemVerifier } from '../signer.ts'
 import type { CaState, StoredRoot } from './ca-events.ts'
-import { type CaRootOptions, type NewRoot, openGivenKey, readRoot } from './ca-root.ts'
+import { type CaRootOptions, type NewRoot, openGivenKey, readIntermediates, readRoot } from './ca-root.ts'
 
 /** A node renews at half of the lifetime, and at most once in five seconds. */
 // Limit (Certificates): shortest lifetime of a certificate of `openCa` | $ | `LIFETIME_TOO_SHORT`
@@ -36,6 +37,9 @@ const SERIAL_BYTES = 20
 export interface Issuer {
   /** Null for an external CA. */
   readonly local: Authority | null
+  /** The certificates between the root and the signing key of an external CA. */
+  readonly intermediates: readonly Certificate[]
+  readonly canCrossSign: boolean
   /** Issues a certificate that ends with the root at the latest. `chain` is its PEM with the intermediates. */
   readonly issue: (
     csr: Csr,
@@ -71,9 +75,13 @@ function connect({ external }: CaRootOptions, root: Certificate): SigningAuthori
     serverRoots: 'a string?',
     client: 'an object?',
     authenticator: 'an object?',
+    intermediates: 'anything?',
   } as const
   checkOptions('openCa: external', external, wanted, types)
-  return connectExternalCa(external, root)
+  const intermediates = readIntermediates(external.intermediates ?? [])
+  // A server often presents its own certificate without the intermediate that has signed it.
+  const serverRoots = external.serverRoots ?? formatCertificateChain([root, ...intermediates])
+  return connectExternalCa({ ...external, serverRoots }, root, () => null, intermediates)
 }
 
 async function openIssuer(options: CaRootOptions, root: Certificate, signer: Signer | null): Promise<Issuer> {
@@ -83,10 +91,13 @@ async function openIssuer(options: CaRootOptions, root: Certificate, signer: Sig
       ? connect(options, root)
       : localAuthority(local, { random: systemRandom, digest: systemDigest, verifier })
   const intermediates = (signing as Partial<SigningAuthority>).intermediates ?? []
+  const lastEnd = Math.min(...[root, ...intermediates].map(({ notAfter }) => notAfter))
   const never = new AbortController().signal
   const signalOf = (): AbortSignal => (local === null ? AbortSignal.timeout(EXTERNAL_TIMEOUT_MS) : never)
   return {
     local,
+    intermediates,
+    canCrossSign: signer !== null || signing.crossSign !== undefined,
     issue: async (csr, wanted, now) => {
       // Every peer with the same time would refuse the certificate.
       if (now < root.notBefore)
@@ -94,14 +105,14 @@ async function openIssuer(options: CaRootOptions, root: Certificate, signer: Sig
           'TRUST_BUNDLE_ROOT_INVALID',
           `the root is valid from ${atTime(root.notBefore)}, and it is ${atTime(now)}; set the clock of this machine, or create a new CA if the clock was ahead at the first start`,
         )
-      const lifetimeMs = Math.max(MIN_CA_LIFETIME_MS, Math.min(wanted.lifetimeMs, root.notAfter - now))
+      const lifetimeMs = Math.max(MIN_CA_LIFETIME_MS, Math.min(wanted.lifetimeMs, lastEnd - now))
       const grant = { ...wanted, lifetimeMs, [allowShortLifetime]: true } as const
       const signal = signalOf()
       const issuing = signing.issue(csr, grant, { now, signal })
       const leaf = local === null ? await awaitUnlessAborted(issuing, signal) : await issuing
       // A host's own `SigningAuthority` may not check its answers.
       if (local === null) await verifyIssued(leaf, { csr, grant, now, roots: [root], intermediates, verifier })
-      return { leaf, chain: [leaf, ...intermediates].map(({ pem }) => pem).join('') }
+      return { leaf, chain: formatCertificateChain([leaf, ...intermediates]) }
     },
     crossSign: async (next, now) => {
       const target = parseCertificate(next.certificate)

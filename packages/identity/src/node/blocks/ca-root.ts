@@ -1,5 +1,5 @@
 import { createPrivateKey } from 'node:crypto'
-import { isBytes } from '@leastwise/base'
+import { checkOption, equalBytes, isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { type Certificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
@@ -9,12 +9,12 @@ import { selfSignedRoot } from '../../issuing/self-signed-root.ts'
 import { type SubtleSigning, webCryptoSigner } from '../../issuing/web-crypto-signer.ts'
 import type { Signer } from '../../ports.ts'
 import { importAuthority } from '../../rotation/import-authority.ts'
-import { parseCertificateChain } from '../../verifying/chain.ts'
+import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../../verifying/trust-bundle.ts'
 import type { ExternalCaOptions } from '../external/connect-external-ca.ts'
 import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '../signer.ts'
 import type { StoredRoot } from './ca-events.ts'
-import { readPem, type X509Input } from './given-files.ts'
+import { readPem, TYPES, type X509Input } from './given-files.ts'
 
 /** A `CryptoKey` of any Web Crypto provider. */
 export interface WebCryptoKey {
@@ -46,7 +46,12 @@ export interface CaRootOptions {
    * An external CA that has the key of `root`: the addresses of a cfssl server, or any `SigningAuthority`. Every call
    * needs it.
    */
-  readonly external?: ExternalCaOptions | SigningAuthority
+  readonly external?:
+    | (ExternalCaOptions & {
+        /** The certificate with which the server signs, if that is not `root`, and the one above it, if any. */
+        readonly intermediates?: X509Input | readonly X509Input[] | undefined
+      })
+    | SigningAuthority
   /** The Web Crypto provider of `key`, such as that of `@peculiar/webcrypto`. The default is Node's provider. */
   readonly crypto?: { readonly subtle: object }
 }
@@ -88,7 +93,26 @@ export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certifi
 export function readRoot(given: X509Input): Certificate {
   const [root, ...more] = parseCertificateChain(readPem('certificate', given, 'root'))
   if (root !== undefined && more.length === 0 && isSelfIssued(root)) return root
-  throw new IdentityError('AUTHORITY_UNFIT', 'root is not exactly one self-signed certificate; give only the root')
+  throw new IdentityError(
+    'AUTHORITY_UNFIT',
+    'root is not exactly one self-signed certificate; give only the root, and the intermediate of an external CA as external.intermediates',
+  )
+}
+
+/** Reads `external.intermediates`, and returns the signing certificate first. A root among them is left out. */
+export function readIntermediates(given: X509Input | readonly X509Input[]): readonly Certificate[] {
+  const found = [given].flat().flatMap((file) => {
+    checkOption('openCa', 'external.intermediates', file, 'PEM, DER or an object of @peculiar/x509', TYPES)
+    return parseCertificateChain(readPem('certificate', file, 'external.intermediates'))
+  })
+  const chain = [...new Map(found.map((each) => [each.pem, each])).values()].filter((each) => !isSelfIssued(each))
+  if (chain.length >= MAX_CHAIN_CERTIFICATES)
+    throw new IdentityError(
+      'AUTHORITY_CHAIN_INVALID',
+      `external.intermediates has more than ${MAX_CHAIN_CERTIFICATES - 1} intermediates; give only those above the signing key`,
+    )
+  const [first, second] = chain
+  return first && second && equalBytes(second.issuer.der, first.subject.der) ? [second, first] : chain
 }
 
 /** A root that was created or imported. `signer` is null if an external CA has the key. */

@@ -8,6 +8,7 @@ import { EVICTION_LIST_LIFETIME_MS } from '../../eviction/eviction-publisher.ts'
 import { DEFAULT_LIFETIME_MS } from '../../issuing/lifetime.ts'
 import { EVICTION_MARGIN_MS } from '../../membership/membership.ts'
 import { type NodeId, parseClusterId } from '../../membership/node-identity.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../verifying/chain.ts'
 import { authorityOf, type CaEvent } from './ca-events.ts'
 import { type Issuers, openIssuers, tryExternalCa } from './ca-issuers.ts'
 import { linkCa } from './ca-link.ts'
@@ -15,6 +16,7 @@ import { type CaLog, openCaLog } from './ca-log.ts'
 import { decideEviction, decideRole, describeNodes } from './ca-nodes.ts'
 import { createCaPublisher } from './ca-publisher.ts'
 import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca-root.ts'
+import { createRootWarnings } from './ca-root-warnings.ts'
 import { decideManualEnd, decideRotationStart, targetOf } from './ca-rotation.ts'
 import { checkLifetime, createSign } from './ca-sign.ts'
 import type { Ca, CaOptions } from './ca-types.ts'
@@ -73,7 +75,13 @@ async function rotateRoot(log: CaLog, issuers: Issuers, opened: CaRootOptions, g
   const current = await issuers.of(state, roots[0].certificate)
   const at = current.local === null ? Math.floor(now) : Math.max(since, parseCertificate(root.certificate).notBefore)
   const crossSigned = await current.crossSign({ ...root, signer }, at)
-  await issuers.add({ ...root, signer })
+  const next = await issuers.add({ ...root, signer })
+  // During the rotation, each chain also has the cross-signed root.
+  if (next.intermediates.length + 2 > MAX_CHAIN_CERTIFICATES)
+    throw new IdentityError(
+      'ROTATION_TARGET_UNFIT',
+      'the external CA has two intermediates; let it sign with the upper one',
+    )
   const after = await log.commit((newest) =>
     authorityOf(newest).aims === aims ? decideRotationStart(newest, root, crossSigned, at) : [],
   )
@@ -103,6 +111,8 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
     const issuers = await openIssuers(options, log.state(), lifetimeMs)
     const publisher = createCaPublisher(log, issuers)
     const sign = createSign(log, issuers, options)
+    const warnOfRoots = createRootWarnings(log, issuers)
+    await warnOfRoots()
 
     const ca: Ca = {
       get trustBundle() {
@@ -114,6 +124,7 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
       clusterId: authorityOf(log.state()).clusterId,
       sign: async (csr, grant) => {
         block.checkOpen()
+        void warnOfRoots()
         return await sign(csr, grant)
       },
       evict: async (nodeId) => {
@@ -132,16 +143,22 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
         await log.commit((state, times) => decideRole(state, nodeId as NodeId, role, times))
       },
       nodes: async () => describeNodes(await log.sync(), log.times()),
-      rotateRoot: async (given = {}) =>
-        await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROOT_OPTIONS, TYPES)),
+      rotateRoot: async (given = {}) => {
+        await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROOT_OPTIONS, TYPES))
+        await warnOfRoots()
+      },
       finishRotation: async () => {
         await log.commit(decideManualEnd)
       },
-      evictions: publisher.list,
+      evictions: async () => {
+        void warnOfRoots()
+        return await publisher.list()
+      },
       crl: async (given = {}) => {
         const terms = checkOptions('ca.crl', given, { lifetimeMs: 'a whole number?' }, TYPES)
         const { lifetimeMs: crlLifetimeMs = EVICTION_LIST_LIFETIME_MS } = terms
         checkLifetime(crlLifetimeMs)
+        void warnOfRoots()
         return await publisher.crl(crlLifetimeMs)
       },
       ...block.methods(log.rewrap),

@@ -21,16 +21,19 @@ export interface ExternalCaOptions {
  * Returns a client of an external CA that must sign under this root. The call sends no request.
  *
  * @param identity - Returns the client certificate for each request, if the options have none.
+ * @param intermediates - The certificates from the CA's signing key up to the root.
  */
 export const connectExternalCa = (
   { urls, serverRoots, client, authenticator }: ExternalCaOptions,
   root: Certificate,
   identity: () => ClientIdentity | null = () => null,
+  intermediates: readonly Certificate[] = [],
 ): ExternalAuthority =>
   openExternalAuthority({
     urls: urls.map(parseCfsslUrl),
     http: httpsPost({ serverRoots: serverRoots ?? root.pem, identity: () => client ?? identity() }),
     roots: [root],
+    intermediates,
     verifier: systemVerifier,
     ...(authenticator ? { authenticator } : {}),
   })
