@@ -18,19 +18,7 @@ export {
   type OperationField,
   type OperationHandlerInput,
 } from './calls/operation.ts'
-export {
-  decodeRequest,
-  encodeRequest,
-  hasFieldsInQuery,
-  isSafeToEcho,
-  isStreamedAnswer,
-  MAX_BODY_BYTES,
-  MAX_ENV_FILE_BYTES,
-  maxBodyBytesOf,
-  type OperatorCall,
-  type RequestResponder,
-  type StreamedAnswer,
-} from './calls/wire-form.ts'
+export * from './calls/wire-form.ts'
 export {
   asError,
   CLUSTER_ERROR_CODES,

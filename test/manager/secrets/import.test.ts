@@ -112,7 +112,7 @@ describe('secrets.import', () => {
     warning.mockRestore()
     writeFileSync(join(root, 'cut.env'), 'CUT=her#on')
     const { stderr } = await operate(['secret', 'import', join(root, 'cut.env'), '--data', directory])
-    expect(String(stderr)).toMatch(/warning: a # has ended the value of CUT/)
+    expect(stderr).toMatch(/warning: a # has ended the value of CUT/)
   })
 
   it('the command takes a file above the limit of other requests, and both ways refuse one above 32 MiB', async () => {
@@ -122,7 +122,7 @@ describe('secrets.import', () => {
     await Promise.all([run(), run()])
     expect(manager.secrets.list({ name: ['LARGE_1', 'LARGE_2', 'LARGE_3'] })).toHaveLength(3)
     truncateSync(path, 2 ** 33)
-    expect(String((await run()).stderr)).toContain('the limit is 33554432 bytes')
+    expect((await run()).stderr).toContain('the limit is 33554432 bytes')
     await expect(manager.secrets.import(new Uint8Array(2 ** 25 + 1))).rejects.toThrow('at most 33554432 bytes')
     const value = new Uint8Array(2 ** 30)
     await expect(manager.secrets.create({ name: 'huge', value })).rejects.toThrowCode('SECRET_VALUE_SIZE')
