@@ -1,10 +1,13 @@
 import { once } from 'node:events'
 import { connect as connectTcp, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
-import { Duplex, PassThrough } from 'node:stream'
+import { Duplex, PassThrough, Transform } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { type Manager, type ManagerEvent, type NodeEvent, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
+import { systemClock, systemRandom } from '@leastwise/identity/node'
+import { joinCluster, openStreamLink, STREAM_ADDRESS } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { listenForTest, ORIGIN, proveRequest, verdictOf } from '../support/proof-support.ts'
@@ -124,6 +127,65 @@ describe("an agent on the application's streams", { timeout: 60_000 }, () => {
     }
     await expect(openAgent({ ...options, connect, signal: stop.signal })).rejects.toThrow('enough')
     await expect.poll(() => late.destroyed, PATIENT).toBe(true)
+  })
+
+  it("reports the error of the application's stream, and a stream that ends without an answer", async () => {
+    const failure = Object.assign(new Error('channel refused'), { code: 'EHOSTDOWN' })
+    const causesOf = (error: unknown): unknown[] => (error instanceof Error ? [error, ...causesOf(error.cause)] : [])
+    const failureOf = async (connect: () => Duplex) => {
+      using link = openStreamLink(connect, { kind: 'unverified' })
+      return causesOf(await link.open?.().catch((error: unknown) => error))
+    }
+    const silent = () => new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() })
+    const afterByte = () => {
+      const stream = silent().once('data', () => setImmediate(() => stream.destroy(failure)))
+      stream.push(Buffer.of(22))
+      return stream
+    }
+    for (const connect of [() => silent().destroy(failure), afterByte]) {
+      const causes = await failureOf(connect)
+      expect(causes).toContain(failure)
+      expect(causes[0]).toMatchObject({
+        code: 'MANAGER_UNREACHABLE',
+        message: expect.stringContaining('EHOSTDOWN') as string,
+      })
+    }
+    expect(String((await failureOf(() => silent().destroy()))[0])).toContain('ended without an answer')
+  })
+
+  it('has its stream destroyed by the manager after a minute of silence, but not while it answers pings', async () => {
+    const { manager, options } = await start()
+    const streams: Duplex[] = []
+    let isCut = false
+    let received = 0
+    const connect = () => {
+      const wire = () =>
+        new Transform({ transform: (chunk: Buffer, _encoding, done) => done(null, isCut ? undefined : chunk) })
+      const [up, down] = [wire().on('data', () => (received += 1)), wire()]
+      manager.accept(streams[streams.push(Duplex.from({ readable: up, writable: down })) - 1]!)
+      return Duplex.from({ readable: down, writable: up })
+    }
+    const signal = AbortSignal.timeout(30_000)
+    const parts = { addresses: [STREAM_ADDRESS] as const, clock: systemClock, random: systemRandom, signal }
+    const credentials = await joinCluster({ ...parts, ...options, openLink: (_, by) => openStreamLink(connect, by) })
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    using link = openStreamLink(connect, { kind: 'identity', credentials })
+    await link.ca.getRootCACertificate({})
+    for (let round = 0; round < 4; round += 1) {
+      await delay(100)
+      const before = received
+      vi.advanceTimersByTime(30_000)
+      while (received === before) await delay(10)
+    }
+    await delay(100)
+    isCut = true
+    vi.advanceTimersByTime(45_000)
+    await delay(100)
+    expect(streams.at(-1)?.destroyed).toBe(false)
+    vi.advanceTimersByTime(15_000)
+    vi.useRealTimers()
+    await expect.poll(() => streams.at(-1)?.destroyed, PATIENT).toBe(true)
   })
 
   it('refuses wrong arguments', async () => {

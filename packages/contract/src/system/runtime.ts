@@ -23,19 +23,20 @@ function requireFsync(): void {
   }
 }
 
-/** The calls that fail or hang under other runtimes, by the runtime's name in `process.versions`. */
-const CALLS_UNSUPPORTED_BY_RUNTIME = [
-  { version: 'bun', runtime: 'Bun', calls: ['openManager'], reason: 'nodes cannot connect to it' },
-  { version: 'deno', runtime: 'Deno', calls: ['openAgent', 'openNode'], reason: 'it cannot connect to a manager' },
+/** The calls that depend on the TLS of another runtime, and the oldest release in which their checks are tested. */
+const OLDEST_RUNTIMES = [
+  { runtime: 'Bun', oldest: '1.5', calls: ['openManager'] },
+  { runtime: 'Deno', oldest: '2.9', calls: ['openAgent', 'openNode'] },
 ]
 
 function requireSupportedRuntime(call: string): void {
-  const found = CALLS_UNSUPPORTED_BY_RUNTIME.find(
-    (each) => each.calls.includes(call) && each.version in process.versions,
-  )
-  if (found === undefined) return
-  const { runtime, reason } = found
-  throw new ClusterError('UNSUPPORTED_SYSTEM', `${call} does not work under ${runtime}, since ${reason}; use Node`)
+  for (const { runtime, oldest, calls } of OLDEST_RUNTIMES) {
+    const version = process.versions[runtime.toLowerCase()]
+    if (version === undefined || !calls.includes(call)) continue
+    if (version.localeCompare(oldest, 'en', { numeric: true }) >= 0) continue
+    const problem = `${call} cannot rely on node:tls of ${runtime} ${version}`
+    throw new ClusterError('UNSUPPORTED_SYSTEM', `${problem}; use ${runtime} ${oldest} or newer, or Node`)
+  }
 }
 
 /**

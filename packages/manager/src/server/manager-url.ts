@@ -1,3 +1,4 @@
+import { Server as HttpServer } from 'node:http'
 import { Server } from 'node:net'
 import { ClusterError, validateOptions } from '@leastwise/contract'
 import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
@@ -25,7 +26,8 @@ export const createHttpAttachMethod =
   (tunnels: TunnelServer | null, signal: AbortSignal): ManagerHttp['attach'] =>
   (server, options = {}) => {
     validateOptions('http.attach', options, { allowPublicAddress: 'true or false?' })
-    if (!(server instanceof Server))
+    // Under Bun, an HTTP server is no `net.Server`.
+    if (![Server, HttpServer].some((kind) => server instanceof kind))
       throw new TypeError('http.attach: give a server of node:http or node:https, such as the result of app.listen()')
     if (tunnels === null) throw new TypeError('http.attach: the manager has no url; give openManager that option')
     if (signal.aborted) throw new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again')

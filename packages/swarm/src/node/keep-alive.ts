@@ -20,3 +20,22 @@ const KEEP_ALIVE_MS = 30_000
 export function enableKeepAlive<Connection extends Socket>(connection: Connection): Connection {
   return keepAlive(connection, KEEP_ALIVE_MS)
 }
+
+// Limit (Connections to a manager): silence of a stream of `manager.accept` or `acceptSocket` | $ | the stream is destroyed
+const MAX_SILENCE_MS = 60_000
+const SILENCE_CHECKS = 4
+
+/** Pings a silent peer, and destroys the connection if it stays silent. For a stream that has no TCP keep-alive. */
+export function pingWhileSilent(socket: Socket, connection: Record<'destroy' | 'ping', () => void>): void {
+  // Checks are counted, so that a pause of this process does not count as the peer's silence.
+  let silentChecks = 0
+  const checks = setInterval(() => {
+    silentChecks += 1
+    if (silentChecks >= SILENCE_CHECKS) connection.destroy()
+    else if (silentChecks > 1) connection.ping()
+  }, MAX_SILENCE_MS / SILENCE_CHECKS).unref()
+  socket.once('close', () => clearInterval(checks))
+  socket.on('data', () => {
+    silentChecks = 0
+  })
+}

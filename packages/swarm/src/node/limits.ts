@@ -6,7 +6,8 @@
 //   no operator is refused at its first request, or after 16 KiB.
 // - streams | A node has one stream each of assignments, evictions and subscriptions. A newer stream ends the older
 //   one.
-// - keep-alive | TCP keep-alive checks a connection that is silent for 30 s. There are no HTTP/2 pings.
+// - keep-alive | TCP keep-alive checks a connection that is silent for 30 s. Only a stream of the application
+//   gets HTTP/2 pings.
 
 /** The limits that one server applies to its callers. Each limit can be changed, but not switched off. */
 export interface ServerLimits {

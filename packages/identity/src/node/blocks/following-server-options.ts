@@ -13,6 +13,7 @@ export interface FollowingServerOptions extends Disposable {
 }
 
 const LISTEN_CHANNEL = 'tracing:net.server.listen:asyncStart'
+const HIDES_SERVERS = 'bun' in process.versions || 'deno' in process.versions
 
 /**
  * Creates server options with which a server uses each new certificate of `hot`.
@@ -45,8 +46,11 @@ export function followingServerOptions(hot: HotTls, onServer: (server: Server) =
     create: () => ({
       ...hot.serverOptions(['http/1.1']),
       sessionIdContext,
-      SNICallback(this: object, _name, done) {
-        done(null, adopt(serverOf(this)) ? createSecureContext(hot.serverOptions()) : undefined)
+      SNICallback(this: object | undefined, _name, done) {
+        const server = serverOf(this ?? {})
+        // Bun and Deno may hide the server. Each handshake then gets the present certificate from here.
+        const isHidden = !(server instanceof Server) || sessionIdContextOf(server) === undefined
+        done(null, adopt(server) || (isHidden && HIDES_SERVERS) ? createSecureContext(hot.serverOptions()) : undefined)
       },
     }),
     [Symbol.dispose]: () => void unsubscribe(LISTEN_CHANNEL, onListen),

@@ -11,9 +11,10 @@ import type { PeerIdentity } from '@leastwise/identity'
 import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
 import { toCallStream } from '../http2/call-stream.ts'
 import { Http2ServerConnection } from '../http2/connection.ts'
-import { enableKeepAlive } from '../keep-alive.ts'
+import { enableKeepAlive, pingWhileSilent } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
-import { isAcceptedTunnel } from '../tunnel/accepted-tunnel.ts'
+import { deferHandshakes } from '../private-fields.ts'
+import { findTunnelOfSocket, isAcceptedTunnel } from '../tunnel/accepted-tunnel.ts'
 import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
 import { createHandshakeQueue, createHandshakeTimer } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
@@ -163,6 +164,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
         peers.leave(connection, connected)
       },
     })
+    // TCP watches a connection to a port, and the WebSocket watches one to a URL.
+    if (findTunnelOfSocket(socket)?.url === '') pingWhileSilent(socket, connection)
     peers.enter(connection, connected)
   }
 
@@ -216,6 +219,10 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       // still see every connection.
       const [begin] = server.listeners('connection') as ((socket: Socket) => void)[]
       if (begin === undefined) throw new TypeError('expected a server that serves TLS')
+      if (!deferHandshakes(server))
+        throw new TypeError(
+          'Bun does not let this server limit its handshakes; attach it before it listens, or use Node',
+        )
       servers.add(server)
       server.removeListener('connection', begin)
       const limitHandshake = createHandshakeTimer(server)

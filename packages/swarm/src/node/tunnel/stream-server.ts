@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
-import type { Server } from 'node:tls'
+import type { Server, TLSSocket } from 'node:tls'
 import { STREAM_ADDRESS } from '../../client/address.ts'
-import { closeTunnels, copyTunnelAddresses, toAcceptedTunnel } from './accepted-tunnel.ts'
+import { closeTunnels, copyTunnelAddresses, findTunnelOfSocket, toAcceptedTunnel } from './accepted-tunnel.ts'
 import { isDuplex, StreamTunnel } from './stream-tunnel.ts'
 
 /** Passes the application's streams to a TLS server, which does not have to listen on a port. */
@@ -10,8 +10,9 @@ export interface StreamServer {
    * Serves one stream, and destroys it at its end. After `close`, it destroys the stream at once.
    *
    * @param address - Names the caller in limits and events. The default is the stream's `remoteAddress`, or `stream`.
+   * @param onSecure - Called after the handshake, when the server has identified the caller.
    */
-  readonly accept: (stream: Duplex, address?: string) => void
+  readonly accept: (stream: Duplex, address?: string, onSecure?: (socket: TLSSocket) => void) => void
   /** Destroys the streams that are still open after `graceMs` milliseconds. */
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
@@ -20,10 +21,15 @@ export interface StreamServer {
 export function createStreamServer(createServer: () => Server): StreamServer {
   const tunnels = new Set<Duplex>()
   const taken = new WeakSet<Duplex>()
+  const listeners = new WeakMap<object, (socket: TLSSocket) => void>()
+  const openServer = (): Server =>
+    createServer()
+      .prependListener('secureConnection', copyTunnelAddresses)
+      .on('secureConnection', (socket) => listeners.get(findTunnelOfSocket(socket) ?? socket)?.(socket))
   let server: Server | undefined
   let isClosed = false
   return {
-    accept: (stream, address) => {
+    accept: (stream, address, onSecure) => {
       if (!isDuplex(stream)) throw new TypeError('accept: this is no stream; give a Duplex of node:stream')
       if (taken.has(stream)) throw new TypeError('accept: this stream was accepted before; give each stream once')
       taken.add(stream)
@@ -33,7 +39,8 @@ export function createStreamServer(createServer: () => Server): StreamServer {
       if (isClosed) tunnel.destroy()
       else {
         tunnels.add(tunnel.once('close', () => tunnels.delete(tunnel)))
-        server ??= createServer().prependListener('secureConnection', copyTunnelAddresses)
+        if (onSecure !== undefined) listeners.set(tunnel, onSecure)
+        server ??= openServer()
         server.emit('connection', tunnel)
       }
       tunnel.carry(stream)

@@ -1,5 +1,6 @@
 import { addAbortSignal, Duplex } from 'node:stream'
 import { isUint8Array } from 'node:util/types'
+import { errorCodeOf } from '@leastwise/base'
 import { TunnelError } from '../../errors.ts'
 
 /** Opens a byte stream to a manager. The signal aborts when the node no longer waits for the stream. */
@@ -25,9 +26,12 @@ function closeStream(stream: Duplex): void {
   })
 }
 
+/** Returns the error with which a tunnel ends, or null for a plain end of its input. */
+type ExplainEnd = (end: { readonly cause: unknown; readonly hasInput: boolean }) => Error | null
+
 /**
- * The bytes of a stream that the application provides. Writes wait until {@link StreamTunnel.carry} is called. Each
- * failure of that stream only ends the input, so that TLS still reads what has arrived.
+ * The bytes of a stream that the application provides. Writes wait until {@link StreamTunnel.carry} is called. After a
+ * failure of that stream, TLS still reads what has arrived.
  */
 export class StreamTunnel extends Duplex {
   #stream: Duplex | null = null
@@ -36,9 +40,12 @@ export class StreamTunnel extends Duplex {
   /** Completes the current write. A destroyed stream may never call back. */
   #written: (() => void) | null = null
   #hasEnded = false
+  #hasInput = false
+  readonly #explainEnd: ExplainEnd | undefined
 
-  constructor() {
+  constructor(explainEnd?: ExplainEnd) {
     super({ allowHalfOpen: false, autoDestroy: false })
+    this.#explainEnd = explainEnd
     this.on('error', ignoreError)
   }
 
@@ -50,22 +57,27 @@ export class StreamTunnel extends Duplex {
       return
     }
     this.#stream = stream
-    stream.on('end', this.#endInput).on('close', this.#endInput)
+    const end = (): void => this.#endInput(stream.errored ?? undefined)
+    stream.on('end', end).on('close', end)
     stream.on('data', (chunk: unknown) => {
       if (this.#hasEnded) return
+      this.#hasInput = true
       if (!isUint8Array(chunk))
         this.destroy(new TunnelError('MANAGER_UNREACHABLE', 'the stream gives text or objects; let it carry bytes'))
       else if (!this.push(chunk)) stream.pause()
     })
     stream.resume()
-    if (stream.destroyed || stream.readableEnded) this.#endInput()
+    if (stream.destroyed || stream.readableEnded) end()
     this.#waiting?.()
     this.#waiting = null
   }
 
-  readonly #endInput = (): void => {
+  readonly #endInput = (cause: unknown): void => {
+    if (this.#hasEnded) return
     this.#hasEnded = true
-    this.push(null)
+    const error = this.#explainEnd?.({ cause, hasInput: this.#hasInput }) ?? null
+    if (error === null || this.readableLength > 0) this.push(null)
+    else setImmediate(() => this.destroy(error))
     this.#completeWrite()
   }
 
@@ -85,8 +97,8 @@ export class StreamTunnel extends Duplex {
       try {
         if (this.#hasEnded) this.#completeWrite()
         else this.#stream?.write(chunk, this.#completeWrite)
-      } catch {
-        this.#endInput()
+      } catch (error) {
+        this.#endInput(error)
       }
     }
     // A stream inside one process could deliver the answer while TLS is still writing.
@@ -107,16 +119,26 @@ export class StreamTunnel extends Duplex {
   }
 }
 
-/** Returns at once a stream for `tls.connect`. It fails with `MANAGER_UNREACHABLE` if `connect` fails. */
+const unreachableError = (message: string, cause: unknown): Error =>
+  Object.assign(new TunnelError('MANAGER_UNREACHABLE', message), { cause })
+
+const explainEnd: ExplainEnd = ({ cause, hasInput }) => {
+  const stream = 'the stream of the option connect'
+  if (cause !== undefined)
+    return unreachableError(`${stream} has failed with ${errorCodeOf(cause) ?? 'an error'}; look at the cause`, cause)
+  if (hasInput) return null
+  return unreachableError(`${stream} has ended without an answer; give its other end to a running manager`, cause)
+}
+
+/** Returns at once a stream for `tls.connect`. It fails with `MANAGER_UNREACHABLE` if `connect` or its stream fails. */
 export function openStreamTunnel(connect: ConnectStream, signal: AbortSignal): Duplex {
-  const tunnel = addAbortSignal(signal, new StreamTunnel())
+  const tunnel = addAbortSignal(signal, new StreamTunnel(explainEnd))
   const opening = new AbortController()
   const abort = (): void => {
     opening.abort()
   }
   const fail = (problem: string, cause?: unknown): void => {
-    const error = new TunnelError('MANAGER_UNREACHABLE', `the function of the option connect ${problem}`)
-    tunnel.destroy(Object.assign(error, { cause }))
+    tunnel.destroy(unreachableError(`the function of the option connect ${problem}`, cause))
   }
   const open = async (): Promise<void> => {
     const stream: unknown = await connect({ signal: opening.signal })
