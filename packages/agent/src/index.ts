@@ -1,6 +1,7 @@
 export type { RuleJoinOptions } from '@leastwise/peer'
 export { type Agent, type NodePorts, openAgentWithDependencies } from './api/agent.ts'
-export type { CallerSocket, DialedAgent, DialedAgentOptions } from './api/dialed/dialed-agent.ts'
+export type { CallerSocket } from './api/dialed/caller-socket.ts'
+export type { DialedAgent, DialedAgentOptions } from './api/dialed/dialed-agent.ts'
 export type { NetworkKeys } from './api/network-keys.ts'
 export { openAgent } from './api/open-agent.ts'
 export { openDialedAgent } from './api/open-dialed-agent.ts'

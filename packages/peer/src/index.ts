@@ -32,6 +32,8 @@ export {
   challengeUrlOf,
   checkSocket,
   type EventSocket,
+  IDENTIFY_EVENT,
+  onOwnEvent,
   PROVE_EVENT,
 } from './sockets/event-socket.ts'
 export { carryStreams } from './sockets/socket-streams.ts'

@@ -1,4 +1,5 @@
-// The private and undocumented members of Node that this package uses. SECURITY.md says what happens without each.
+// The private and undocumented members of Node and socket.io that this package uses. SECURITY.md says what happens
+// without each.
 
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2'
@@ -53,9 +54,9 @@ export const hasLeftHttp = (socket: Socket): boolean => Reflect.get(socket, 'par
 export const underlyingSocketOf = (socket: TLSSocket): object | null =>
   (Reflect.get(socket, '_parent') as object | null | undefined) ?? null
 
-/** Returns the server that has accepted a socket. An `SNICallback` gets the socket as `this`, and no server. */
-export const serverOf = (socket: TLSSocket): Server | null =>
-  (Reflect.get(socket, 'server') as Server | null | undefined) ?? null
+/** Returns the server that has accepted a socket. An `SNICallback` gets the socket as `this`, except under Deno. */
+export const serverOf = (socket: TLSSocket | undefined): Server | null =>
+  (Reflect.get(socket ?? {}, 'server') as Server | null | undefined) ?? null
 
 /** Returns the context that `server.addContext` has added for a name. Node ignores it if there is an `SNICallback`. */
 export function findAddedContext(server: Server, name: string): SecureContext | undefined {
@@ -76,4 +77,13 @@ export function checkEachRequest(agent: Agent, check: (request: ClientRequest) =
     if (error === null) addRequest(request, ...rest)
     else (request as unknown as { onSocket: (socket: undefined, error: Error) => void }).onSocket(undefined, error)
   }
+}
+
+/** Keeps an event from the functions of `socket.use`. Their refusal is an error, at which many servers disconnect. */
+export function hideFromMiddleware(socket: object, event: string): void {
+  const middleware: unknown = Reflect.get(socket, 'fns')
+  if (!Array.isArray(middleware)) return
+  middleware.unshift(([name]: readonly unknown[], next: () => void) => {
+    if (name !== event) next()
+  })
 }

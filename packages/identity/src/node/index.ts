@@ -58,7 +58,7 @@ export { operatorOf, operatorServerOptions } from './operator-of.ts'
 export type { PeerGate, PeerGateOptions } from './peer-gate.ts'
 export { createPeerGate } from './peer-gate.ts'
 export type { PeerTrust } from './peer-of.ts'
-export { peerOf } from './peer-of.ts'
+export { peerOf, provenChainOf } from './peer-of.ts'
 export type {
   Pkcs11Options,
   Pkcs11Token,

@@ -7,6 +7,7 @@ import {
   createGetterDefiner,
   createServiceTls,
   createSigningHttpClient,
+  type InternalRequestVerifier,
   type InternalServiceTls,
   type NodeHttp,
   type Peer,
@@ -25,6 +26,7 @@ import { checkServicePeer } from './service-peer-check.ts'
  */
 export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' | 'tls'> {
   readonly http: NodeHttp
+  readonly peerOfChain: InternalRequestVerifier['peerOfChain']
   readonly issueTimeTicket: () => string
   readonly adopt: (identity: ManagerIdentity) => void
 }
@@ -106,6 +108,7 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
     tls: services.tls,
     issueTimeTicket: proofs.issueTimeTicket,
     http: { ...client, peerOf: async (...given) => complete(await proofs.peerOf(...given)) },
+    peerOfChain: (...given) => addLabels(store, proofs.peerOfChain(...given)),
     end: (reason) => {
       ended = reason
       services.end(reason)

@@ -44,6 +44,8 @@ export interface ProofSignerAcceptanceRules {
 export interface VerifiedSignerCache {
   /** Verifies the chain and the signature of a proof. */
   readonly verify: (proof: string) => { readonly signer: VerifiedSigner; readonly claims: ProofClaims }
+  /** Verifies a chain whose key was proven in another way. */
+  readonly verifyChain: (chain: CertificateChain) => VerifiedSigner
   /** Returns a signal that aborts when the signer's certificate is no longer authorized. */
   readonly signalOf: (signer: VerifiedSigner) => AbortSignal
   /** Aborts the signal of each certificate that is no longer authorized. */
@@ -66,8 +68,7 @@ export function createVerifiedSignerCache(rules: ProofSignerAcceptanceRules, clo
     return roots === trusted && from <= now && now <= to
   }
 
-  const identify = (proof: string, roots: RootCertificates): VerifiedSigner => {
-    const chain = parseProofChain(proof)
+  const identify = (chain: CertificateChain, roots: RootCertificates): VerifiedSigner => {
     const peer = rules.identify(chain, roots)
     const now = clock.now()
     // Only certificates that are valid now limit the period `from` to `to`. An expired root or cross-signed root was
@@ -113,13 +114,14 @@ export function createVerifiedSignerCache(rules: ProofSignerAcceptanceRules, clo
       const header = readProofJwtHeader(proof)
       const roots = rules.roots.present()
       const known = cache.get(header)
-      const signer = known !== undefined && isCurrent(known, roots) ? known : identify(proof, roots)
+      const signer = known !== undefined && isCurrent(known, roots) ? known : identify(parseProofChain(proof), roots)
       const claims = signer.verifyProof(proof)
       // A chain is cached only after the proof's signature was verified. Certificates are public, so anyone can send a
       // valid chain.
       if (signer !== known) cache.set(header, signer)
       return { signer, claims }
     },
+    verifyChain: (chain) => identify(chain, rules.roots.present()),
     signalOf: (signer) => {
       const name = `${signer.peer.nodeId} ${signer.peer.serial}`
       return watched.get(name)?.signal ?? watch(name, signer)

@@ -8,7 +8,7 @@ import {
   type PeerRefusedEvent,
   validateOptions,
 } from '@leastwise/contract'
-import type { PeerIdentity } from '@leastwise/identity'
+import type { Certificate, PeerIdentity } from '@leastwise/identity'
 import { createGetterDefiner } from '../shared-getter.ts'
 import { toPublicPeer } from '../tls/service-connections.ts'
 import { answerUnavailable } from './answer-unavailable.ts'
@@ -63,6 +63,12 @@ export interface InternalRequestVerifier extends RequestVerifier {
    * evictions change.
    */
   readonly recheck: () => void
+  /**
+   * Applies the rules for signers to a node that has shown its chain in a TLS handshake, at the time `shownAt`.
+   *
+   * @throws the reason for a refusal.
+   */
+  readonly peerOfChain: (chain: readonly [Certificate, ...Certificate[]], shownAt: number) => RequestPeer
   /** Returns a ticket by which a signer can date its proofs for this verifier. */
   readonly issueTimeTicket: () => string
   /** Aborts the signals of all peers, and accepts no further request. */
@@ -226,6 +232,11 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
 
   return {
     peerOf,
+    peerOfChain: (chain, shownAt) => {
+      const signer = signers.verifyChain(chain)
+      judge(signer, shownAt)
+      return createRequestPeer(signer.peer, () => signers.signalOf(signer))
+    },
     issueTimeTicket: tickets.issue,
     recheck: signers.recheck,
     end: (reason) => {

@@ -1,3 +1,5 @@
+import { hideFromMiddleware } from '../private-fields.ts'
+
 /** The part of a socket of socket.io that Leastwise uses. Its events begin with `leastwise:`. */
 export interface EventSocket {
   readonly connected: boolean
@@ -13,6 +15,7 @@ export interface CheckedSocket {
   readonly on: (event: string, listener: (...values: unknown[]) => void) => unknown
   readonly off: CheckedSocket['on']
   readonly emit: (event: string, ...values: unknown[]) => unknown
+  readonly onAny?: (listener: (...message: unknown[]) => void) => unknown
 }
 
 /** @throws TypeError */
@@ -20,8 +23,28 @@ export function checkSocket(call: string, given: EventSocket): CheckedSocket {
   const { connected, on, off, emit } = Object(given) as Partial<EventSocket>
   if (typeof connected !== 'boolean' || [on, off, emit].some((method) => typeof method !== 'function'))
     throw new TypeError(`${call}: this is no socket; give a socket of socket.io`)
+  // Such a client holds each event back until the one before is acknowledged, so a join would wait for itself.
+  if ((Reflect.get(given, '_opts') as { readonly retries?: number } | undefined)?.retries)
+    throw new TypeError(`${call}: this socket sends only one event at a time; remove its option retries`)
   return given as unknown as CheckedSocket
 }
+
+/**
+ * Receives an event of Leastwise past the application's guards in `socket.use`. A login needs these events, so a guard
+ * that waits for the login would block it.
+ */
+export function onOwnEvent(socket: CheckedSocket, event: string, listener: (...values: unknown[]) => void): void {
+  if (typeof socket.onAny !== 'function') socket.on(event, listener)
+  else {
+    socket.onAny((name, ...values) => {
+      if (name === event) listener(...values)
+    })
+    hideFromMiddleware(socket, event)
+  }
+}
+
+/** A manager sends this event without arguments. The agent then connects through this socket, with its certificate. */
+export const IDENTIFY_EVENT = 'leastwise:identify'
 
 /** An agent sends this event with its id and a random challenge. The acknowledgement is a {@link ChallengeAnswer}. */
 export const PROVE_EVENT = 'leastwise:prove'

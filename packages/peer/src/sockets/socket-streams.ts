@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream'
 import { isArrayBuffer, isUint8Array } from 'node:util/types'
-import type { CheckedSocket } from './event-socket.ts'
+import { type CheckedSocket, onOwnEvent } from './event-socket.ts'
 
 /** Has the number of a stream, and then bytes, `open`, `more` or `close`. */
 const STREAM_EVENT = 'leastwise:stream'
@@ -97,7 +97,7 @@ export function carryStreams(socket: CheckedSocket, onStream?: (stream: Duplex) 
       send(id, 'close')
     })
   }
-  socket.on(STREAM_EVENT, (id, message) => {
+  onOwnEvent(socket, STREAM_EVENT, (id, message) => {
     const stream = streams.get(id)
     if (stream === undefined) {
       if (message === 'open' && typeof id === 'number') onStream?.(create(id))

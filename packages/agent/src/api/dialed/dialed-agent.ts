@@ -6,11 +6,19 @@ import {
   errorCodeOf,
   extractCredential,
 } from '@leastwise/contract'
-import { type CheckedSocket, checkSocket, type EventSocket, type RequestPeer } from '@leastwise/peer'
+import type { CheckedSocket, EventSocket, RequestPeer } from '@leastwise/peer'
 import { SwarmError } from '@leastwise/swarm'
 import { parseJoinToken } from '@leastwise/tokens'
 import type { AgentOptions } from '../../settings/node-options.ts'
 import { type Agent, openAgentWithDependencies } from '../agent.ts'
+import {
+  awaitConnection,
+  type Caller,
+  type CallerSocket,
+  checkCaller,
+  closeConnection,
+  onDisconnect,
+} from './caller-socket.ts'
 import { createCarriers } from './carriers.ts'
 import { type CarriedAgent, verifyCaller } from './verify-caller.ts'
 
@@ -20,12 +28,7 @@ export type DialedAgentOptions = Pick<
   'acceptStaleEvictions' | 'directory' | 'maxTasks' | 'name' | 'onEvent' | 'origin' | 'waitForDirectoryMs'
 >
 
-/** A socket that a server of socket.io has accepted. */
-export interface CallerSocket extends EventSocket {
-  readonly conn: { readonly close: () => unknown }
-}
-
-/** An agent whose server connects to it with socket.io. */
+/** An agent that reaches its manager through sockets of socket.io: those of its own server, or a client. */
 export interface DialedAgent extends AsyncDisposable {
   /** The agent, for secrets and functions. Null before the first join, and after it was evicted or has stopped. */
   readonly agent: Agent | null
@@ -37,13 +40,14 @@ export interface DialedAgent extends AsyncDisposable {
    * @throws SwarmError `JOIN_TOKEN_REJECTED`, `MANAGER_UNREACHABLE` and the like. ClusterError `NODE_CLOSED`.
    * TokenError `TOKEN_MALFORMED`.
    */
-  readonly join: (socket: CallerSocket, token: string) => Promise<Agent>
+  readonly join: (socket: CallerSocket | (EventSocket & { readonly io: object }), token: string) => Promise<Agent>
   /**
    * Returns the manager that has dialed this socket, or null for any other caller. The agent then keeps its session
    * through that socket. The socket's connection is closed when the result's `signal` aborts, as after an eviction.
    * The result holds only for this socket, so do not keep it in `socket.data`, which socket.io can restore for another.
+   * Call it again after each reconnect of a client. In `io.use` the result is null, because no event can arrive yet.
    */
-  readonly managerOf: (socket: CallerSocket) => Promise<RequestPeer | null>
+  readonly managerOf: (socket: CallerSocket | (EventSocket & { readonly io: object })) => Promise<RequestPeer | null>
   readonly close: () => Promise<void>
 }
 
@@ -56,20 +60,6 @@ const OPTION_NAMES: readonly string[] = [
   'origin',
   'waitForDirectoryMs',
 ] satisfies (keyof DialedAgentOptions)[]
-
-/** Calls `abort` if the socket is disconnected, or disconnects before the result is disposed. */
-function onDisconnect(socket: CheckedSocket, abort: (reason: Error) => void): Disposable {
-  const listener = (): void => abort(new SwarmError('MANAGER_UNREACHABLE', 'the socket has disconnected; dial again'))
-  if (!socket.connected) listener()
-  socket.on('disconnect', listener)
-  return { [Symbol.dispose]: () => void socket.off('disconnect', listener) }
-}
-
-function checkCaller(call: string, socket: CallerSocket): CheckedSocket {
-  const checked = checkSocket(call, socket)
-  checkArgument(call, 'socket.conn', Reflect.get(Object(socket.conn) as object, 'close'), 'a function')
-  return checked
-}
 
 /** See `openDialedAgent`, which loads and calls this function. */
 export async function startDialedAgent(options: DialedAgentOptions): Promise<DialedAgent> {
@@ -88,9 +78,9 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
   /** Settles when the last join has ended. Joins run one at a time. */
   let joins: Promise<unknown> = Promise.resolve()
   const joinRequested = createNotifier()
-  const verdicts = new WeakMap<CallerSocket, Promise<RequestPeer | null>>()
-  /** For each proven socket, a function that removes the listener that closes it. */
-  const cuts = new WeakMap<CallerSocket, () => void>()
+  const verdicts = new WeakMap<Caller, Promise<RequestPeer | null>>()
+  /** For each proven socket, a function that forgets its verdict, and removes the listener that closes it. */
+  const cuts = new WeakMap<Caller, () => void>()
 
   const open = async (joining?: { readonly socket: CheckedSocket; readonly token: string }): Promise<Agent> => {
     const carriers = createCarriers()
@@ -109,6 +99,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
         signal: opening.signal,
       },
       {
+        openLink: carriers.openLink,
         replacesIdentity: joining !== undefined,
         opensOffline: joining === undefined,
         onRetrier: (given) => {
@@ -136,39 +127,40 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       if (errorCodeOf(error) !== 'TOKEN_NEEDED') throw error
     })
   }
-  const verify = async (given: CallerSocket, socket: CheckedSocket): Promise<RequestPeer | null> => {
+  const verify = async (socket: Caller): Promise<RequestPeer | null> => {
     const awaited = joins
     await awaited
-    if (awaited !== joins) return await verify(given, socket)
+    if (awaited !== joins) return await verify(socket)
     using waiting = joinSignals(over.signal)
     using _join = joinRequested.listen(() => waiting.abort(new Error('a join replaces the identity')))
     using _watch = onDisconnect(socket, waiting.abort)
     const peer = current && (await verifyCaller(current, socket, waiting.signal))
     // The identity that results from the last join decides.
-    if (awaited !== joins) return await verify(given, socket)
+    if (awaited !== joins) return await verify(socket)
     if (peer === null || peer.signal.aborted || waiting.signal.aborted) {
-      verdicts.delete(given)
+      verdicts.delete(socket)
       return null
     }
-    const cut = onAbort(peer.signal, () => {
-      cuts.delete(given)
-      verdicts.delete(given)
-      // After `disconnect()`, the client would not connect again.
-      given.conn.close()
-    })
     const release = (): void => {
+      cuts.delete(socket)
+      verdicts.delete(socket)
       cut[Symbol.dispose]()
       socket.off('disconnect', release)
     }
-    cuts.set(given, release)
+    const cut = onAbort(peer.signal, () => {
+      release()
+      closeConnection(socket)
+    })
+    cuts.set(socket, release)
     socket.on('disconnect', release)
     return peer
   }
   const managerOf: DialedAgent['managerOf'] = async (given) => {
     const socket = checkCaller('managerOf', given)
+    if (!socket.connected) await awaitConnection(socket, over.signal)
     if (!socket.connected) return null
-    const verdict = verdicts.get(given) ?? verify(given, socket)
-    verdicts.set(given, verdict)
+    const verdict = verdicts.get(socket) ?? verify(socket)
+    verdicts.set(socket, verdict)
     return await verdict
   }
   const close = async (): Promise<void> => {
@@ -186,11 +178,11 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
       const socket = checkCaller('join', given)
       checkArgument('join', 'token', token, 'a string')
       parseJoinToken(extractCredential('join token', token))
+      if (!socket.connected) await awaitConnection(socket, over.signal)
       const joined = joins.then(async () => {
         // This socket has to outlast the former identity, because it carries the join.
-        cuts.get(given)?.()
-        const wasProven = cuts.delete(given)
-        if (wasProven) verdicts.delete(given)
+        const wasProven = cuts.has(socket)
+        cuts.get(socket)?.()
         await current?.agent.close()
         try {
           return await open({ socket, token })
@@ -198,7 +190,7 @@ export async function startDialedAgent(options: DialedAgentOptions): Promise<Dia
           await openStored()
           throw error
         } finally {
-          if (wasProven) void managerOf(given).then((peer) => peer ?? given.conn.close())
+          if (wasProven) void managerOf(given).then((peer) => peer ?? closeConnection(socket))
         }
       })
       joins = joined.catch(() => undefined)

@@ -36,9 +36,12 @@ async function challenge(
   socket: CheckedSocket,
   signal: AbortSignal,
 ): Promise<RequestPeer | 'again' | null> {
+  // A client would keep the challenge for its next connection.
+  signal.throwIfAborted()
   const random = Buffer.from(systemRandom.bytes(16)).toString('hex')
   const answer = new Promise((resolve) => {
-    socket.emit(PROVE_EVENT, agent.id, random, resolve)
+    // A client with the option `ackTimeout` puts an error before the answer.
+    socket.emit(PROVE_EVENT, agent.id, random, (...values: unknown[]) => resolve(values.at(-1)))
   })
   const answered = await awaitUnlessAborted(answer, signal)
   const removed: unknown = Reflect.get(Object(answered) as object, 'removed')
@@ -54,7 +57,10 @@ async function challenge(
     return null
   }
   const request = new Request(url, { headers: { [PROOF_HEADER]: proof } })
-  const peer = await agent.http.peerOf(request, { origin: url.origin, onRefused }).catch(onRefused)
+  const peer = await awaitUnlessAborted(
+    agent.http.peerOf(request, { origin: url.origin, onRefused }).catch(onRefused),
+    signal,
+  )
   // The check repeats until the eviction arrives inside TLS, or until a lagging replica knows this node.
   if (peer?.role === 'manager') return isRemoved ? 'again' : peer
   if (peer !== null) return null
