@@ -24,7 +24,7 @@ export function checkSocket(call: string, given: EventSocket): CheckedSocket {
   if (typeof connected !== 'boolean' || [on, off, emit].some((method) => typeof method !== 'function'))
     throw new TypeError(`${call}: this is no socket; give a socket of socket.io`)
   // Such a client holds each event back until the one before is acknowledged, so a join would wait for itself.
-  if ((Reflect.get(given, '_opts') as { readonly retries?: number } | undefined)?.retries)
+  if (((Reflect.get(given, '_opts') as { readonly retries?: number } | undefined)?.retries ?? 0) > 0)
     throw new TypeError(`${call}: this socket sends only one event at a time; remove its option retries`)
   return given as unknown as CheckedSocket
 }

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { keepAlive } from '@leastwise/base/node'
+import { buildControlFrame, FRAME_TYPE } from './http2/frames.ts'
 
 /**
  * The idle time before TCP keep-alive probes the peer, in milliseconds. The connection closes if the peer does not
@@ -25,14 +26,14 @@ export function enableKeepAlive<Connection extends Socket>(connection: Connectio
 const MAX_SILENCE_MS = 60_000
 const SILENCE_CHECKS = 4
 
-/** Pings a silent peer, and destroys the connection if it stays silent. For a stream that has no TCP keep-alive. */
-export function pingWhileSilent(socket: Socket, connection: Record<'destroy' | 'ping', () => void>): void {
+/** Pings a silent peer of HTTP/2, and destroys the connection if it stays silent. For a stream that has no TCP keep-alive. */
+export function pingWhileSilent(socket: Socket, destroy: () => void): void {
   // Checks are counted, so that a pause of this process does not count as the peer's silence.
   let silentChecks = 0
   const checks = setInterval(() => {
     silentChecks += 1
-    if (silentChecks >= SILENCE_CHECKS) connection.destroy()
-    else if (silentChecks > 1) connection.ping()
+    if (silentChecks >= SILENCE_CHECKS) destroy()
+    else if (silentChecks > 1 && socket.writable) socket.write(buildControlFrame(FRAME_TYPE.ping, 0, 0, 0, 0))
   }, MAX_SILENCE_MS / SILENCE_CHECKS).unref()
   socket.once('close', () => clearInterval(checks))
   socket.on('data', () => {

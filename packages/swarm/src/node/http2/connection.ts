@@ -119,11 +119,6 @@ export class Http2ServerConnection implements ConnectionForStream {
     this.#closeWhenIdle()
   }
 
-  /** Asks the peer for a sign of life. */
-  ping(): void {
-    if (this.#state !== 'over') this.#socket.write(buildControlFrame(FRAME_TYPE.ping, 0, 0, 0, 0))
-  }
-
   destroy(): void {
     this.#socket.destroy()
     this.#end()

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Server } from 'node:tls'
+import { deferHandshakes } from '../private-fields.ts'
 import { connectionKey } from './connection-slots.ts'
 
 /**
@@ -25,6 +26,19 @@ const OVERLOAD_WAIT_MS = 2000
 /** No node waits longer for its handshake. */
 // Limit (Connections to a manager): wait of a TLS handshake at an overloaded manager | $ | the connection is closed
 const MAX_QUEUED_MS = 60_000
+
+/**
+ * Removes and returns the first listener for `connection`, which belongs to the TLS server itself, and starts the
+ * handshake. The application's listeners still see every connection.
+ */
+export function takeHandshakeListener(server: Server): (socket: Socket) => void {
+  const [begin] = server.listeners('connection') as ((socket: Socket) => void)[]
+  if (begin === undefined) throw new TypeError('expected a server that serves TLS')
+  if (!deferHandshakes(server))
+    throw new TypeError('Bun does not let this server limit its handshakes; attach it before it listens, or use Node')
+  server.removeListener('connection', begin)
+  return begin
+}
 
 /**
  * Returns a function that closes a connection unless its handshake is complete within `leftMs`. The `handshakeTimeout`

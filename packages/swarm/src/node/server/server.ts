@@ -13,10 +13,9 @@ import { toCallStream } from '../http2/call-stream.ts'
 import { Http2ServerConnection } from '../http2/connection.ts'
 import { enableKeepAlive, pingWhileSilent } from '../keep-alive.ts'
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
-import { deferHandshakes } from '../private-fields.ts'
 import { findTunnelOfSocket, isAcceptedTunnel } from '../tunnel/accepted-tunnel.ts'
 import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
-import { createHandshakeQueue, createHandshakeTimer } from './handshakes.ts'
+import { createHandshakeQueue, createHandshakeTimer, takeHandshakeListener } from './handshakes.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /** Whether a connection has arrived on a public address without permission. A tunnel was checked when it was accepted. */
@@ -165,7 +164,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
       },
     })
     // TCP watches a connection to a port, and the WebSocket watches one to a URL.
-    if (findTunnelOfSocket(socket)?.url === '') pingWhileSilent(socket, connection)
+    if (findTunnelOfSocket(socket)?.url === '') pingWhileSilent(socket, destroy)
     peers.enter(connection, connected)
   }
 
@@ -215,16 +214,8 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     serverOptions,
     attach: (server) => {
       if (servers.has(server)) throw new TypeError('this server is attached already, attach each server once')
-      // The first listener belongs to the TLS server itself, and starts the handshake. The application's listeners
-      // still see every connection.
-      const [begin] = server.listeners('connection') as ((socket: Socket) => void)[]
-      if (begin === undefined) throw new TypeError('expected a server that serves TLS')
-      if (!deferHandshakes(server))
-        throw new TypeError(
-          'Bun does not let this server limit its handshakes; attach it before it listens, or use Node',
-        )
+      const begin = takeHandshakeListener(server)
       servers.add(server)
-      server.removeListener('connection', begin)
       const limitHandshake = createHandshakeTimer(server)
       server.on('connection', (socket: Socket) => {
         if (isExposed(socket, options) || !peers.take(socket)) socket.destroy()
