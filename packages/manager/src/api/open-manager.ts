@@ -121,7 +121,7 @@ export async function openManager<const States extends Deciders = Readonly<Recor
 
 /** Builds the public `Manager` object for a running manager. Aborting the signal rejects pending and new calls. */
 export function toPublicManager<const States extends Deciders>(
-  { store, operations, clock, services, http, accept, events, address, clusterId, nodeId }: ServingManager,
+  { store, operations, clock, services, http, accept, peerOfChain, events, address, clusterId, nodeId }: ServingManager,
   { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: DecidersByName },
 ): Manager<States> {
   const closed = createSharedAbortController()
@@ -142,7 +142,7 @@ export function toPublicManager<const States extends Deciders>(
   return {
     ...calls,
     oidc: { ...calls.oidc, handler },
-    ...createAcceptMethods({ accept, events, http, nodes: calls.nodes }),
+    ...createAcceptMethods({ accept, clock, events, http, peerOfChain, nodes: calls.nodes }, closed.signal),
     as: (user) => {
       const caller = operations.caller(closed.signal, callerOfUser(user, store.state))
       return { ...createManagerMethods(caller, { clock, closed: closed.signal }), events: events.read }

@@ -121,6 +121,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     clock,
     services: services.tls,
     accept: swarm.accept,
+    peerOfChain: services.peerOfChain,
     http: { ...services.http, url: settings.url ?? null, attach: createHttpAttachMethod(tunnels, signal) },
     events,
     serveOperators: async (at) => {

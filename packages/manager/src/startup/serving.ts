@@ -4,6 +4,7 @@ import type { ServiceTls } from '@leastwise/peer'
 import type { OperationDispatcher } from '../operations/dispatch.ts'
 import type { RecordCall } from '../operations/record-calls.ts'
 import type { ManagerHttp } from '../server/manager-http.ts'
+import type { ManagerTls } from '../server/manager-tls.ts'
 import type { NodeListener } from '../server/node-listener.ts'
 import type { ClusterStore } from '../state/store.ts'
 
@@ -25,6 +26,7 @@ export interface ServingManager {
   readonly services: ServiceTls
   readonly http: ManagerHttp
   readonly accept: NodeListener['accept']
+  readonly peerOfChain: ManagerTls['peerOfChain']
   readonly events: EventStream<ManagerAnnouncement>
   /** Serves remote operators until the manager is closed. Returns the address. */
   readonly serveOperators: (where: Address) => Promise<string>
