@@ -122,6 +122,10 @@ export class SwarmError extends Error {
 
 /** The failure to open a WebSocket to the URL of a manager. */
 export class TunnelError extends SwarmError {
+  static {
+    recognizeCopiesOf(TunnelError, 'TunnelError')
+  }
+
   /** Whether the URL gave an answer that a server gives while it starts, such as HTTP 404. */
   readonly mayBeStarting: boolean
 
