@@ -16,8 +16,9 @@ function builtinImportOf(symbol) {
 /**
  * @param entry - A `.d.ts` file.
  * @param folder - Declarations below it are copied. Any other type must be global or come from Node.
+ * @param values - The exports of the JavaScript. `export type *` also names other values, which are left out.
  */
-export function bundleTypes(entry, folder) {
+export function bundleTypes(entry, folder, values) {
   const program = ts.createProgram([entry], { module: ts.ModuleKind.NodeNext, types: ['node'] })
   const checker = program.getTypeChecker()
   const resolved = (symbol) => (symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol)
@@ -73,6 +74,7 @@ export function bundleTypes(entry, folder) {
 
   const exported = checker
     .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(entry)))
+    .filter((symbol) => values.includes(symbol.name) || !(resolved(symbol).flags & ts.SymbolFlags.Value))
     .map((symbol) => `export { ${include(symbol)} as ${symbol.name} };`)
   // The set grows during the iteration.
   const declarations = Array.from(statements, print)

@@ -1,5 +1,6 @@
 // Installs each tarball in `tarballs` into an empty project, and uses it there: it imports each entry point, compiles
-// their types, and starts each command. Run `npm run package` first.
+// their types, and starts each command. The agent and the manager also run the README's first program with each other.
+// Run `npm run package` first.
 //
 //   node tools/check-alone.mjs [NAME...]
 import assert from 'node:assert/strict'
@@ -8,6 +9,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { SINGLE_PACKAGES } from './single-package.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 
@@ -30,6 +32,23 @@ const JOBS = {
     await agent.close()
     await manager.close()
     server.close()`,
+  manager: `const manager = await node.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+    await manager.secrets.import('PIN=1234')
+    const client = await node.connectManager({ directory: 'manager' })
+    assert.equal((await client.secrets.list()).length, 1)
+    await client.close()
+    const unlockKey = node.createUnlockKey()
+    await manager.autolock.on({ unlockKey })
+    const { file, digest } = await manager.backup('backup')
+    await manager.close()
+    await node.restoreManager({ file, digest, unlockKey, directory: 'restored' })
+    const restored = await node.openManager({ directory: 'restored', unlockKey, listen: '127.0.0.1:0' })
+    assert.equal((await restored.secrets.list()).length, 1)
+    await restored.close()
+    const log = node.postgresLog({ connectionString: 'postgres:///none?host=' + process.cwd() })
+    await assert.rejects(node.openManager({ log, unlockKey, listen: '127.0.0.1:0' }), /npm install pg/)
+    assert.equal(typeof node.etcdLog, 'function')
+    for (const load of Object.values(await import('./node_modules/@leastwise/manager/dist/on-demand.js'))) await load()`,
   identity: `const ca = await node.openCa({ directory: 'ca' })
     const join = (csr) => ca.sign(csr, { role: 'worker', nodeId: 'n'.repeat(25) })
     const me = await node.openIdentity({ directory: 'me', trustBundle: ca.trustBundle, join, renew: join })
@@ -50,11 +69,12 @@ const JOBS = {
     await tokens.close()`,
 }
 
-/** The agent is the only installed package, and its list has each library that its code names, in the tested version. */
-function checkAgent(project) {
-  const read = (...path) => readFileSync(join(...path), 'utf8')
+const read = (...path) => readFileSync(join(...path), 'utf8')
+
+/** It is the only installed package, and its list has each library that its code names, in the tested version. */
+function checkSingle(role, project) {
   const lockOf = (folder) => JSON.parse(read(folder, 'package-lock.json')).packages
-  const home = 'node_modules/@leastwise/agent'
+  const home = `node_modules/@leastwise/${role}`
   assert.deepEqual(Object.keys(lockOf(project)), ['', home])
   const code = readdirSync(join(project, home, 'dist')).map((file) => read(project, home, 'dist', file))
   const named = [...code.join('\n').matchAll(/^\/\*! (\S+)$/gm)].map(([, name]) => name)
@@ -67,21 +87,30 @@ function checkAgent(project) {
   for (const [row, name, version] of rows) assert.ok(tested.includes(`${name} ${version}`), `${row} was not tested`)
 }
 
+function install(name, project) {
+  const tarball = readdirSync(join(root, 'tarballs')).find((file) => file.startsWith(`leastwise-${name}-`))
+  const flags = ['--no-audit', '--no-fund', '--prefer-offline', '--loglevel=error']
+  execFileSync('npm', ['install', ...flags, join(root, 'tarballs', tarball)], { cwd: project, stdio: 'inherit' })
+}
+
+function checkFirstProgram(name, project) {
+  for (const other of SINGLE_PACKAGES) if (other !== name) install(other, project)
+  const [, program] = /^```js.*\n([\s\S]+?)^```/m.exec(read(root, 'README.md'))
+  const cwd = mkdtempSync(join(project, 'hello-'))
+  writeFileSync(
+    join(cwd, 'hello.mjs'),
+    program.replace("'leastwise'", "'@leastwise/manager'").replace("'leastwise/agent'", "'@leastwise/agent'"),
+  )
+  assert.match(execFileSync(process.execPath, ['hello.mjs'], { cwd, encoding: 'utf8' }), /^hello \w{25}\n$/)
+}
+
 function check(name, project) {
+  const isSingle = SINGLE_PACKAGES.includes(name)
   const run = (command, ...args) =>
     execFileSync(command, args, { cwd: project, stdio: ['ignore', 'inherit', 'inherit'] })
-  const tarball = readdirSync(join(root, 'tarballs')).find((file) => file.startsWith(`leastwise-${name}-`))
   writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }')
-  run(
-    'npm',
-    'install',
-    '--no-audit',
-    '--no-fund',
-    '--prefer-offline',
-    '--loglevel=error',
-    join(root, 'tarballs', tarball),
-  )
-  if (name === 'agent') checkAgent(project)
+  install(name, project)
+  if (isSingle) checkSingle(name, project)
   const { exports, bin = {} } = JSON.parse(
     readFileSync(join(project, 'node_modules/@leastwise', name, 'package.json'), 'utf8'),
   )
@@ -96,7 +125,7 @@ function check(name, project) {
     '--typeRoots',
     join(root, 'node_modules/@types'),
     '--lib',
-    name === 'agent' ? 'es2022' : 'es2023,esnext.disposable,dom',
+    isSingle ? 'es2022' : 'es2023,esnext.disposable,dom',
   ]
   run(
     process.execPath,
@@ -111,10 +140,11 @@ function check(name, project) {
   const head = `import assert from 'node:assert/strict'
     import { readFileSync } from 'node:fs'
     import { rootCertificates } from 'node:tls'
-    import * as node from '@leastwise/${name}${name === 'agent' ? '' : '/node'}'`
+    import * as node from '@leastwise/${name}${isSingle ? '' : '/node'}'`
   writeFileSync(join(project, 'job.js'), `${imports}${head}\n${JOBS[name]}`)
   run(process.execPath, 'job.js')
   for (const command of Object.keys(bin)) execFileSync(join(project, 'node_modules/.bin', command), ['--help'])
+  if (isSingle) checkFirstProgram(name, project)
 }
 
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(JOBS)) {

@@ -1,12 +1,12 @@
-// Packs what `node tools/whole.mjs` has written: all packages as `leastwise-VERSION.tgz`, and each of the five small
+// Packs what `node tools/whole.mjs` has written: all packages as `leastwise-VERSION.tgz`, and each of the six small
 // packages as `tarballs/leastwise-NAME-VERSION.tgz`. The manifests lose what only a clone needs, because npm warns about
 // scripts in a tarball.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { agentPackage } from './agent-package.mjs'
 import { PACKAGES } from './packages.mjs'
+import { SINGLE_PACKAGES, singlePackage } from './single-package.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
@@ -76,7 +76,9 @@ for (const name of readdirSync(root)) if (/^leastwise-\d.*\.tgz$/.test(name)) rm
 rmSync(tarballs, { recursive: true, force: true })
 mkdirSync(tarballs)
 for (const name of ALONE) pack(manifestAlone(name), { 'README.md': readmeAlone(name) }, tarballs)
-const agent = await agentPackage(root)
-pack(agent.manifest, agent.texts, tarballs)
+for (const name of SINGLE_PACKAGES) {
+  const { manifest, texts } = await singlePackage(root, name)
+  pack(manifest, texts, tarballs)
+}
 // This is last, so that the last line of the output is its name.
 pack(whole, { 'README.md': readFileSync(join(root, 'README.md'), 'utf8') }, root)

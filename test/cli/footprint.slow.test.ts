@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { PACKAGES as NAMES } from '../architecture/repository.ts'
+import { tempDir } from '../support/temp-dir.ts'
 
 const PACKAGES = join(import.meta.dirname, '../../packages')
 const MB = 2 ** 20
@@ -60,6 +61,30 @@ describe('the memory of the manager command', { timeout: 30_000 }, () => {
   })
 })
 
+/** Prints the files that the process has loaded, when it ends. */
+const LIST_FILES = `
+  import { Session } from 'node:inspector'
+  process.on('exit', () => {
+    const session = new Session()
+    session.connect()
+    session.on('Debugger.scriptParsed', ({ params }) => params.url.startsWith('file:') && console.log(params.url))
+    session.post('Debugger.enable')
+  })`
+
+it('the start of a manager loads at most eight files, none of a dependency, and no implementation of fetch', async () => {
+  const script = `${LIST_FILES}
+    const { openManager } = await import(${JSON.stringify(pathToFileURL(join(PACKAGES, 'cluster/dist/index.js')))})
+    await (await openManager({ directory: 'manager', listen: '127.0.0.1:0' })).close()
+    console.error(process.moduleLoadList.filter((name) => name.includes('undici')).join())`
+  const cwd = tempDir()
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], { cwd })
+  const files = stdout.split('\n').filter((url) => url.endsWith('.js'))
+  expect(files.join()).toContain('/manager/core.js')
+  expect(files.length).toBeLessThanOrEqual(8)
+  expect(files.filter((url) => !url.includes('/cluster/dist/'))).toEqual([])
+  expect(stderr.trim()).toBe('')
+}, 30_000)
+
 it('importing the code of a node does not import the code for signed work', async () => {
   const script = `
     import { Session } from 'node:inspector'
@@ -82,13 +107,18 @@ it('builds only files that V8 keeps with one byte for each character', () => {
   expect(files.filter((file) => /[\u0100-\uffff]/.test(readFileSync(file, 'utf8')))).toEqual([])
 })
 
-it("has the agent's dynamic imports in one small file, because tsx rewrites each file that has one", () => {
-  const folder = join(PACKAGES, 'cluster/dist/agent')
-  const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
-  const rewritten = readdirSync(folder).filter((file) => file.endsWith('.js') && /\bimport\(/.test(read(file)))
-  expect(rewritten).toEqual(['on-demand.js'])
-  expect(read('on-demand.js').length).toBeLessThan(4096)
-})
+it.each(['agent', 'manager'])(
+  "has the %s's dynamic imports in one small file, because tsx rewrites each file that has one",
+  (role) => {
+    const folder = join(PACKAGES, 'cluster/dist', role)
+    const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
+    const rewritten = readdirSync(folder).filter(
+      (file) => file.endsWith('.js') && /\bimport\((?!"pg"|[A-Z])/.test(read(file)),
+    )
+    expect(rewritten).toEqual(['on-demand.js'])
+    expect(read('on-demand.js').length).toBeLessThan(4096)
+  },
+)
 
 it('importing an agent and a publisher imports neither age nor the code that opens sealed values', async () => {
   const script = `

@@ -1,7 +1,6 @@
 import type { NewTokenAnswer } from '@leastwise/contract'
 import type { DerivedKeyWrapper } from '@leastwise/raftlog'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
-import type { JoinOptions } from '@leastwise/swarm/node'
 import type { CreateClusterOptions } from '../founding/state-directory.ts'
 import type { LogEngine, SharedLogMember } from '../ports/engine.ts'
 
@@ -14,8 +13,12 @@ export interface SharedLog {
   /** Joins a cluster as an additional manager. */
   readonly join: (
     directory: string,
-    options: Pick<JoinOptions, 'addresses' | 'signal' | 'token'> &
-      Pick<CreateClusterOptions, 'wrapper'> & { readonly waitForManagerMs?: number | undefined },
+    options: Pick<CreateClusterOptions, 'wrapper'> & {
+      readonly addresses: readonly [string, ...string[]]
+      readonly token: string
+      readonly signal: AbortSignal
+      readonly waitForManagerMs?: number | undefined
+    },
   ) => Promise<void>
   /**
    * Opens the shared log for one manager.

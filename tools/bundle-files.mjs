@@ -1,0 +1,84 @@
+// One run of Rolldown, with the settings that all our builds share.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { rolldown } from 'rolldown'
+import { INTERNAL } from './packages.mjs'
+
+export const manifestIn = (dir) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
+
+const OF_INTERNAL = `@leastwise/(${INTERNAL.join('|')})`
+
+/** Resolves an import of an internal package to its source, beside the package in `dir`. */
+export const inlineInternal = (dir) => ({
+  name: 'inline-internal',
+  resolveId: {
+    filter: { id: new RegExp(`^${OF_INTERNAL}(/|$)`) },
+    handler: (id) => {
+      const [, name, ...subpath] = id.split('/')
+      const target = manifestIn(join(dir, '..', name)).exports[['.', ...subpath].join('/')]
+      return { id: join(dir, '..', name, target['@leastwise/source']), moduleSideEffects: false }
+    },
+  },
+})
+
+/**
+ * Matches the imports that stay imports: all packages but the internal ones and those of these patterns. `using` is
+ * younger than the oldest Node that we support, and `@oxc-project/runtime` has what it becomes.
+ */
+export const allPackagesBut = (...patterns) =>
+  new RegExp(`^(?![./\\0]|\\w:|(${['@oxc-project/runtime', OF_INTERNAL, ...patterns].join('|')})(/|$))`)
+
+/**
+ * Node 20 and 22 add the symbols of `using` only to their main realm, so the realm of a Jest test may lack them. Chunks
+ * that name them begin with this line, which has no effect elsewhere.
+ */
+const DISPOSE_SYMBOLS = ['dispose', 'asyncDispose']
+  .map((name) => `Symbol.${name} ??= Symbol.for("nodejs.${name}");`)
+  .join(' ')
+const usesDispose = ({ modules }) => Object.values(modules).some(({ code }) => /Symbol\.(asyncD|d)ispose/.test(code))
+
+export const TRANSFORM = { target: 'es2023', typescript: { onlyRemoveTypeImports: true } }
+
+/** Returns the text of each file by its path below dist. `entries` are stems of sources in `dir`. */
+export async function build(dir, entries, input, output) {
+  const bundler = await rolldown({
+    cwd: dir, // what is written names sources from here
+    input: Object.fromEntries(entries.map((stem) => [stem, join(dir, 'src', `${stem}.ts`)])),
+    external: allPackagesBut(),
+    plugins: [inlineInternal(dir)],
+    tsconfig: false,
+    transform: TRANSFORM,
+    // An import from outside goes when none of its names is used. Only `reflect-metadata` is imported for its effect.
+    treeshake: {
+      moduleSideEffects: [
+        { test: /^reflect-metadata$/, sideEffects: true },
+        { external: true, sideEffects: false },
+      ],
+    },
+    // Each warning fails the build, and a busy machine alone would cause this one.
+    checks: { bundlerTimings: false },
+    onLog: (level, { message }) => {
+      throw new Error(`${level}: ${message}`)
+    },
+    ...input,
+  })
+  try {
+    const { output: files } = await bundler.generate({
+      dir: join(dir, 'dist'),
+      format: 'es',
+      entryFileNames: '[name].js',
+      chunkFileNames: '[name].js',
+      // V8 keeps the source of each file. One character outside Latin-1 would double the memory that the source needs.
+      charset: 'ascii',
+      minifyInternalExports: false,
+      intro: (chunk) => (usesDispose(chunk) ? DISPOSE_SYMBOLS : ''),
+      comments: { legal: true, annotation: true, jsdoc: false },
+      sourcemap: true,
+      sourcemapExcludeSources: true, // the sources are in the package
+      ...output,
+    })
+    return new Map(files.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source]))
+  } finally {
+    await bundler.close()
+  }
+}
