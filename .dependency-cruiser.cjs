@@ -60,7 +60,7 @@ const LAYERS = {
 
 /** The folders that each store of the manager may import. A manager on etcd has a key file on its disk. */
 const STORES = 'packages/manager/src/stores/'
-const STORE_ARROWS = { etcd: ['disk', 'shared'], postgres: ['disk', 'shared'], disk: ['shared'], shared: [] }
+const STORE_ARROWS = { etcd: ['disk', 'shared'], postgres: ['disk', 'shared'], disk: ['shared'], host: [], shared: [] }
 
 /** The files that the manifests offer, as sources and as built files. */
 const ENTRY_POINTS = readdirSync(join(__dirname, 'packages'))

@@ -4,7 +4,8 @@ import { LIBFAKETIME } from './fleet/machine.ts'
 import { type Round, randomRound, simulate } from './fleet/simulate.ts'
 
 const { FLEET_SEED = '0', FLEET_RUNS } = process.env
-const seeds = Array.from({ length: Number(FLEET_RUNS ?? 4) }, (_, run) => Number(FLEET_SEED) + run)
+const runs = FLEET_RUNS === undefined ? [0, 1, 2, 3, 6] : Array.from({ length: Number(FLEET_RUNS) }, (_, run) => run)
+const seeds = runs.map((run) => Number(FLEET_SEED) + run)
 /** The simulated time does not depend on the machine's speed. This limit only ends a run that hangs. */
 const timeout = 1_200_000
 

@@ -1,30 +1,17 @@
-import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { connect } from 'node:tls'
-import { createUnlockKey, type Manager, openManager, openNode, restoreManager } from '@leastwise/cluster'
+import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
 import { postgresLog } from '@leastwise/cluster/postgres'
-import { memoryAnchor } from '@leastwise/raftlog'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { VERSION } from '../../packages/contract/src/system/version.ts'
 import { operate } from '../cluster/support/operator-command.ts'
-import { type EngineUnderTest, hostApiContract, severalManagersContract } from '../ports/host-api.ts'
+import { replicasContract } from '../ports/replicas.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { saveTables, startPostgres, type TestPostgres } from './support/postgres.ts'
 import { replicasOn, secretNames, untilReady } from './support/replicas.ts'
-
-/** The serial number of the certificate that a replica shows. */
-async function serialAt({ address }: Manager): Promise<string> {
-  const { hostname: host, port } = new URL(`tcp://${address}`)
-  const socket = connect({ host, port: Number(port), rejectUnauthorized: false, ALPNProtocols: ['h2'] })
-  await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))
-  const { serialNumber } = new X509Certificate(socket.getPeerCertificate().raw)
-  socket.destroy()
-  return serialNumber
-}
 
 const refusalOf = async (work: Promise<unknown>): Promise<unknown> => await work.catch((error: unknown) => error)
 
@@ -37,73 +24,15 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     await postgres.close()
   })
 
-  async function emptyDatabase(): Promise<EngineUnderTest> {
-    const { pooledUrl } = await postgres.createDatabase()
-    const unlockKey = createUnlockKey()
+  replicasContract('in PostgreSQL', async () => {
+    const database = await postgres.createDatabase()
     return {
-      openNode,
-      // A further replica needs no token.
-      openManager: async ({ token: _token, managers: _managers, ...options }) =>
-        await openManager({ unlockKey, ...options }),
-      log: postgresLog({ connectionString: pooledUrl }),
+      options: (more) => ({ log: postgresLog({ connectionString: database.pooledUrl, ...more }) }),
+      dump: database.dump,
+      save: async () => await saveTables(database),
+      empty: async () => await database.query('DELETE FROM leastwise_keys'),
+      placeOfAcceptance: 'leastwise manager --postgres --accept-rolled-back-log',
     }
-  }
-  hostApiContract('in PostgreSQL', emptyDatabase)
-  severalManagersContract('in PostgreSQL', emptyDatabase)
-
-  it('make one cluster when they start together, and can all be replaced', async () => {
-    const { open, joinWorker } = await replicasOn(postgres)
-    const replicas = await Promise.all([open(), open(), open()])
-    const [first] = replicas
-    expect(new Set(replicas.map(({ id, trustBundle }) => id + trustBundle)).size).toBe(1)
-    await first.secrets.create({ name: 'db', value: 'heron' })
-    const node = await joinWorker(first)
-    await untilReady(replicas[1], node)
-    await Promise.all(replicas.map(({ close }) => close()))
-    await expect(open({ unlockKey: createUnlockKey() })).rejects.toThrowCode('KEYS_WRONG')
-    const next = await open({ listen: first.address })
-    await untilReady(next, node)
-    expect([next.trustBundle, secretNames(next), next.nodes.list().length]).toEqual([first.trustBundle, ['db'], 2])
-  })
-
-  it('share each renewed certificate, and finish a root rotation that a replacement knows', async () => {
-    const { open, joinWorker } = await replicasOn(postgres)
-    const [first, second] = await Promise.all([open(), open()])
-    const node = await joinWorker(second)
-    const [before, formerRoot] = [await serialAt(first), first.trustBundle]
-    await first.settings.update({ nodeCertificateLifetimeMs: 2 * 3_600_000 })
-    await until('one new certificate', async () => {
-      const serials = await Promise.all([first, second].map(serialAt))
-      return serials[0] !== before && serials[0] === serials[1]
-    })
-    await first.root.rotate()
-    await first.root.rotated()
-    await Promise.all([first.close(), second.close()])
-    const next = await open({ listen: second.address })
-    await untilReady(next, node)
-    expect(next.trustBundle).not.toContain(formerRoot)
-  })
-
-  it('leave no secret, name, id of a node or key in a dump, and relay the output of a task', async () => {
-    const { open, joinWorker, database, unlockKey } = await replicasOn(postgres)
-    const [first, second] = await Promise.all([open(), open()])
-    await first.secrets.create({ name: 'password-of-the-shop', value: 'heron-and-egret' })
-    const node = await joinWorker(first)
-    node.run(async (task) => await task.spawn('sh', ['-c', 'seq -f "printed-line-%g" 3000; sleep 1; echo last']))
-    await untilReady(second, node)
-    const { id } = await second.tasks.create({ nodeId: node.id, spec: {} })
-    const read = async (follow: boolean): Promise<string> => {
-      let text = ''
-      for await (const line of second.tasks.output(id, { follow })) text += line.text
-      return text
-    }
-    const printed = `${Array.from({ length: 3000 }, (_, at) => `printed-line-${at + 1}\n`).join('')}last\n`
-    expect([await read(true), await read(false)]).toEqual([printed, printed])
-    const dump = await database.dump()
-    expect(dump).toContain('/leastwise-replicas/present/')
-    const hidden = ['password-of-the-shop', 'heron-and-egret', 'printed-line', 'CERTIFICATE', node.id, unlockKey]
-    for (const text of [...hidden, `"${hostname()}"`])
-      for (const form of [text, Buffer.from(text).toString('hex')]) expect(dump).not.toContain(form)
   })
 
   it('give back their leases when they close, and leave the pool of the host open', async () => {
@@ -116,32 +45,6 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     for await (const { event } of manager.events()) if (event === 'leading') break
     await manager.close()
     expect((await pool.query('SELECT id FROM leastwise_leases')).rows).toEqual([])
-  })
-
-  it('refuse the features that need a key file', async () => {
-    const { open, directory } = await replicasOn(postgres)
-    const manager = await open()
-    for (const refused of [manager.autolock.off, manager.pinKey, () => open({ issueFrom: 'intermediate' })])
-      await expect(refused()).rejects.toThrowCode('REPLICAS_UNSUPPORTED')
-    await expect(open({ unlockKey: [] })).rejects.toThrowCode('KEYS_LOCKED')
-    await (await openManager({ directory: join(directory, 'm'), listen: '127.0.0.1:0' })).close()
-    await expect(open({ directory: join(directory, 'm') })).rejects.toThrowCode('ENGINE_DIFFERS')
-  })
-
-  it('retire the old unlock key once each replica has the new one', async () => {
-    const { open, unlockKey: old } = await replicasOn(postgres)
-    const next = createUnlockKey()
-    const straggler = await open()
-    await straggler.secrets.create({ name: 'db', value: 'heron' })
-    const [first, second] = await Promise.all([open({ unlockKey: [next, old] }), open({ unlockKey: [next, old] })])
-    await expect(first.autolock.on({ unlockKey: next })).rejects.toThrowCode('REPLICA_LACKS_KEY')
-    await straggler.close()
-    const before = await serialAt(second)
-    await first.autolock.on({ unlockKey: next })
-    await second.secrets.create({ name: 'mail', value: 'egret' })
-    expect(await serialAt(second)).not.toBe(before)
-    for (const unlockKey of [old, [old, next]]) await expect(open({ unlockKey })).rejects.toThrowCode('KEYS_WRONG')
-    for (const unlockKey of [next, [next, old]]) expect(secretNames(await open({ unlockKey }))).toEqual(['db', 'mail'])
   })
 
   it('show the version of each replica and of each node, and count no command as a replica', async () => {
@@ -212,47 +115,6 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   })
 
   describe('and a database that changes behind their back', () => {
-    it('stop after a rollback, and so does each replacement until the operator accepts the loss', async () => {
-      const { open, log, database } = await replicasOn(postgres)
-      const manager = await open()
-      const rollBack = await saveTables(database)
-      await manager.secrets.create({ name: 'lost', value: 'heron' })
-      await rollBack()
-      await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
-      const refusal = await refusalOf(open())
-      expect(refusal).toMatchObject({ code: 'LOG_ROLLED_BACK' })
-      expect(String(refusal)).toContain('leastwise manager --postgres --accept-rolled-back-log')
-      const acceptRollback = Number(/acceptRollback: (\d+)/.exec(String(refusal))?.[1])
-      await expect(open({ log: log({ acceptRollback: acceptRollback + 1 }) })).rejects.toThrowCode('LOG_ROLLED_BACK')
-      expect(secretNames(await open({ log: log({ acceptRollback }) }))).toEqual([])
-      expect(secretNames(await open())).toEqual([])
-    })
-
-    it('keep an eviction over a rollback that no replica saw only with an anchor, which accepts one loss', async () => {
-      const { open, log, database, joinWorker, unlockKey: old } = await replicasOn(postgres)
-      const anchor = memoryAnchor()
-      const [first, second] = await Promise.all([open({ log: log({ anchor }) }), open({ log: log({ anchor }) })])
-      const { id } = await joinWorker(first)
-      const rollBack = await saveTables(database)
-      await first.nodes.evict(id)
-      await Promise.all([first.close(), second.close()])
-      await rollBack()
-      await expect(open({ log: log({ anchor }) })).rejects.toThrow('acceptRollback: 2 ')
-      const unaware = await open()
-      expect(unaware.nodes.list().map((node) => node.id)).toContain(id)
-      await unaware.close()
-      const accepting = log({ anchor, acceptRollback: 2 })
-      const manager = await open({ log: accepting })
-      const next = createUnlockKey()
-      await manager.autolock.on({ unlockKey: next })
-      await manager.close()
-      await (await open({ log: accepting, unlockKey: next })).close()
-      await rollBack()
-      await expect(open({ log: accepting, unlockKey: [next, old] })).rejects.toThrow('acceptRollback: 3 ')
-      await database.query('DELETE FROM leastwise_keys')
-      await expect(open({ log: log({ anchor }) })).rejects.toThrowCode('LOG_MISSING')
-    })
-
     it('stop when they were cut off while another history grew past their own', async () => {
       const { open, database } = await replicasOn(postgres)
       const pool = new pg.Pool({ connectionString: database.url })
@@ -316,40 +178,6 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   })
 
   describe('and backups', () => {
-    it('restore a backup of several megabytes into an empty database, and into a directory', async () => {
-      const [source, target] = [await replicasOn(postgres), await replicasOn(postgres)]
-      const { unlockKey } = source
-      const manager = await source.open()
-      const names = ['a', 'b', 'c', 'd', 'e']
-      for (const name of names) await manager.secrets.create({ name, value: name.repeat(400_000) })
-      const { file, digest } = await manager.backup(join(source.directory, 'backup'))
-      const backup = { file, digest, unlockKey }
-      await expect(restoreManager({ ...backup, log: source.log() })).rejects.toThrowCode('CLUSTER_EXISTS')
-      expect(await restoreManager({ ...backup, log: target.log() })).toMatchObject({ nodeId: manager.id })
-      expect(secretNames(await target.open({ unlockKey }))).toEqual(names)
-      const directory = join(source.directory, 'restored')
-      await restoreManager({ ...backup, directory })
-      await using restored = await openManager({ directory, unlockKey, listen: '127.0.0.1:0' })
-      expect(secretNames(restored)).toEqual(names)
-    })
-
-    it('take over a stopped directory with its node, and that directory starts no more', async () => {
-      const { open, log, joinWorker, unlockKey, directory: parent } = await replicasOn(postgres)
-      const directory = join(parent, 'manager')
-      await using before = await openManager({ directory, listen: '127.0.0.1:0' })
-      await before.secrets.create({ name: 'db', value: 'heron' })
-      const node = await joinWorker(before)
-      const move = async () => await restoreManager({ directory, unlockKey, log: log() })
-      await expect(move()).rejects.toThrowCode('LOG_BUSY')
-      await before.close()
-      await move()
-      await expect(move()).rejects.toThrowCode('CLUSTER_EXISTS')
-      await expect(openManager({ directory, listen: '127.0.0.1:0' })).rejects.toThrowCode('ENGINE_DIFFERS')
-      const after = await open({ listen: before.address })
-      await untilReady(after, node)
-      expect([after.id, secretNames(after)]).toEqual([before.id, ['db']])
-    })
-
     it('tell the operator to destroy a directory that the command has moved', async () => {
       const { database, unlockKey, directory: parent } = await replicasOn(postgres)
       const directory = join(parent, 'manager')

@@ -1,36 +1,18 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { join, resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { join } from 'node:path'
 import { openCa, type Store } from '@leastwise/identity/node'
+import { createPool } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { blocks } from '../docs/blocks.ts'
 import { closedAtEnd, newCsr, newGrant } from '../identity/blocks/support.ts'
 import { storeContract } from '../ports/store.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { EXAMPLE_FILES } from '../support/whole-orchestrator.ts'
+import { startMariadb, type TestMariadb } from './support/mariadb.ts'
 import { describePeer, needs } from './support/needs.ts'
+import { blockOf, load } from './support/page-stores.ts'
 import { startPostgres, type TestPostgres } from './support/postgres.ts'
-
-const ROOT = resolve(import.meta.dirname, '../..')
-const PAGE = blocks(readFileSync(join(ROOT, 'docs/blocks/stores.md'), 'utf8'))
-const blockOf = (name: string) => PAGE.find(({ text }) => text.includes(`function ${name}(`))!
-
-/** Loads a function from its code block in the page. */
-async function load<Loaded>(name: string): Promise<Loaded> {
-  const { language, text } = blockOf(name)
-  mkdirSync(join(ROOT, '.leastwise/tests'), { recursive: true })
-  const directory = mkdtempSync(join(ROOT, '.leastwise/tests/stores-page-'))
-  const file = join(directory, `store.${language}`)
-  try {
-    writeFileSync(file, text)
-    return ((await import(/* @vite-ignore */ pathToFileURL(file).href)) as Record<string, Loaded>)[name]!
-  } finally {
-    rmSync(directory, { recursive: true, force: true })
-  }
-}
 
 describePeer('the PostgreSQL store of docs/blocks/stores.md', needs('initdb', 'pgbouncer'), () => {
   let postgres: TestPostgres
@@ -98,5 +80,25 @@ describePeer('the SQLite store of docs/blocks/stores.md', isBuiltin('node:sqlite
   storeContract('SQLite', async () => {
     const [sqliteStore, directory] = [await load<(path: string) => Store>('sqliteStore'), tempDir()]
     return () => sqliteStore(join(directory, 'blocks.db'))
+  })
+})
+
+describePeer('the MariaDB store of docs/blocks/stores.md', needs('mariadbd'), () => {
+  let mariadb: TestMariadb
+  beforeAll(async () => {
+    mariadb = await startMariadb()
+  })
+  afterAll(async () => await mariadb.close())
+
+  storeContract('MariaDB', async () => {
+    const [mariadbStore, url] = [
+      await load<(pool: unknown) => Promise<Store>>('mariadbStore'),
+      await mariadb.createDatabase(),
+    ]
+    return async () => {
+      const pool = createPool(url)
+      onTestFinished(async () => await pool.end())
+      return await mariadbStore(pool)
+    }
   })
 })

@@ -1,3 +1,5 @@
+import { randomBytes } from 'node:crypto'
+import { checkStore } from '@leastwise/cluster/testing'
 import { createCsr } from '@leastwise/identity'
 import { createNodeKey, openCa, openIdentity, type Store } from '@leastwise/identity/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
@@ -8,46 +10,15 @@ import { until } from '../support/until.ts'
 /** Creates empty storage. Each call of the result connects to it, as another process would. */
 export type StoreSetUp = () => Promise<() => Store | Promise<Store>>
 
-const bytes = (length: number, first = 0): Uint8Array => Uint8Array.from({ length }, (_, at) => (first + at) % 256)
-const plain = async (store: Store, name: string, from: number) =>
-  (await store.read(name, from)).map(({ index, record }) => [index, Buffer.from(record).toString('base64')])
-
 /** The contract of every {@link Store}: the port itself, and the blocks on it. */
 export function storeContract(name: string, setUp: StoreSetUp): void {
   describe(`store: ${name}`, () => {
-    it('appends only at the next index of a name, and reads from an index in order', async () => {
+    it('passes checkStore, and keeps a record of 3 MB', async () => {
       const connect = await setUp()
-      const [store, other] = [await connect(), await connect()]
-      expect(await store.read('a', 0)).toEqual([])
-      expect(await store.append('a', 1, bytes(1))).toBe(false)
-      for (let index = 0; index < 12; index += 1) expect(await store.append('a', index, bytes(300, index))).toBe(true)
-      for (const index of [0, 11, 13]) expect(await other.append('a', index, bytes(1))).toBe(false)
-      expect(await other.append('b', 0, bytes(3_000_000))).toBe(true)
-      expect(await plain(other, 'a', 9)).toEqual(
-        [9, 10, 11].map((at) => [at, Buffer.from(bytes(300, at)).toString('base64')]),
-      )
-      expect(await other.read('a', 12)).toEqual([])
-      expect(Buffer.from(bytes(3_000_000)).equals((await store.read('b', 0))[0]!.record)).toBe(true)
-    })
-
-    it('stores one of several appends at the same index', async () => {
-      const connect = await setUp()
-      const stores = await Promise.all([1, 2, 3, 4].map(async () => await connect()))
-      for (let index = 0; index < 20; index += 1) {
-        const results = await Promise.all(stores.map(async (store, at) => await store.append('a', index, bytes(1, at))))
-        expect(results.filter(Boolean)).toHaveLength(1)
-        expect((await stores[0]!.read('a', index))[0]?.record[0]).toBe(results.indexOf(true))
-      }
-    })
-
-    it('keeps the indexes and the other names after a trim, and refuses a trimmed index', async () => {
-      const store = await (await setUp())()
-      for (const each of ['a', 'b']) for (const index of [0, 1, 2]) await store.append(each, index, bytes(1))
-      await store.trim?.('a', 2)
-      expect((await store.read('a', 0)).at(-1)?.index).toBe(2)
-      expect(await store.read('b', 0)).toHaveLength(3)
-      for (const index of [0, 1, 2]) expect(await store.append('a', index, bytes(1))).toBe(false)
-      expect(await store.append('a', 3, bytes(1))).toBe(true)
+      await checkStore(connect)
+      const [store, record] = [await connect(), randomBytes(3_000_000)]
+      expect(await store.append('large', 0, record)).toBe(true)
+      expect(record.equals((await store.read('large', 0))[0]!.record)).toBe(true)
     })
 
     async function twoHosts() {

@@ -15,7 +15,7 @@ export {
   type TaskHandler,
   type TaskResult,
 } from '@leastwise/agent'
-export type { Versioned } from '@leastwise/base/node'
+export type { Store, Versioned } from '@leastwise/base/node'
 export {
   type Abortable,
   type Actor,

@@ -10,6 +10,8 @@ export interface Shape {
   readonly kind: 'cluster' | 'blocks'
   /** One manager with a directory, or two replicas with a database. */
   readonly managers: 1 | 2
+  /** Whether the replicas of a cluster use the database as a `Store`. */
+  readonly onStore?: boolean
 }
 
 export interface Member {
@@ -164,7 +166,7 @@ export class Fleet {
     if (shape.kind === 'cluster') await world.boot(this.replayer, 'replay.replayer')
     const options = { front: BALANCER, unlockKey: UNLOCK_KEY, database: database?.address, lifetimeMs: HOUR_MS }
     for (let count = 1; count <= shape.managers; count += 1) {
-      const manager = this.add(`manager${count}`, 'manager', options)
+      const manager = this.add(`manager${count}`, 'manager', { ...options, onStore: shape.onStore })
       this.managers.push(manager)
       world.behindBalancer.push(manager.machine)
       await this.start(manager)

@@ -44,7 +44,7 @@ export const randomRound: Round = async (fleet) =>
 /** Runs one seed, and returns its history. If a law is broken, the error names a file with the history. */
 export async function simulate(seed: number, rounds = Array.from({ length: 4 }, () => randomRound)): Promise<string[]> {
   await using world = new World(seed)
-  const fleet = new Fleet(world, SHAPES[seed % SHAPES.length]!)
+  const fleet = new Fleet(world, { ...SHAPES[seed % SHAPES.length]!, onStore: seed % 8 === 6 })
   try {
     await world.run(async () => {
       await fleet.found()

@@ -113,9 +113,9 @@ export function createManagerOpener({
       throw new TypeError(
         'openManager of a testbed: a cluster in a testbed has one manager; leave out the options managers and token',
       )
-    if (settings.replicas !== null || settings.directory === undefined)
+    if (settings.replicas !== null || options.store !== undefined || settings.directory === undefined)
       throw new TypeError(
-        'openManager of a testbed: a testbed has no database; give a directory instead of postgresLog',
+        'openManager of a testbed: a testbed has no database; give a directory instead of store or log',
       )
     signal.throwIfAborted()
     const path = resolve(settings.directory)

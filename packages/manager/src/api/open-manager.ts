@@ -108,7 +108,11 @@ export function translateWrongKeyError(error: unknown): unknown {
 export async function openManager<const States extends Deciders = Readonly<Record<string, AnyDecider>>>(
   options: ManagerOptions<States>,
 ): Promise<Manager<States>> {
-  const settings = resolveManagerOptions(validateManagerOptions(options))
+  const settings = resolveManagerOptions(
+    validateManagerOptions(options).store === undefined
+      ? options
+      : (await import('../stores/host/store-log.ts')).withStoreAsLog('openManager', options),
+  )
   const deciders = validateDeciders(options.state)
   const running = await startManager(settings).catch((error: unknown) => {
     throw translateWrongKeyError(error)

@@ -1,8 +1,9 @@
 import { checkHasProperty } from '@leastwise/base'
+import type { Store } from '@leastwise/base/node'
 import { type IssueFrom, type ManagerEvent, validateOptions } from '@leastwise/contract'
 import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
 import { parseOrigins } from '@leastwise/peer'
-import type { Anchoring } from '@leastwise/raftlog'
+import type { Anchoring, RollbackAnchor } from '@leastwise/raftlog'
 import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
 import { checkSources } from '../secrets/sources/external-sources.ts'
 import type { SecretSource } from '../sources/secret-source.ts'
@@ -14,9 +15,21 @@ import type { SharedLog } from './shared-log.ts'
 export interface ManagerOptions<States extends Deciders> {
   /**
    * The manager's data directory. It is created if it is missing. The directory of a `leastwise-orchestrator` manager
-   * works, too. The option is required unless `log` is `postgresLog(…)`.
+   * works, too. The option is required unless you give `store`, or `log` is `postgresLog(…)`.
    */
   readonly directory?: string
+  /**
+   * Keeps all state in your own database, encrypted under `unlockKey`. All processes on one store are replicas of one
+   * manager. The store needs `trim`. A `directory` then holds only the socket for `leastwise --data`.
+   */
+  readonly store?: Store
+  /**
+   * With `store`: one rollback anchor for all replicas, which is kept outside the store. It records the log's position
+   * before a change that revokes a right is acknowledged. An older store is then refused with `LOG_ROLLED_BACK`.
+   */
+  readonly anchor?: RollbackAnchor
+  /** With `store`: accepts a rollback, although the later changes are lost. The error message gives the number. */
+  readonly acceptRollback?: number
   /**
    * The id of the cluster that this manager must find, as in {@link Manager.clusterId}. Set it after the first start.
    * An empty directory or database is then refused with `LOG_MISSING`, and another cluster with `CLUSTER_EXISTS`.
@@ -46,8 +59,8 @@ export interface ManagerOptions<States extends Deciders> {
   readonly origin?: string | readonly string[]
   /**
    * The unlock key, from `createUnlockKey`. At the first start, the manager is created locked with this key, so no key
-   * reaches the disk unencrypted. The option is required for a locked manager, and always with `postgresLog`. Give
-   * replicas `[next, old]` while the key is being changed.
+   * reaches the disk unencrypted. The option is required for a locked manager, and always with `store` or
+   * `postgresLog`. Give replicas `[next, old]` while the key is being changed.
    */
   readonly unlockKey?: string | readonly string[]
   /**
@@ -142,7 +155,9 @@ export interface ManagerOptions<States extends Deciders> {
 export type AnyManagerOptions = ManagerOptions<Readonly<Record<string, AnyDecider>>>
 
 const MANAGER_OPTION_TYPES = {
+  acceptRollback: 'a whole number from 1 up?',
   advertise: 'a string?',
+  anchor: 'an object?',
   clusterId: 'an id?',
   directory: 'the path of a directory',
   issueFrom: "'root' or 'intermediate'?",
@@ -162,6 +177,7 @@ const MANAGER_OPTION_TYPES = {
   signal: 'an AbortSignal?',
   sources: 'an object?',
   state: 'an object?',
+  store: 'an object?',
   token: 'a string or bytes?',
   trustDomain: 'a string?',
   trustPublic: 'the path of a directory?',
@@ -179,9 +195,12 @@ const REPLICA_OPTION_TYPES = {
 
 /** Validates the names and types of the options that a program passes to `openManager`, and returns the options. */
 export function validateManagerOptions(options: AnyManagerOptions): AnyManagerOptions {
-  const isReplica = isReplicaLog((Object(options) as AnyManagerOptions).log)
+  const given = Object(options) as AnyManagerOptions
+  const isReplica = isReplicaLog(given.log) || given.store !== undefined
   const known = validateOptions('openManager', options, isReplica ? REPLICA_OPTION_TYPES : MANAGER_OPTION_TYPES)
   const { ownCa, log, root, sources, url, listen, advertise } = known
+  if (known.store === undefined && (known.anchor ?? known.acceptRollback) !== undefined)
+    throw new TypeError('openManager: anchor and acceptRollback need store; without a store, give them in log')
   if (ownCa !== undefined)
     validateOptions('ownCa of openManager', ownCa, { certificates: 'a string', privateKey: 'a string or bytes' })
   // An invalid value is refused. Otherwise it would be ignored, and the root key or the log would silently stay in this

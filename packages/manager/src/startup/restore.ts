@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkHasProperty } from '@leastwise/base'
-import { acquireSocketLock, resolveDataDirectory } from '@leastwise/base/node'
+import { acquireSocketLock, resolveDataDirectory, type Store } from '@leastwise/base/node'
 import {
   ClusterError,
   errorCodeOf,
@@ -41,16 +41,16 @@ export interface Restored {
 
 /** Options of `restoreManager`. */
 export interface RestoreOptions {
-  /** The path of the backup file. Omit it only to move `directory` into PostgreSQL. */
+  /** The path of the backup file. Omit it only to move `directory` into PostgreSQL or a store. */
   readonly file?: string
   /**
-   * The data directory for the restored manager. The directory must not already hold a manager. With `postgresLog`,
-   * pass either `file` or `directory`. The stopped manager in that directory then moves into the database, and can no
+   * The data directory for the restored manager. The directory must not already hold a manager. With `postgresLog` or
+   * `store`, pass either `file` or `directory`. The stopped manager in that directory then moves into the database, and can no
    * longer start in the directory. Destroy the directory afterwards, because it still holds the keys and secrets.
    */
   readonly directory?: string
   /**
-   * The unlock key under which the backup was made. If a manager without an unlock key moves into PostgreSQL, this key
+   * The unlock key under which the backup was made. If a manager without an unlock key moves into a database, this key
    * becomes the manager's unlock key.
    */
   readonly unlockKey: string | Uint8Array
@@ -64,6 +64,8 @@ export interface RestoreOptions {
    * directory.
    */
   readonly log?: ReplicaLog | SharedLog
+  /** Your own store, in place of `log`. It must hold no manager. */
+  readonly store?: Store
   readonly signal?: AbortSignal
 }
 
@@ -79,13 +81,15 @@ export function parseDigest(text: string): Uint8Array {
 }
 
 function validateRestoreOptions(options: RestoreOptions): RestoreOptions {
-  const { log } = Object(options) as RestoreOptions
+  const { log, store } = Object(options) as RestoreOptions
+  const isReplica = isReplicaLog(log) || store !== undefined
   validateOptions('restoreManager', options, {
     digest: 'a string?',
-    directory: isReplicaLog(log) ? 'the path of a directory?' : 'the path of a directory',
-    file: isReplicaLog(log) ? 'the path of a file?' : 'the path of a file',
+    directory: isReplica ? 'the path of a directory?' : 'the path of a directory',
+    file: isReplica ? 'the path of a file?' : 'the path of a file',
     log: 'an object?',
     signal: 'an AbortSignal?',
+    store: 'an object?',
     unlockKey: 'a string or bytes',
   })
   // An `undefined` digest may come from an unset variable. That value is refused, so that it does not disable the
@@ -201,11 +205,15 @@ async function restoreDirectory(
 }
 
 /** `restoreManager` in `opening.ts` loads and calls this function, and has the full documentation. */
-export async function restoreManager(options: RestoreOptions): Promise<Restored> {
-  const { file = '', directory = '', log, signal = new AbortController().signal } = validateRestoreOptions(options)
+export async function restoreManager(given: RestoreOptions): Promise<Restored> {
+  const options: RestoreOptions =
+    validateRestoreOptions(given).store === undefined
+      ? given
+      : (await import('../stores/host/store-log.ts')).withStoreAsLog('restoreManager', given)
+  const { file = '', directory = '', log, signal = new AbortController().signal } = options
   if (!isReplicaLog(log)) return await restoreDirectory(file, directory, log, { ...options, signal })
   if ((file === '') === (directory === '') || (file === '' && options.digest !== undefined))
-    throw new TypeError('restoreManager: with postgresLog, give either a file with its digest, or a directory to move')
+    throw new TypeError('restoreManager: for a database, give either a file with its digest, or a directory to move')
   const destination = { log, unlockKey: extractCredential('unlock key', options.unlockKey), signal }
   // The key is validated before anything is renamed.
   createWrapperFromUnlockKeyInput(Buffer.from(destination.unlockKey)).forget()

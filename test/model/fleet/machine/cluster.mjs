@@ -30,10 +30,12 @@ function serve(me) {
   server.listen(8443)
 }
 
-export async function manager({ directory, database, front, unlockKey, backup }) {
+export async function manager({ directory, database, onStore, front, unlockKey, backup }) {
   const { openManager, restoreManager } = await load('cluster')
   if (backup !== undefined) await restoreManager({ file: backup, unlockKey, directory })
-  const home = database === undefined ? { directory } : { log: (await import('./database.mjs')).replicaLog(database) }
+  const { blockStore, replicaLog } = database === undefined ? {} : await import('./database.mjs')
+  const shared = () => (onStore ? { store: blockStore(database) } : { log: replicaLog(database) })
+  const home = database === undefined ? { directory } : shared()
   const addresses = { listen: `${address}:4242`, advertise: `${front}:4242`, url: `http://${front}/leastwise`, origin }
   const me = await openManager({ ...home, ...addresses, unlockKey, onEvent })
   reportEnd(me.closed)

@@ -5,8 +5,8 @@ export interface StoredRecord {
 }
 
 /**
- * Storage of the host for `openCa`, `openJoinTokens` and `openIdentity`, such as a table of a database. Each name has
- * its own sequence of records. Neither side changes the bytes of a record.
+ * Storage of the host for a manager, a journal and the blocks, such as a table of a database. Each name has its own
+ * sequence of records. Neither side changes the bytes of a record. `checkStore` tests an implementation.
  */
 export interface Store {
   /**
@@ -16,7 +16,7 @@ export interface Store {
   readonly read: (name: string, from: number) => Promise<readonly StoredRecord[]>
   /** Stores the record durably if `index` is one above the last index of this name. Otherwise it returns false. */
   readonly append: (name: string, index: number, record: Uint8Array) => Promise<boolean>
-  /** May delete the records before this index. The record at this index holds the whole state. */
+  /** Deletes the records before this index, the oldest first. A manager requires this method. */
   readonly trim?: (name: string, before: number) => Promise<void>
 }
 

@@ -221,13 +221,13 @@ export async function retireOtherUnlockKeys(
   const retired = [
     ...new Set([...(readUnlockKeyRow(await readClusterClaim(client, signal), key)?.retired ?? []), ...others]),
   ]
-  const write = async (...more: readonly Operation[]): Promise<void> => {
-    await client.txn(
-      { compare: [], success: [buildUnlockKeyRowPutOperation(key, claimed, retired), ...more] },
-      { signal },
-    )
+  const write = async (...more: readonly Operation[]): Promise<bigint> => {
+    const success = [buildUnlockKeyRowPutOperation(key, claimed, retired), ...more]
+    return (await client.txn({ compare: [], success }, { signal })).revision
   }
   await write()
   await removeLogMembers(log, (id) => others.includes(id), { snapshot, signal })
-  await write(...retired.map((id) => ({ kind: 'delete', key: rowKeyForUnlockKey(id) }) as const))
+  const revision = await write(...retired.map((id) => ({ kind: 'delete', key: rowKeyForUnlockKey(id) }) as const))
+  // The former rows open with the retired keys.
+  await client.compact(revision, { signal })
 }

@@ -69,18 +69,18 @@ async function openReplicaLog(
   // rollback) is then not used, because the database could present an old mark again.
   const number = head === null ? mark : head.epoch + 1
   const isAccepted = number !== null && number === acceptRollback
-  if (mark !== null && !isAccepted) throw databaseRolledBackError(number)
+  if (mark !== null && !isAccepted) throw databaseRolledBackError(number, client)
   if (!hasClusterClaim(claim)) {
     if (wanted !== null || head !== null || isVisitor) throw noClusterError()
     if (mark !== null) await removeRollbackMarker(client, signal)
     await createClusterInDatabase(client, first, founding)
     claim = await readClusterClaim(client, signal)
-    if (!hasClusterClaim(claim)) throw databaseRolledBackError(readRollbackMarker(claim))
+    if (!hasClusterClaim(claim)) throw databaseRolledBackError(readRollbackMarker(claim), client)
   }
   const anchored = head === null || isAccepted ? null : toAnchorRequirements(head)
   const claimed = await openClaimedReplicaLog(client, claim, keys, { anchored, signal }).catch((error: unknown) => {
     throw anchored !== null && ROLLBACK_ERROR_CODES.includes(errorCodeOf(error) ?? '')
-      ? databaseRolledBackError(number)
+      ? databaseRolledBackError(number, client)
       : error
   })
   const epoch = (head?.epoch ?? 1) + (head !== null && isAccepted ? 1 : 0)

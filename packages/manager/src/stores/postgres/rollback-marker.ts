@@ -41,13 +41,17 @@ export async function removeRollbackMarker(client: KeyValueStore, signal: AbortS
  *
  * @param mark - The number in the stop mark, which the operator must pass to accept the rollback. Null if the number is
  * not known yet.
+ * @param client - Tells where the operator passes the number.
  */
-export const databaseRolledBackError = (mark: number | null): EtcdLogError =>
-  new EtcdLogError(
+export function databaseRolledBackError(mark: number | null, client?: KeyValueStore): EtcdLogError {
+  const place =
+    client?.storeName === 'PostgreSQL'
+      ? `postgresLog or by one start of leastwise manager --postgres --accept-rolled-back-log ${mark}`
+      : 'openManager'
+  const acceptance =
+    mark === null ? '' : `, or accept the loss, evictions included, with acceptRollback: ${mark} in ${place}`
+  return new EtcdLogError(
     'LOG_ROLLED_BACK',
-    `the database has lost changes that a replica had seen; restore its newest state${
-      mark === null
-        ? ''
-        : `, or accept the loss, evictions included, with acceptRollback: ${mark} in postgresLog or by one start of leastwise manager --postgres --accept-rolled-back-log ${mark}`
-    }`,
+    `the database has lost changes that a replica had seen; restore its newest state${acceptance}`,
   )
+}

@@ -1,0 +1,71 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { awaitUnlessAborted, type Clock, createDeadline, isBytes } from '@leastwise/base'
+import type { Store } from '@leastwise/base/node'
+import { EtcdLogError } from '@leastwise/raftlog-etcd'
+import type { StoredRecord } from './record-format.ts'
+
+const NAME = 'manager'
+// Limit (The log): time for an append or a poll of a manager's `store` | $ | `ETCD_UNREACHABLE`
+const SHORT_CALL_MS = 10_000
+// Limit (The log): time for a `trim` of a manager's `store`, and for the first read after a start or a failure | $ | `ETCD_UNREACHABLE`
+const LONG_CALL_MS = 30_000
+/** The message of a driver may quote a whole statement. */
+const MAX_REASON_CHARS = 200
+
+/** The methods of the host's store for a manager. Each call ends in time, with a checked result or a coded error. */
+export interface StoreCalls {
+  /** The result may have gaps, which an interrupted `trim` has left. */
+  readonly read: (from: number, mayBeLong: boolean) => Promise<readonly StoredRecord[]>
+  readonly append: (stored: StoredRecord) => Promise<boolean>
+  readonly trim: (before: number) => Promise<void>
+}
+
+/** The error of a call that has changed nothing. */
+export const storeFailed = (message: string, cause?: unknown): EtcdLogError =>
+  new EtcdLogError('ETCD_UNREACHABLE', message, { cause, notApplied: true })
+
+const isAscending = (records: readonly (Partial<StoredRecord> | null)[], from: number): boolean =>
+  records.every(
+    (each, at) =>
+      Number.isSafeInteger(each?.index) &&
+      Number(each?.index) > (records[at - 1]?.index ?? from - 1) &&
+      isBytes(each?.record),
+  )
+
+export function createStoreCalls(store: Required<Store>, clock: Clock, closed: AbortSignal): StoreCalls {
+  const call = async (method: keyof Store, limitMs: number, run: () => Promise<unknown>): Promise<unknown> => {
+    // A synchronous database must not keep the timers and sockets of the process waiting.
+    await nextTurn()
+    closed.throwIfAborted()
+    using deadline = createDeadline(closed, limitMs, clock)
+    try {
+      return await awaitUnlessAborted(run(), deadline.signal)
+    } catch (cause) {
+      const { message } = Object(cause) as { readonly message?: unknown }
+      const told = typeof message === 'string' ? message.slice(0, MAX_REASON_CHARS) : 'no reason given'
+      const reason = deadline.signal.aborted && !closed.aborted ? `no answer in ${limitMs / 1000} seconds` : told
+      throw storeFailed(`store.${method} has failed (${reason}); check the store, and try again`, cause)
+    }
+  }
+  return {
+    read: async (from, mayBeLong) => {
+      const records = await call(
+        'read',
+        mayBeLong ? LONG_CALL_MS : SHORT_CALL_MS,
+        async () => await store.read(NAME, from),
+      )
+      if (Array.isArray(records) && isAscending(records, from)) return records as readonly StoredRecord[]
+      throw storeFailed(
+        'store.read has a wrong result; return a list of { index, record } in order, with numbers and bytes',
+      )
+    },
+    append: async ({ index, record }) => {
+      const isStored = await call('append', SHORT_CALL_MS, async () => await store.append(NAME, index, record))
+      if (typeof isStored === 'boolean') return isStored
+      throw storeFailed('store.append has a wrong result; return true or false')
+    },
+    trim: async (before) => {
+      await call('trim', LONG_CALL_MS, async () => await store.trim(NAME, before))
+    },
+  }
+}

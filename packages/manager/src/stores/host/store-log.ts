@@ -1,0 +1,35 @@
+import { type Store, systemClock } from '@leastwise/base/node'
+import { checkArgument } from '@leastwise/contract'
+import type { RollbackAnchor } from '@leastwise/raftlog'
+import type { ReplicaLog } from '../../settings/replica-log.ts'
+import { createKeyValueClient } from './key-value-client.ts'
+
+interface StoreOptions {
+  readonly store?: Store
+  readonly log?: object
+  readonly anchor?: RollbackAnchor
+  readonly acceptRollback?: number
+}
+
+/**
+ * Replaces the option `store` of `openManager` or `restoreManager` with the log of replicas in that store.
+ *
+ * @throws TypeError if the store lacks a method.
+ */
+export function withStoreAsLog<Options extends StoreOptions>(
+  call: string,
+  { store, anchor, acceptRollback, ...others }: Options,
+): Omit<Options, 'acceptRollback' | 'anchor' | 'store'> & { readonly log: ReplicaLog } {
+  if (others.log !== undefined) throw new TypeError(`${call}: give store or log, and not both`)
+  for (const name of ['read', 'append', 'trim'] as const)
+    checkArgument(call, `store.${name}`, store?.[name], 'a function')
+  if (anchor !== undefined) checkArgument(call, 'anchor.advance', anchor.advance, 'a function')
+  const log: ReplicaLog = {
+    kind: 'replicas',
+    connect: () => createKeyValueClient(store as Required<Store>, systemClock),
+    clusterId: null,
+    rollbackAnchor: anchor ?? null,
+    acceptRollback: acceptRollback ?? null,
+  }
+  return { ...others, log }
+}

@@ -1,0 +1,39 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir, userInfo } from 'node:os'
+import { join } from 'node:path'
+import { createConnection } from 'mysql2/promise'
+import { until } from '../../support/until.ts'
+import { freePort } from './free-port.ts'
+import { program } from './needs.ts'
+
+export interface TestMariadb {
+  /** Returns the URL of a new, empty database. */
+  readonly createDatabase: () => Promise<string>
+  readonly close: () => Promise<void>
+}
+
+/** Starts MariaDB on loopback, without accounts. The suite needs `mariadbd`. */
+export async function startMariadb(): Promise<TestMariadb> {
+  const [directory, port] = [mkdtempSync(join(tmpdir(), 'lw-')), await freePort()]
+  const settings = [`--datadir=${directory}`, `--socket=${directory}/socket`, `--user=${userInfo().username}`]
+  const network = ['--bind-address=127.0.0.1', `--port=${port}`, '--skip-grant-tables']
+  const server = spawn(program('mariadbd'), ['--no-defaults', ...settings, ...network], { stdio: 'ignore' })
+  const url = `mysql://root@127.0.0.1:${port}`
+  const admin = await until('MariaDB', () => createConnection(url).catch(() => null))
+  let count = 0
+  return {
+    createDatabase: async () => {
+      const name = `test${(count += 1)}`
+      await admin.query(`CREATE DATABASE ${name}`)
+      return `${url}/${name}`
+    },
+    close: async () => {
+      await admin.end()
+      server.kill('SIGKILL')
+      await once(server, 'exit')
+      rmSync(directory, { recursive: true, force: true })
+    },
+  }
+}
