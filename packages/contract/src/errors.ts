@@ -190,6 +190,9 @@ export const CLUSTER_ERROR_CODES = [
   // truncated, the cluster has replaced its root, or the manager was restored. Remedy: Export the receipts again with
   // `secret receipts --json`, or name the old root with `--root`. After a restore, give a hash from before the backup.
   'RECEIPTS_ALTERED',
+  // The export is authentic, but begins after the end of the earlier one. Cause: The manager has dropped the audit
+  // records or receipts between them. Remedy: Find out what has written so many. Keep the new hash, and export more often.
+  'RECORDS_DROPPED',
   // Replicas on PostgreSQL do not have this feature. Cause: The feature needs a key file or an additional manager.
   // Remedy: Do not use the feature, or run the manager in a directory.
   'REPLICAS_UNSUPPORTED',

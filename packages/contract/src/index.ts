@@ -162,6 +162,7 @@ export {
 export { createOidcMethods, type OidcMethods, readOidcDocuments, rotateTaskKeys } from './operations/oidc.ts'
 export {
   createOperatorIdentityMethods,
+  describeLeftByJobs,
   describeOperatorRemoval,
   formatIssuedIdentity,
   issueOperator,

@@ -2,6 +2,7 @@ import {
   ClusterError,
   createJoinRule,
   decodeText,
+  describeLeftByJobs,
   formatLabels,
   type JoinRuleAnswer,
   listJoinRules,
@@ -78,5 +79,6 @@ export const joinRuleCommands: readonly OperatorCommand[] = [
     name: 'join-rule rm',
     summary: 'remove a join rule and its nodes',
     show: ({ name, nodes }) => `removed ${name} with ${nodes} ${nodes === 1 ? 'node' : 'nodes'}`,
+    notice: ({ left }) => (left === undefined ? null : describeLeftByJobs(left)),
   }),
 ]

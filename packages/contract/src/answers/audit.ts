@@ -1,7 +1,17 @@
 /** Who made a change. */
 export type Actor =
-  /** A remote operator. `serial` is the serial number of the certificate that it used. */
-  | { readonly kind: 'operator'; readonly name: string; readonly id: string; readonly serial: string }
+  /**
+   * A remote operator. `serial` is the serial number of the certificate that it used. For a CI job, `run` is the id of
+   * its run or the name of its pod, and `actor` is the user who has started the run.
+   */
+  | {
+      readonly kind: 'operator'
+      readonly name: string
+      readonly id: string
+      readonly serial: string
+      readonly run?: string
+      readonly actor?: string
+    }
   /** The program that has opened the manager. `name` is the user that the program named in `manager.as`. */
   | { readonly kind: 'program'; readonly name?: string }
   /** A command with `--data`, or with `--postgres`. The manager cannot tell which user ran it. */
@@ -33,4 +43,6 @@ export interface AuditRecord {
   readonly targets: readonly AuditTarget[]
   /** The number of further targets, if the record had no room for all. */
   readonly omitted?: number
+  /** Set if all targets belonged to this zone alone. */
+  readonly zone?: string
 }

@@ -7,7 +7,15 @@ import type { ReceiptsFileHeader, ReceiptsFileSignature } from '../secrets/recei
 export interface AuditRange {
   /** Skips the records up to this number. A collector gives the last number that it has stored. */
   readonly after?: number
-  /** Skips all but this many of the newest records. */
+  /** The name or id of the caller, the actor or run of a CI job, or a caller without a name, such as `socket`. */
+  readonly by?: string
+  /** The name or id of a target, or of a secret, node, service, token or rule that a target uses. */
+  readonly target?: string
+  /** Skips the records before this time, in epoch milliseconds. */
+  readonly since?: number
+  /** Skips the records from this time on. */
+  readonly until?: number
+  /** Skips all but this many of the newest records that the other options select. */
   readonly last?: number
   /** Goes on with each new record. */
   readonly follow?: boolean
@@ -21,6 +29,10 @@ export const readAudit: StreamOperation<AuditRange, AuditRecord> = {
   fields: {
     // The command reads `--after` itself, because it is a hash together with `--verify`.
     after: { kind: 'integer', optional: true },
+    by: { kind: 'string', optional: true, flag: '--by NAME', help: 'only the changes by this person, job or node' },
+    target: { kind: 'string', optional: true, flag: '--target NAME', help: 'only the records with this name or id' },
+    since: { kind: 'integer', optional: true },
+    until: { kind: 'integer', optional: true },
     last: { kind: 'integer', optional: true, flag: '--last N', help: 'only the newest N records' },
     follow: { kind: 'boolean', optional: true, flag: '--follow', help: 'go on with each new record' },
   },

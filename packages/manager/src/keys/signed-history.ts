@@ -119,13 +119,29 @@ function parseFile(kind: HistoryKind, text: string) {
   return { head, rest, seal }
 }
 
+/** @param last - The number of the entry with the known hash. Without it, a gap looks like a change. */
+function notContinuedError(kind: HistoryKind, first: number, last: number | null): ClusterError {
+  const { code, noun } = HISTORIES[kind]
+  if (last !== null && last + 1 < first)
+    return new ClusterError(
+      'RECORDS_DROPPED',
+      `the manager no longer keeps the ${noun}s ${last + 1} to ${first - 1}, so this file cannot be compared with the earlier one; export more often`,
+    )
+  const causes = 'it was changed, or the manager was restored from an earlier backup'
+  const gap = `. Or that hash is older than ${noun} ${first}, the oldest that is kept; to find out, give LAST:HASH of the earlier check`
+  return new ClusterError(
+    code,
+    `this history does not go on from the hash that you gave: ${causes}${last === null && first > 1 ? gap : ''}`,
+  )
+}
+
 /**
  * Verifies an exported file: every line, the hash chain of the lines, and the signature. The signer must be a manager
  * of the cluster whose root is in `trustBundle`.
  *
  * @param after - The hash from an earlier file. This file's hash chain must contain that hash. The signature alone
- * would not reveal that a manager has rewritten earlier entries.
- * @throws ClusterError `RECEIPTS_ALTERED`, `AUDIT_ALTERED`
+ * would not reveal that a manager has rewritten earlier entries. `LAST:HASH` also gives the last number of that file.
+ * @throws ClusterError `RECEIPTS_ALTERED`, `AUDIT_ALTERED`, `RECORDS_DROPPED`
  */
 export async function verifySignedHistory(
   kind: HistoryKind,
@@ -136,7 +152,7 @@ export async function verifySignedHistory(
   const { code, noun } = HISTORIES[kind]
   const { head, rest, seal } = parseFile(kind, text)
   const [clusterId, first, before] = [readClusterId(kind, head), Number(head['first']), readStringField(head, 'before')]
-  const known = after?.trim().toLowerCase()
+  const [, last, known] = after === undefined ? [] : (/^(?:(\d{1,15}):)?(.*)$/s.exec(after.trim().toLowerCase()) ?? [])
   let hash = before
   let isKnown = known === undefined || known === before
   for (const [at, entry] of rest.entries()) {
@@ -144,11 +160,6 @@ export async function verifySignedHistory(
     hash = nextChainHash(hash, JSON.stringify(entry))
     isKnown ||= known === hash
   }
-  if (!isKnown)
-    throw new ClusterError(
-      code,
-      'this history does not go on from the hash that you gave: it was changed, the manager was restored from an earlier backup, or that hash is older than what is kept',
-    )
   const chain = { signedAt: Number(seal['signedAt']), last: Number(seal['last']), hash: readStringField(seal, 'hash') }
   if (chain.hash !== hash || chain.last !== first + rest.length - 1)
     throw alteredError(kind, `a ${noun} was changed or is missing, or a program has sorted its fields`)
@@ -171,5 +182,6 @@ export async function verifySignedHistory(
       code,
       'no manager of this cluster has signed the file; if its root has changed since, name the former one with --root',
     )
+  if (!isKnown) throw notContinuedError(kind, first, last === undefined ? null : Number(last))
   return { clusterId, first, before, ...chain, managerId: manager.nodeId }
 }

@@ -18,6 +18,28 @@ export interface Caller {
    * read the log, and before it plans a commit.
    */
   readonly judge?: (state: ClusterState, commands: readonly ClusterCommand[]) => void
+  /** Set if other zones are hidden from the caller. Says whether an item, such as a `secret`, is the caller's. */
+  readonly sees?: (kind: string, id: string) => boolean
+  /** Returns what the caller gets of an answer, or of a part of a stream. Returns undefined for a hidden part. */
+  readonly show?: (operation: AnyOperation, answer: unknown) => unknown
+  readonly showError?: (operation: AnyOperation, input: object, error: unknown) => unknown
+}
+
+/** Yields what a caller gets of a stream. */
+export async function* showParts<Part>(
+  { show, showError }: Caller,
+  operation: AnyOperation,
+  input: object,
+  parts: () => AsyncIterable<Part> | Iterable<Part>,
+): AsyncGenerator<Part, void, void> {
+  try {
+    for await (const part of parts()) {
+      const shown = show === undefined ? part : (show(operation, part) as Part | undefined)
+      if (shown !== undefined) yield shown
+    }
+  } catch (error) {
+    throw showError?.(operation, input, error) ?? error
+  }
 }
 
 /** Whether the caller is the program that has opened the manager, and acts for no user. */

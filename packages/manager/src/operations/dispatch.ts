@@ -3,6 +3,7 @@ import {
   type AnnounceManagerEvent,
   type AnyOperation,
   decodeRequest,
+  isStreamedAnswer,
   type OperationCaller,
   type OperationDefinition,
   type RequestResponder,
@@ -11,7 +12,7 @@ import {
   validateMethodInput,
   wipeSecretFields,
 } from '@leastwise/contract'
-import type { Caller } from './caller-check.ts'
+import { type Caller, showParts } from './caller-check.ts'
 import type { OperationHandler } from './handler.ts'
 import { describeRefusedCall } from './refused-call.ts'
 
@@ -29,6 +30,12 @@ export interface OperationDispatcher {
 }
 
 const PROGRAM: Caller = { by: { kind: 'program' } }
+
+function show(caller: Caller, operation: AnyOperation, input: object, answer: unknown): unknown {
+  if (caller.show === undefined) return answer
+  if (!isStreamedAnswer(answer)) return caller.show(operation, answer)
+  return (signal: AbortSignal) => showParts(caller, operation, input, () => answer(signal))
+}
 
 /**
  * Routes requests and method calls to their handlers.
@@ -51,7 +58,7 @@ export function createDispatcher(
   const refused = (caller: Caller, operation: AnyOperation, input: object, error: unknown): unknown => {
     const event = describeRefusedCall(caller, operation, input, error)
     if (event !== null) announce?.(event)
-    return error
+    return caller.showError?.(operation, input, error) ?? error
   }
   const decode = (caller: Caller, operation: AnyOperation, request: Parameters<RequestResponder>[0]): object => {
     try {
@@ -65,7 +72,7 @@ export function createDispatcher(
     try {
       await catchUp(caller)
       caller.admit?.(operation, input)
-      return await handler.run(input as never, caller)
+      return show(caller, operation, input, await handler.run(input as never, caller))
     } catch (error) {
       throw refused(caller, operation, input, error)
     } finally {
@@ -80,7 +87,7 @@ export function createDispatcher(
   ): Answer => {
     try {
       caller.admit?.(operation, input)
-      return handlerOf(operation).run(input as never, caller) as Answer
+      return show(caller, operation, input, handlerOf(operation).run(input as never, caller)) as Answer
     } catch (error) {
       throw refused(caller, operation, input, error)
     }

@@ -75,7 +75,7 @@ const jsonByPage = new WeakMap<object, string>()
  * Items are filtered before they are sorted, so finding one item costs a single scan.
  */
 export function answerListRequest<Item, Answer>(
-  { after, filters: given = [] }: ListInput,
+  { after, filters: given = [], isShown }: ListInput & { readonly isShown?: (answer: unknown) => boolean },
   { items, keyOf, isSorted, answerOf, filters }: ListDefinition<Item, Answer>,
 ): readonly Answer[] | ListPage<Answer> {
   const isChosen = createFilterPredicate(filters, given)
@@ -87,6 +87,8 @@ export function answerListRequest<Item, Answer>(
   let [chars, next]: [number, string | null] = [0, null]
   for (const item of left) {
     const answer = answerOf(item)
+    // The cursor is the key of an item, so a page must not end at an item that is hidden from the caller.
+    if (isShown?.(answer) === false) continue
     const text = JSON.stringify(answer)
     answers.push(answer)
     texts.push(text)

@@ -29,7 +29,7 @@ import { findTaskOfRepeatedRequest, parseTaskIdempotencyKey } from '../tasks/tas
 import { readTaskLines } from '../tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../tasks/task-to-its-end.ts'
 import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
-import { defineHandler, type OperationHandler, withoutReadingLogFirst } from './handler.ts'
+import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
 import { toListedTask, toTaskAnswer, toTaskWithNodeState } from './task-answer.ts'
@@ -99,8 +99,8 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
       store.caller.admit?.(readTaskOutput, { id })
       return (signal: AbortSignal) => followTaskUntilEnd({ store, logs, now, answerOf: awaited }, id, signal)
     }),
-    withoutReadingLogFirst(
-      defineHandler(
+    {
+      ...defineHandler(
         awaitTask,
         ({ id, lostAfterMs }) =>
           async function* (signal) {
@@ -110,7 +110,11 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
             )
           },
       ),
-    ),
+      // The wait needs no log. But a caller who sees only one zone is refused for a task that this manager does not know.
+      catchUp: async ({ sees }) => {
+        if (sees !== undefined) await store.upToDate()
+      },
+    },
     defineHandler(listTasks, (input) =>
       answerListRequest(input, {
         items: valuesOfMap(store.state().tasks.byId),

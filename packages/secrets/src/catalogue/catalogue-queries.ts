@@ -148,10 +148,12 @@ function assignedTo(
  * Returns the valid values of a secret, for an application that delivers it without a task. The current value has the
  * id of the secret. During a rotation, the second value has the id `ID.next` or `ID.previous`. The catalogue owns the
  * values: do not dispose them.
+ *
+ * @param version - Gives only this version, also a former one. The result is empty if its value is not kept.
  */
-export function validValuesOf(state: SecretCatalogueState, id: string): readonly AssignedSecret[] {
+export function validValuesOf(state: SecretCatalogueState, id: string, version?: number): readonly AssignedSecret[] {
   const secret = partsOf(state).secrets.get(id)
-  return secret === undefined ? [] : assignedTo('', {}, secret)
+  return secret === undefined ? [] : assignedTo('', version === undefined ? {} : { version }, secret)
 }
 
 /**

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
+import { lookUpEntry } from '@leastwise/base'
 import { parseNodeId } from '@leastwise/identity'
 import { describe, expect, it } from 'vitest'
-import { planMakerRecord } from '../../../../packages/manager/src/operations/rights/made-credentials.ts'
+import { listMadeBy, planMakerRecord } from '../../../../packages/manager/src/operations/rights/made-credentials.ts'
 import { staysInZone } from '../../../../packages/manager/src/operations/rights/zone-commands.ts'
 import {
   buildServiceDefinitionCommands,
@@ -15,11 +16,15 @@ import {
 } from '../../../../packages/manager/src/state/cluster-decider.ts'
 import { decodeEvents, requiredGenerationOf } from '../../../../packages/manager/src/state/event-kinds.ts'
 import { followCredentials } from '../../../../packages/manager/src/state/follow-credentials.ts'
+import { listAuditRecords } from '../../../../packages/manager/src/state/parts/audit-trail.ts'
+import { rightsOfRule } from '../../../../packages/manager/src/state/parts/identity/join-rules.ts'
 import {
   isCertificateRevoked,
   isNodeOfZoneOperator,
 } from '../../../../packages/manager/src/state/parts/identity/makers.ts'
 import { rightsOf } from '../../../../packages/manager/src/state/parts/identity/rights.ts'
+import { findTask } from '../../../../packages/manager/src/state/parts/task-list.ts'
+import { ownsGrant, ownsService, ownsTask } from '../../../../packages/manager/src/state/zone-contents.ts'
 
 const file = new URL('../../../vectors/cluster/operator-rights.json', import.meta.url)
 const events = decodeEvents(Buffer.from((JSON.parse(readFileSync(file, 'utf8')) as { entry: string }).entry))
@@ -56,6 +61,37 @@ describe('stored rights and makers', () => {
       decideCluster(mixed, planMakerRecord({ by: { kind: 'program', name: 'user' }, ...limit }, 'token', 't1')(mixed))
     expect(record({})).toEqual([])
     expect(() => record({ zone: 'api' })).toThrowCode('MANAGER_TOO_OLD')
+  })
+})
+
+describe('stored owners and limits of release 0.6', () => {
+  const { entry } = JSON.parse(readFileSync(new URL('zone-owners.json', file), 'utf8')) as { entry: string }
+  const written = decodeEvents(Buffer.from(entry))
+  const state = [...snapshotEventsOf(written.reduce(evolveCluster, emptyCluster))].reduce(evolveCluster, emptyCluster)
+
+  it('stay in a snapshot, and hold without the worker', () => {
+    const owners = ['api', 'pay'].map((zone) => [
+      ownsTask({ state, zone }, findTask(state.tasks, 't1')!),
+      ownsService({ state, zone }, 'db'),
+      ownsService({ state, zone }, 'gone'),
+      ownsGrant({ state, zone }, { service: 'db', zone: 'pay' }),
+    ])
+    expect(owners).toEqual([
+      [true, true, true, false],
+      [false, false, false, true],
+    ])
+    expect(rightsOfRule(lookUpEntry(state.joinRules.rules, 'deploy')!)).toEqual({ zone: 'api', ownZoneOnly: true })
+    expect(rightsOf(state.rights, JOB)).toEqual({ readOnly: true, publishOnly: true })
+    expect([{ names: ['lead'] }, { rules: ['deploy'] }].map((maker) => listMadeBy(state, maker, 0).nodes)).toEqual([
+      ['n1'],
+      ['n1'],
+    ])
+    expect([...listAuditRecords(state.audit)]).toMatchObject([{ zone: 'api', by: { run: '88' } }])
+  })
+
+  it('need a new generation only for the two limits', () => {
+    const newer = written.filter((event) => requiredGenerationOf(event) > 5)
+    expect(newer.map(({ part }) => part)).toEqual(['rights', 'rights', 'joinRules'])
   })
 })
 

@@ -102,10 +102,12 @@ function isLostWithTasks({ presence, store }: OperationContext, nodeId: string, 
 /** Lists the warnings that follow from the cluster's state. `status` and the metrics both show them. */
 export function listStateWarnings(
   context: OperationContext,
-  nodes: readonly NodeRecord[],
+  members: readonly NodeRecord[],
   now: number,
 ): readonly Warning[] {
   const state = context.store.state()
+  const { sees = () => true } = context.store.caller
+  const nodes = members.filter(({ nodeId }) => sees('node', nodeId))
   const { lifetimeMs } = requireFoundedAuthority(state)
   const root = currentRootCertificate(state)
   const renewalLifetimeOf = ({ nodeId, removeAfterMs }: NodeRecord): number | null => {
@@ -121,7 +123,9 @@ export function listStateWarnings(
       return isLate ? [{ nodeId, notAfter }] : []
     })
     .sort((a, b) => a.notAfter - b.notAfter)
-  const undecided = listAllWaitingNodes(context).filter(({ approvedUntil }) => approvedUntil === null)
+  const undecided = listAllWaitingNodes(context).filter(
+    ({ id, approvedUntil }) => approvedUntil === null && sees('node', id),
+  )
   const [duplicated, late] = [true, false].map((wanted) =>
     undecided.flatMap(({ id, reason }) => ((reason === 'duplicated') === wanted ? [id] : [])),
   )
@@ -141,14 +145,24 @@ export function listStateWarnings(
       'nodes-lost',
       nodes.flatMap(({ nodeId }) => (isLostWithTasks(context, nodeId, now) ? nodeId : [])),
     ),
-    ...warnOfExpiries('secrets-ending', listSecretExpiries(state), now),
-    ...warnOfExpiries('tokens-ending', listTokenExpiries(state, now), now),
+    ...warnOfExpiries(
+      'secrets-ending',
+      listSecretExpiries(state).filter(({ name }) => sees('secret', name)),
+      now,
+    ),
+    ...warnOfExpiries(
+      'tokens-ending',
+      listTokenExpiries(state, now).filter(({ name }) => sees('token', name)),
+      now,
+    ),
     ...(state.storedBytes < MAX_STORED_BYTES * STORAGE_WARNING_FRACTION
       ? []
       : [{ kind: 'storage-low', count: 1, some: [] } as const]),
     ...createWarningIfAny(
       'join-rules-open',
-      [...valuesOfMap(state.joinRules.rules)].filter(admitsJobsOfStrangers).map(({ name }) => name),
+      [...valuesOfMap(state.joinRules.rules)]
+        .filter(admitsJobsOfStrangers)
+        .flatMap(({ name }) => (sees('join-rule', name) ? name : [])),
     ),
     ...createWarningIfAny(
       'audit-paused',
@@ -157,9 +171,14 @@ export function listStateWarnings(
     ...createWarningIfAny('nodes-waiting', late ?? []),
     ...createWarningIfAny(
       'secrets-rotating',
-      listSecrets(state.secrets).flatMap(({ id, name }) => (isSecretRotating(state.secrets, id) ? [name] : [])),
+      listSecrets(state.secrets).flatMap(({ id, name }) =>
+        isSecretRotating(state.secrets, id) && sees('secret', id) ? [name] : [],
+      ),
     ),
-    ...createWarningIfAny('secrets-unused', findUnusedSecrets(state)),
+    ...createWarningIfAny(
+      'secrets-unused',
+      findUnusedSecrets(state).filter((name) => sees('secret', name)),
+    ),
   ]
 }
 

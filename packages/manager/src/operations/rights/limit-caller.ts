@@ -4,12 +4,16 @@ import {
   findBlastRadius,
   type OperatorRights,
   readPublication,
+  readStatus,
   readTaskCa,
   storePublication,
 } from '@leastwise/contract'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { hasAllRights } from '../../state/parts/identity/rights.ts'
 import type { Caller } from '../caller-check.ts'
+import { OWN_ZONE_ANSWERS } from './own-zone-answers.ts'
+import { refuseHiddenItems } from './own-zone-requests.ts'
+import { createAnswerFilter } from './show-answers.ts'
 import { staysInZone } from './zone-commands.ts'
 import { addZone, findWayOut } from './zone-requests.ts'
 
@@ -28,13 +32,23 @@ export function limitCaller(caller: Caller, rights: OperatorRights, readState: (
   return {
     ...caller,
     ...(zone === undefined ? {} : { zone }),
+    ...createAnswerFilter(rights, readState),
     mayPublish: publishOnly,
     admit(operation, input) {
       if (publishOnly) {
         if (operation === readPublication || operation === storePublication) return
+        // A client asks for the short status when it connects.
+        if (operation === readStatus && !('cluster' in input)) return
         throw refusal(`call ${operation.path}`)
       }
       const state = readState()
+      if (rights.ownZoneOnly === true && zone !== undefined) {
+        const [view, shape] = [{ state, zone }, OWN_ZONE_ANSWERS[operation.path]]
+        if (shape === undefined) throw refusal(`call ${operation.path}, which is about all zones`)
+        refuseHiddenItems(view, operation, input)
+        if (operation.form === 'list')
+          Object.assign(input, { isShown: (item: never) => shape(item, view) !== undefined })
+      }
       if (wouldWrite(state, operation, input))
         throw refusal(`change the cluster, as this call of ${operation.path} would`)
       if (operation.needs === 'read') return

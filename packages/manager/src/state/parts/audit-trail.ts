@@ -47,9 +47,11 @@ export const AUDIT_GENERATION = 5
 
 // Limit (Audit trail): records that are kept | $ | the oldest 250 are forgotten
 export const MAX_AUDIT_RECORDS = 100_000
-// Limit (Audit trail): JSON of all kept records | $ characters | the oldest 250 are forgotten
+// Limit (Audit trail): JSON of all kept records | $ characters | the oldest ones are forgotten
 const MAX_AUDIT_CHARS = 64_000_000
 const RECORDS_PER_PAGE = 250
+/** Large records close a page early. Otherwise the records after the last page could exceed the limit by far. */
+const CHARS_PER_PAGE = 500_000
 /** UTF-8 has at most this many bytes for one unit of a string's length. */
 const MAX_BYTES_PER_CHAR = 3
 
@@ -107,7 +109,7 @@ function closePage({ first, next, before, pages: closed, lines }: AuditTrail): A
   let trail: AuditTrail = { first, next, before, pages, lines: [] }
   let chars = pages.reduce((sum, page) => sum + page.chars, 0)
   for (const page of closed) {
-    if (next - trail.first <= MAX_AUDIT_RECORDS && chars <= MAX_AUDIT_CHARS) break
+    if (next - trail.first <= MAX_AUDIT_RECORDS && chars + CHARS_PER_PAGE <= MAX_AUDIT_CHARS) break
     trail = { ...trail, first: trail.first + page.count, before: page.hash, pages: trail.pages.slice(1) }
     chars -= page.chars
   }
@@ -154,6 +156,16 @@ export function* listNumberedAuditRecords(
 export const oldestAuditNumberOf = (trail: AuditTrail): number =>
   listNumberedAuditRecords(trail, {}).next().value?.number ?? trail.first
 
+const firstTimeByPage = new WeakMap<AuditPage, number>()
+
+/** Returns the time of the oldest kept record if records were dropped, and otherwise null. */
+export function findStartOfShortenedTrail({ first, pages: [page] }: AuditTrail): number | null {
+  if (first === 1 || page === undefined) return null
+  const at = firstTimeByPage.get(page) ?? (JSON.parse(readPage(page)[0] ?? '') as AuditRecord).at
+  firstTimeByPage.set(page, at)
+  return at
+}
+
 /** The record of a restore gets the time as its number, which is above all lost numbers. */
 function buildRestoreRecord(trail: AuditTrail, now: number): AuditCommand {
   const number = Math.max(Math.floor(now), EARLIEST_PLAUSIBLE_TIME, newestAuditNumberOf(trail) + 1)
@@ -173,7 +185,9 @@ export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
     if (event.type === 'audit-kept') return event.trail
     const lines = [...trail.lines, JSON.stringify({ number: trail.next, ...event.record })]
     const longer = { ...trail, next: trail.next + 1, lines }
-    return lines.length < RECORDS_PER_PAGE ? longer : closePage(longer)
+    const hasRoom =
+      lines.length < RECORDS_PER_PAGE && lines.reduce((sum, line) => sum + line.length, 0) < CHARS_PER_PAGE
+    return hasRoom ? longer : closePage(longer)
   },
 
   history: (trail) => (trail.next === 1 ? [] : [{ type: 'audit-kept', trail }]),

@@ -1,0 +1,89 @@
+import { inspectSecret } from '@leastwise/secrets'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import { granteesOf } from '../../state/parts/grant-book.ts'
+import { findService } from '../../state/parts/service-list.ts'
+import { findTask } from '../../state/parts/task-list.ts'
+import { ownsNode, ownsService, type ZoneView } from '../../state/zone-contents.ts'
+import { createValueIndex } from './known-values.ts'
+
+type Item = Readonly<Record<string, unknown>>
+
+/** The fields whose content a user, a task or a node has chosen freely. Names and ids stay, because calls need them. */
+const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(
+  'audiences claims command host identity image key labels message nodeLabels reason runs spec subject text'.split(' '),
+)
+
+/** The index of each manager, by the function that reads its state. Only a limited caller creates one. */
+const indexes = new WeakMap<() => ClusterState, ReturnType<typeof createValueIndex>>()
+
+/** Whether the workers of the zone get the secret. */
+function reachesZone(view: ZoneView, secretId: string): boolean {
+  const { secrets, grants } = view.state
+  const { zones, users = [] } = inspectSecret(secrets, secretId) ?? {}
+  return (
+    String(zones) === view.zone ||
+    users.some(({ nodeId }) => ownsNode(view, nodeId)) ||
+    granteesOf(grants, secretId).some(({ zone, nodeId = '' }) => zone === view.zone || ownsNode(view, nodeId))
+  )
+}
+
+/** Whether the operator of the zone may have chosen the texts of an item. */
+function isWrittenInZone(view: ZoneView, { id, name, nodeId, service, taskId, zone, zones }: Item): boolean {
+  const { services, tasks } = view.state
+  const serviceName = service ?? (id === undefined ? name : undefined)
+  return (
+    [zone, String(zones)].includes(view.zone) ||
+    (typeof nodeId === 'string' && ownsNode(view, nodeId)) ||
+    [id, taskId].some((one) => typeof one === 'string' && findTask(tasks, one)?.ownerZone === view.zone) ||
+    (typeof serviceName === 'string' && findService(services, serviceName) !== null && ownsService(view, serviceName))
+  )
+}
+
+/**
+ * Masks the values of secrets in an answer. Returns the same object if it has none.
+ *
+ * What a zone has written is masked only with the values that this zone gets. A mask would otherwise confirm a guess of
+ * another zone's value.
+ *
+ * @param zone - The caller's zone.
+ * @param isOwn - Set if the whole answer is about that zone.
+ */
+export function maskAnswer(
+  readState: () => ClusterState,
+  zone: string | undefined,
+  answer: unknown,
+  isOwn: boolean,
+): unknown {
+  const state = readState()
+  const index = indexes.get(readState) ?? createValueIndex()
+  indexes.set(readState, index)
+  const view = zone === undefined ? null : { state, zone }
+  const around: Item[] = []
+  const isChosen = (secretId: string): boolean =>
+    view === null || !(isOwn || around.some((item) => isWrittenInZone(view, item))) || reachesZone(view, secretId)
+  const maskText = (text: string): string => index(state.secrets)(text, isChosen)
+
+  const visit = (value: unknown, isFree: boolean): unknown => {
+    if (typeof value !== 'object' || value === null) {
+      if (!isFree) return value
+      const masked = maskText(String(value))
+      return masked === String(value) ? value : masked
+    }
+    if (Array.isArray(value)) {
+      const items = value.map((one) => visit(one, isFree))
+      return items.every((one, at) => one === value[at]) ? value : items
+    }
+    // A stranger chooses the text of a refused join.
+    if (!isFree && (value as Item)['event'] === 'join-refused') return value
+    if (!isFree) around.push(value as Item)
+    const before = Object.entries(value)
+    const after = before.map(
+      ([name, one]) => [isFree ? maskText(name) : name, visit(one, isFree || FREE_TEXT_FIELDS.has(name))] as const,
+    )
+    if (!isFree) around.pop()
+    return after.every(([name, one], at) => name === before[at]?.[0] && one === before[at][1])
+      ? value
+      : Object.fromEntries(after)
+  }
+  return visit(answer, false)
+}

@@ -1,0 +1,66 @@
+import {
+  type AnyOperation,
+  awaitService,
+  ClusterError,
+  errorCodeOf,
+  type ListPage,
+  type OperatorRights,
+  readMetrics,
+  readStatus,
+  signAudit,
+  signReceipts,
+} from '@leastwise/contract'
+import type { ClusterState } from '../../state/cluster-state.ts'
+import type { Caller } from '../caller-check.ts'
+import { maskAnswer } from './mask-answers.ts'
+import { OWN_ZONE_ANSWERS } from './own-zone-answers.ts'
+import { each, type Shape } from './shapes.ts'
+import { hideOtherZones, sees } from './zone-sight.ts'
+
+/** A mask would break the signature of an export. The metrics have only names and numbers. */
+const UNMASKED: ReadonlySet<unknown> = new Set([readMetrics, signAudit, signReceipts])
+
+/** Returns the texts of a request, without the values of secrets. */
+const listGivenWords = (input: object): string =>
+  JSON.stringify(Object.values(input).filter((value) => typeof value === 'string' || Array.isArray(value)))
+
+/** Returns the functions through which a limited caller gets each answer and each error. */
+export function createAnswerFilter(
+  { zone, ownZoneOnly, publishOnly }: OperatorRights,
+  readState: () => ClusterState,
+): Pick<Caller, 'sees' | 'show' | 'showError'> {
+  const hidesOthers = ownZoneOnly === true && zone !== undefined
+  const narrow = ({ form, path }: AnyOperation, answer: unknown): unknown => {
+    if (publishOnly === true && path === readStatus.path) return { ...(answer as object), conditions: undefined }
+    if (!hidesOthers) return answer
+    const [view, shape = () => undefined] = [
+      { state: readState(), zone },
+      OWN_ZONE_ANSWERS[path] as Shape<unknown> | undefined,
+    ]
+    if (form === 'list') {
+      if (Array.isArray(answer)) return each(shape)(answer, view)
+      const { items, next } = answer as ListPage<unknown>
+      return { items: each(shape)(items, view), next }
+    }
+    const shown = shape(answer, view)
+    if (shown !== undefined || (form === 'stream' && path !== awaitService.path)) return shown
+    throw new ClusterError('NOT_FOUND', 'the item was removed during the call; look at its list')
+  }
+  return {
+    ...(hidesOthers && { sees: (kind, id) => sees({ state: readState(), zone }, kind, id) }),
+    show: (operation, answer) => {
+      const shown = narrow(operation, answer)
+      return UNMASKED.has(operation) ? shown : maskAnswer(readState, zone, shown, operation.needs === 'zone')
+    },
+    showError: (operation, input, error) => {
+      const code = errorCodeOf(error)
+      if (code === null || !(error instanceof Error)) return error
+      let { message } = error
+      // Only this error quotes a task.
+      if (operation === awaitService && code === 'SERVICE_UPDATE_STOPPED')
+        ({ message } = maskAnswer(readState, zone, { ...input, message }, false) as Error)
+      if (hidesOthers) message = hideOtherZones({ state: readState(), zone }, message, listGivenWords(input))
+      return message === error.message ? error : (Reflect.construct(error.constructor, [code, message]) as Error)
+    },
+  }
+}

@@ -1,0 +1,72 @@
+import { secretCatalogue } from '@leastwise/secrets'
+import { describe, expect, it } from 'vitest'
+import { createValueIndex } from '../../../../packages/manager/src/operations/rights/known-values.ts'
+
+function openIndex() {
+  const index = createValueIndex()
+  let state = secretCatalogue.initial
+  const apply = (command: Parameters<typeof secretCatalogue.decide>[1]): void => {
+    state = secretCatalogue.decide(state, command).reduce(secretCatalogue.evolve, state)
+  }
+  const create = (id: string, value: string | Buffer): void =>
+    apply({ type: 'create', id, name: id, value: Buffer.from(value), labels: {}, now: 0 })
+  return { apply, create, mask: (text: string, isChosen = (_id: string) => true) => index(state)(text, isChosen) }
+}
+
+const VALUE = 'p@ss "wörd"/?>>~4471'
+
+describe('the mask of known values', () => {
+  it.each([
+    ['as it is', VALUE],
+    ['in JSON', JSON.stringify(VALUE).slice(1, -1)],
+    ['in a URL', encodeURIComponent(VALUE)],
+    ['in hexadecimal', Buffer.from(VALUE).toString('hex')],
+  ])('hides a value %s, without the line end of its file', (_, form) => {
+    const { create, mask } = openIndex()
+    create('db', `${VALUE}\r\n`)
+    expect(mask(`<${form}> and <${form}>`)).toBe('<***> and <***>')
+  })
+
+  it.each(['base64', 'base64url'] as const)('hides a value at each offset of a text in %s', (encoding) => {
+    const { create, mask } = openIndex()
+    create('db', VALUE)
+    for (const user of ['', 'a:', 'ab:', 'abc:'])
+      expect(mask(Buffer.from(user + VALUE).toString(encoding))).toMatch(/^[\w+/-]{0,6}\*\*\*.?=*$/)
+  })
+
+  it('hides binary values, long values, and values that overlap', () => {
+    const { create, mask } = openIndex()
+    const [binary, long] = [Buffer.from('ff00fe01fd02fc03fb04fa05', 'hex'), 'line of a key\n'.repeat(500).trim()]
+    create('binary', binary)
+    create('long', long)
+    create('left', 'abcdefghij')
+    create('right', 'ghijklmnop')
+    expect(mask(`${binary.toString('base64')} ${long} abcdefghijklmnop.`)).toBe('*** *** ***.')
+  })
+
+  it('leaves short values, similar texts, and the secrets that are not chosen', () => {
+    const { create, mask } = openIndex()
+    create('port', '8080')
+    create('db', 'quince-4471')
+    create('other', 'walnut-9920')
+    expect(mask('8080 quince-4472 quince-4471 walnut-9920', (id) => id === 'db')).toBe(
+      '8080 quince-4472 *** walnut-9920',
+    )
+  })
+
+  it('follows updates and removals, and hides a former value while it is kept', () => {
+    const { apply, create, mask } = openIndex()
+    create('db', 'first-value')
+    expect(mask('first-value second-value')).toBe('*** second-value')
+    apply({ type: 'update', id: 'db', value: Buffer.from('second-value'), keep: 1, now: 1 })
+    expect(mask('first-value second-value')).toBe('*** ***')
+    apply({ type: 'remove', id: 'db' })
+    expect(mask('first-value second-value')).toBe('first-value second-value')
+  })
+
+  it('hides a whole text that many values with the same start would make slow', () => {
+    const { create, mask } = openIndex()
+    for (let length = 8; length < 200; length += 1) create(`s${length}`, `${'a'.repeat(length)}b`)
+    expect(mask('a'.repeat(60_000))).toBe('***')
+  })
+})
