@@ -146,6 +146,19 @@ describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => 
     await opening
   })
 
+  it('a node that has joined before opens without its engine, and runs a waiting container when the engine answers', async () => {
+    const { manager, open, engine, run } = await startCluster()
+    await (await open('node')).close()
+    await engine.goAway()
+    const { id } = await open('node')
+    await until('the condition', async () => (await manager.status()).conditions?.[0]?.kind === 'engine-unreachable')
+    const task = await manager.tasks.create({ nodeId: id, image: IMAGE, stopGraceMs: 0 })
+    await until('the task waits', () => manager.tasks.inspect(task.id).state === 'preparing')
+    await engine.listen()
+    await engine.containerOf(task.id)
+    await run(id)
+  })
+
   it("a killed worker's containers are removed, and the next worker to start removes any remaining containers and secret files", async () => {
     await using sandbox = new Sandbox()
     const { manager, engine, optionsOf, run, open } = await startCluster()

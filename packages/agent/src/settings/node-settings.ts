@@ -107,7 +107,7 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly observer?: NodeObserver
   readonly onNetworkKeys?: AgentOptions['onNetworkKeys']
   readonly signal: AbortSignal
-  /** Whether the start waits for the container engine. By default it does so if the node has joined before. */
+  /** Whether the start waits for the container engine. By default a node that has joined before goes on without it. */
   readonly waitsForEngine?: boolean
   /** Called after `signal` has aborted. If it returns true, the node leaves the cluster after its tasks have ended. */
   readonly leaves?: () => boolean

@@ -43,7 +43,8 @@ export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol.for('leastwis
  * - **A pull** fails after two minutes without progress. Other tasks start meanwhile.
  * - **While the engine is unreachable,** new tasks are rejected and output is lost. A task fails if its container ended
  *   during the outage, or if the engine stops it. A single task also fails if the outage lasts one minute.
- * - **At its start,** a node that has joined before waits up to five minutes for the engine.
+ * - **At its start,** a node that has joined before waits ten seconds for the engine. It then opens, and runs
+ *   containers when the engine answers.
  * - **A worker in a container** needs `--secrets DIR` with a tmpfs that has the same path on the engine's machine.
  *
  * @example

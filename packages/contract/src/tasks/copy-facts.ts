@@ -10,6 +10,8 @@ export interface CopyFacts {
   readonly fallback?: number
   /** True if an earlier revision has pulled the same tag. The engine's stored image of that tag must then not run. */
   readonly mustPull?: true
+  /** With `mustPull`, the digest that runs if the tag cannot be pulled. Absent for a restart, which asks for the pull. */
+  readonly formerDigest?: string
 }
 
 /** @throws ClusterError `TASK_INVALID` if the label is not JSON. */
@@ -20,10 +22,11 @@ export function copyFactsOf({ container }: Task): CopyFacts {
   } catch {
     throw new ClusterError('TASK_INVALID', `the label ${COPY_FACTS_LABEL} of the task is not JSON; update the manager`)
   }
-  const { volumeIds, fallback, mustPull } = given
+  const { volumeIds, fallback, mustPull, formerDigest } = given
   return {
     ...(Array.isArray(volumeIds) ? { volumeIds: volumeIds.map(String) } : {}),
     ...(typeof fallback === 'number' ? { fallback } : {}),
     ...(mustPull === true ? { mustPull } : {}),
+    ...(typeof formerDigest === 'string' && /^sha256:[\da-f]{64}$/.test(formerDigest) ? { formerDigest } : {}),
   }
 }

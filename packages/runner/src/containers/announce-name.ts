@@ -1,14 +1,18 @@
 import type { Clock } from '@leastwise/base'
-import { type EngineApi, engineRefusedError, getNestedField, isSuccessStatus } from './engine-api.ts'
+import { ClusterError } from '@leastwise/contract'
+import { type EngineApi, engineRefusedError, isSuccessStatus } from './engine-api.ts'
+import { createAddressHolder, type HoldAddressesOptions, readAddress } from './hold-addresses.ts'
 
 const RETRY_PAUSE_MS = 1000
+/** A container that ends during a reconnection frees a lower address. The next reconnection corrects that. */
+const MAX_RECONNECTIONS = 3
 
-interface AnnounceNameOptions {
-  readonly api: EngineApi
+export interface AnnounceNameOptions extends HoldAddressesOptions {
   /** The name of the container. */
   readonly name: string
-  readonly network: string
   readonly hostName: string
+  /** Runs the work while the worker connects no other container. */
+  readonly alone: (work: () => Promise<void>) => Promise<void>
   readonly onFailure: (error: unknown) => void
   readonly clock: Clock
   /** Aborts when the container has ended. */
@@ -19,7 +23,9 @@ interface AnnounceNameOptions {
 export const canReconnect = async (api: EngineApi, network: string, signal: AbortSignal): Promise<boolean> =>
   isSuccessStatus((await api.call({ method: 'GET', path: `/networks/${encodeURIComponent(network)}`, signal })).status)
 
-async function reconnect({ api, name, network, hostName, signal }: AnnounceNameOptions): Promise<void> {
+/** Connects a container again under the name. With the same address, its open connections survive. */
+async function reconnect(options: AnnounceNameOptions, address: string): Promise<void> {
+  const { api, name, network, hostName, signal } = options
   const send = async (action: string, more: object = {}) =>
     await api.call({
       method: 'POST',
@@ -27,15 +33,22 @@ async function reconnect({ api, name, network, hostName, signal }: AnnounceNameO
       body: { Container: name, ...more },
       signal,
     })
-  const { body } = await api.call({ method: 'GET', path: `/containers/${name}/json`, signal })
-  const address = getNestedField(body, 'NetworkSettings', 'Networks', network, 'IPAddress')
-  await send('disconnect')
-  // With the same address, open connections survive. The engine takes a wish only on a network with a given subnet.
-  // Otherwise it gives the lowest free address, which is usually the same.
-  const named = { Aliases: [hostName] }
-  const wished = await send('connect', { EndpointConfig: { ...named, IPAMConfig: { IPv4Address: address } } })
-  const answer = isSuccessStatus(wished.status) ? wished : await send('connect', { EndpointConfig: named })
-  if (!isSuccessStatus(answer.status)) throw engineRefusedError('give the container the name of its service', answer)
+  await using holder = createAddressHolder(options)
+  for (let count = 0; count < MAX_RECONNECTIONS; count += 1) {
+    await holder.holdBelow(address)
+    await send('disconnect')
+    const named = { Aliases: [hostName] }
+    const wished = await send('connect', { EndpointConfig: { ...named, IPAMConfig: { IPv4Address: address } } })
+    const answer = isSuccessStatus(wished.status) ? wished : await send('connect', { EndpointConfig: named })
+    if (!isSuccessStatus(answer.status)) throw engineRefusedError('give the container the name of its service', answer)
+    if ((await readAddress(options, name)) === address) return
+  }
+  options.onFailure(
+    new ClusterError(
+      'CONTAINER_REFUSED',
+      `a copy of ${hostName} has got another address with its name, so its open connections hang; create the network ${network} with --subnet`,
+    ),
+  )
 }
 
 /**
@@ -44,9 +57,12 @@ async function reconnect({ api, name, network, hostName, signal }: AnnounceNameO
  */
 export async function announceName(options: AnnounceNameOptions): Promise<void> {
   const { clock, signal, onFailure } = options
+  let address: string | undefined
   for (let isFirst = true; ; isFirst = false) {
     try {
-      await reconnect(options)
+      await options.alone(async () => {
+        await reconnect(options, (address ??= await readAddress(options, options.name)))
+      })
       return
     } catch (error) {
       signal.throwIfAborted()

@@ -7,7 +7,7 @@ import { type EngineApi, engineRefusedError, getNestedField, isSuccessStatus, ST
  * The cleanup container has the name and the labels of a task with this id. So it is removed like one. No real task id
  * starts with a dot.
  */
-const CLEANUP_TASK_ID = '.cleanup'
+export const CLEANUP_TASK_ID = '.cleanup'
 
 /**
  * Returns the id of the container in which this process runs. The engine mounts `/etc/hostname` from a path with that

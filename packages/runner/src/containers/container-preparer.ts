@@ -2,10 +2,16 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { DeliveryMount, RegistryLogin } from '@leastwise/agent'
 import type { Clock } from '@leastwise/base'
-import { type AnnounceNodeEvent, ClusterError, copyFactsOf, toPublicError, warnOnce } from '@leastwise/contract'
+import {
+  type AnnounceNodeEvent,
+  ClusterError,
+  type CopyFacts,
+  copyFactsOf,
+  toPublicError,
+  warnOnce,
+} from '@leastwise/contract'
 import type { Task } from '@leastwise/swarm'
-import { parseImage } from '@leastwise/trust'
-import { announceName, canReconnect } from './announce-name.ts'
+import { type ImageReference, parseImage } from '@leastwise/trust'
 import { bindCoveredPaths } from './bind-covered-paths.ts'
 import { createSuccessorCheck } from './check-successor.ts'
 import {
@@ -21,10 +27,11 @@ import { createVolumeReservations, grantVolumes, type ServiceVolume } from './co
 import type { EngineApi } from './engine-api.ts'
 import type { EngineWatch } from './engine-watch.ts'
 import { listCoveredPaths, listReplacedRescueVolumes, listRescueVolumes } from './image-volumes.ts'
-import { type PulledImage, pullImage, withDefaultPortOf } from './pull-image.ts'
+import { type PulledImage, type PullOptions, pullImage, withDefaultPortOf } from './pull-image.ts'
 import type { ContainerRemover } from './remove-containers.ts'
 import { type RunningContainer, runContainer } from './run-container.ts'
 import { createEndpointGrants } from './service-endpoints.ts'
+import { createServiceNames } from './service-names.ts'
 import { createTrialContainers } from './trial-container.ts'
 import { checkNoDataIsLeft, ensureVolumes } from './volume-identities.ts'
 
@@ -76,6 +83,24 @@ interface ContainerPreparerParts {
   readonly closed: AbortSignal
 }
 
+/** Pulls an image. If a tag cannot be pulled, the facts of a copy say what runs instead. */
+async function pullForTask(wanted: ImageReference, facts: CopyFacts, options: PullOptions): Promise<PulledImage> {
+  if (facts.mustPull !== true) return await pullImage(wanted, options)
+  const refuse = (error: unknown): never => {
+    throw error
+  }
+  return await pullImage(wanted, { ...options, onStale: refuse }).catch(async (error: unknown) => {
+    const sha256 = facts.formerDigest?.slice('sha256:'.length)
+    const isUnavailable = error instanceof ClusterError && error.code === 'IMAGE_UNAVAILABLE'
+    if (!isUnavailable || sha256 === undefined || wanted.sha256 !== null) throw error
+    const former = await pullImage({ ...wanted, tag: null, sha256 }, options).catch(() => refuse(error))
+    options.onStale(
+      new ClusterError('IMAGE_UNAVAILABLE', `the service keeps its former digest, because ${error.message}`),
+    )
+    return former
+  })
+}
+
 function withRescueVolumes(volumes: readonly ServiceVolume[], image: PulledImage): readonly ServiceVolume[] {
   const rescued = listRescueVolumes(volumes, image.volumes)
   for (const { service, name, path } of rescued)
@@ -91,6 +116,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
   const grantEndpoints = createEndpointGrants(settings)
   const reserveVolumes = createVolumeReservations(api, CONTAINER_OWNER_LABELS.run)
   const createTrial = createTrialContainers(api, parts)
+  const names = createServiceNames(api, settings.network)
   const successors = createSuccessorCheck(api, createTrial)
 
   return async (task, { image: reference, isImageOfService, claimVolumes }, signal) => {
@@ -108,18 +134,22 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
     }
     const login = async (): Promise<RegistryLogin | undefined> => await parts.loginFor(reference)
     const pulledName = withDefaultPortOf(task.container.image, wanted.name)
-    const onStale = (error: ClusterError): void => {
-      if (facts.mustPull === true) throw error
-      warn(error)
-    }
-    const image = await pullImage({ ...wanted, name: pulledName }, { api, login, onStale, clock, signal })
+    // A copy names an image that was built on this machine by its id, which counts only beside a tag.
+    const tag = wanted.tag ?? (task.slot > 0 && reference === task.container.image ? 'latest' : null)
+    const image = await pullForTask({ ...wanted, name: pulledName, tag }, facts, {
+      api,
+      login,
+      onStale: warn,
+      clock,
+      signal,
+    })
     if (task.desiredState === 'ready') await successors.check(task, image, kept, signal)
 
     const start: PreparedContainer['start'] = async () => {
       const name = containerNameOf(taskId, owner.run)
       const check = settings.noHealthCheck.includes(task.serviceName) ? null : image.healthCheck
       const [{ hostName }, { network }] = [endpoints, settings]
-      const isNameDelayed = hostName !== null && check !== null && (await canReconnect(api, network, signal))
+      const isNameDelayed = hostName !== null && check !== null && (await names.isDelayed(hostName, signal))
       await checkNoDataIsLeft(api, listReplacedRescueVolumes(kept, image.volumes), signal)
       const volumes = withRescueVolumes(kept, image)
       const reservation = await reserveVolumes(volumes, signal)
@@ -159,6 +189,7 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
         },
         // A copy with a volume can start nowhere else, so giving it up would gain nothing.
         outlastsEngine: kept.length > 0 ? 'always' : task.slot > 0 ? 'if-seen' : 'never',
+        whileConnected: names.whileConnected,
         onEngineLost: warn,
         clock,
         signal,
@@ -166,12 +197,22 @@ export function createContainerPreparer(parts: ContainerPreparerParts): PrepareC
       })
       if (task.slot === 0) return running
       successors.started(task, image)
-      const announceTo = async (ended: AbortSignal): Promise<void> => {
-        if (isNameDelayed) await announceName({ api, name, network, hostName, onFailure: warn, clock, signal: ended })
-      }
+      const ended = new AbortController()
+      void running.exited.then(() => {
+        ended.abort()
+      })
+      const onHealthy = names.follow({
+        name,
+        hostName: hostName ?? '',
+        isNameDelayed,
+        createPlaceholder: async (number) => await createTrial(`${taskId}.${number}`, image.nameInEngine, [], network),
+        onFailure: warn,
+        clock,
+        signal: ended.signal,
+      })
       const imageCommand = [...image.entryPoint, ...image.command]
       const hasOwnCommand = !isDeepStrictEqual(containerCommandOf(task, image).words, imageCommand)
-      const ready = engine.watchCopy(task, { name, check, hasOwnCommand, exited: running.exited }, announceTo)
+      const ready = engine.watchCopy(task, { name, check, hasOwnCommand, exited: running.exited }, onHealthy)
       return { ...running, ready }
     }
     return { image: image.reference, mount, start }

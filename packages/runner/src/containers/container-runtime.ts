@@ -1,26 +1,16 @@
 import { type ContainerOptions, type DeliveryMount, type EngineReporter, type RegistryLogin } from '@leastwise/agent'
-import type { Clock } from '@leastwise/base'
-import {
-  type AnnounceNodeEvent,
-  createSharedAbortController,
-  errorCodeOf,
-  toPublicError,
-  warnOnce,
-} from '@leastwise/contract'
+import { awaitUnlessAborted, type Clock, createDeadline } from '@leastwise/base'
+import { type AnnounceNodeEvent, createSharedAbortController } from '@leastwise/contract'
 import { parseImage } from '@leastwise/trust'
+import { ENGINE_WAIT_MS, type IfEngineIsAway, listAtStart, listWhenEngineAnswers } from './await-engine.ts'
 import { openContainerFileMounts } from './container-files.ts'
 import { parseContainerOptions } from './container-options.ts'
 import { createContainerPreparer, type PrepareContainerTask } from './container-preparer.ts'
-import { createEngineApi, type EngineApi } from './engine-api.ts'
+import { createEngineApi, engineUnreachableError } from './engine-api.ts'
 import { watchEngine } from './engine-watch.ts'
 import { guardAgainstLeftovers } from './leftover-containers.ts'
 import { checkRegistryLogins, findRegistryLogin } from './registry-logins.ts'
-import {
-  createContainerRemover,
-  createOwnerLabels,
-  listWorkerContainers,
-  type WorkerContainer,
-} from './remove-containers.ts'
+import { createContainerRemover, createOwnerLabels, listWorkerContainers } from './remove-containers.ts'
 
 /** Runs the containers of one node. */
 export interface ContainerRuntime {
@@ -40,34 +30,14 @@ export type OpenContainerRuntime = (nodeId: string, mount: DeliveryMount) => Pro
 export interface ContainerEngineDependencies {
   readonly announce: AnnounceNodeEvent
   readonly clock: Clock
-  /** Whether to wait for an engine that does not run yet. By default the start fails at once. */
-  readonly waitsForEngine?: boolean
+  /** The default is `fail`. */
+  readonly ifEngineIsAway?: IfEngineIsAway
   /** Cancels the start of the node. */
   readonly signal: AbortSignal
 }
 
-// Limit (Secrets and tasks): wait of a starting worker for its container engine | 5 minutes | `CONTAINER_ENGINE_UNREACHABLE`
-const ENGINE_WAIT_MS = 300_000
-const RETRY_PAUSE_MS = 1000
-
-async function listWhenEngineAnswers(
-  api: EngineApi,
-  { waitsForEngine = false, clock, signal }: ContainerEngineDependencies,
-): Promise<readonly WorkerContainer[]> {
-  const endsAt = clock.now() + ENGINE_WAIT_MS
-  for (;;) {
-    try {
-      return await listWorkerContainers(api, signal)
-    } catch (error) {
-      const { message } = toPublicError(error)
-      // A missing right does not come with time.
-      const isAway = errorCodeOf(error) === 'CONTAINER_ENGINE_UNREACHABLE' && !message.includes('EACCES')
-      if (!waitsForEngine || !isAway || clock.now() >= endsAt) throw error
-      warnOnce('LEASTWISE_CONTAINER', `The worker waits for five minutes. CONTAINER_ENGINE_UNREACHABLE: ${message}`)
-    }
-    await clock.sleep(RETRY_PAUSE_MS, { signal })
-  }
-}
+// Limit (Secrets and tasks): wait of a node's start for a late engine, or for containers of a killed worker | 10 seconds | the node opens, and its containers wait
+const OPEN_WAIT_MS = 10_000
 
 /**
  * Validates the container options, and checks that the container engine answers. Call this function before the node
@@ -79,14 +49,14 @@ export async function connectContainerEngine(
   options: ContainerOptions | string,
   dependencies: ContainerEngineDependencies,
 ): Promise<OpenContainerRuntime> {
-  const { announce, clock, signal } = dependencies
+  const { announce, clock, signal, ifEngineIsAway = 'fail' } = dependencies
   const settings = parseContainerOptions(options)
   const { socket, registryAuth } = settings
   const loginFor = async (image: string): Promise<RegistryLogin | undefined> =>
     registryAuth === null ? undefined : await findRegistryLogin(registryAuth, parseImage(image)?.name ?? '')
   if (registryAuth !== null) await checkRegistryLogins(registryAuth)
   const api = createEngineApi(socket, clock)
-  const earlier = await listWhenEngineAnswers(api, dependencies)
+  const earlier = await listAtStart(api, ifEngineIsAway, dependencies)
 
   return async (nodeId, outer) => {
     const files = openContainerFileMounts(outer)
@@ -95,30 +65,41 @@ export async function connectContainerEngine(
     const remover = createContainerRemover(api, { announce, clock, signal: closed.signal })
     // The containers are listed again. The node's previous process may have created containers while this process was
     // waiting for the data directory.
-    const listed = await listWorkerContainers(api, signal).catch(() => earlier)
-    const release = await guardAgainstLeftovers(listed, {
-      api,
-      socket,
-      owner,
-      remover,
-      announce,
-      clock,
-      signal,
-      closed: closed.signal,
-    })
+    let listed = await listWorkerContainers(api, signal).catch(() => earlier)
+    const guard = await guardAgainstLeftovers({ api, socket, owner, remover, announce, clock, closed: closed.signal })
+    const watching = { clock, signal: closed.signal }
+    const engine = watchEngine(api, settings, { ...watching, isDown: listed === null })
+    const cleanUp = async (): Promise<void> => {
+      listed ??= await listWhenEngineAnswers(api, watching)
+      await guard.begin(listed)
+      await engine.refreshVolumes()
+    }
+    const clean = cleanUp()
+    const waitsUntil = clock.now() + ENGINE_WAIT_MS
+    const awaitClean = async (ms: number, given: AbortSignal): Promise<void> => {
+      using patience = createDeadline(given, Math.max(0, ms), clock)
+      await awaitUnlessAborted(clean, patience.signal).catch(() => undefined)
+    }
+    clean.catch(() => undefined)
+    await awaitClean(OPEN_WAIT_MS, signal)
     /** The tasks that may have a container whose removal has not begun. */
     const active = new Set<string>()
-    const engine = watchEngine(api, settings, { clock, signal: closed.signal })
-    await engine.refreshVolumes()
     const parts = { api, settings, owner, remover, engine, active, loginFor, announce, clock }
     const prepare = createContainerPreparer({ ...parts, mount: files.own, closed: closed.signal })
     return {
       mount: files.all,
       engine,
       loginFor,
-      prepare,
+      // A container of the former run may still hold a volume or a port.
+      prepare: async (task, allowed, stop) => {
+        if (listed === null) await awaitClean(waitsUntil - clock.now(), stop)
+        stop.throwIfAborted()
+        if (listed === null) throw engineUnreachableError('since the start of the worker')
+        await awaitUnlessAborted(clean, stop)
+        return await prepare(task, allowed, stop)
+      },
       close: () => {
-        release(active.size > 0 || remover.hasPending())
+        guard.release(active.size > 0 || remover.hasPending())
         closed.abort()
         files.close()
       },

@@ -27,7 +27,7 @@ export interface EngineWatch extends EngineReporter {
       readonly hasOwnCommand: boolean
       readonly exited: Promise<unknown>
     },
-    onHealthy: (ended: AbortSignal) => Promise<void>,
+    onHealthy: () => Promise<void>,
   ) => Promise<void>
 }
 
@@ -39,7 +39,7 @@ const POLL_TIMEOUT_MS = 10_000
 export function watchEngine(
   api: EngineApi,
   { ports, volumes }: Pick<ContainerSettings, 'ports' | 'volumes'>,
-  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  { clock, signal, ...start }: { readonly clock: Clock; readonly signal: AbortSignal; readonly isDown: boolean },
 ): EngineWatch {
   const changed = createNotifier()
   /** The service of each running copy, by the id of its task. */
@@ -48,7 +48,7 @@ export function watchEngine(
   const neverHealthy = new Set<string>()
   /** The services of which a copy has passed its check since this worker has started. */
   const passed = new Set<string>()
-  let isDown = false
+  let { isDown } = start
   let takenPorts: readonly string[] = []
   let volumeIds: readonly string[] = []
   const format = (): string =>
@@ -131,7 +131,7 @@ export function watchEngine(
             if (isHealthy || neverHealthy.has(id)) resolve()
           })
       })
-      await onHealthy(ended.signal).catch(async () => await new Promise(() => undefined))
+      await onHealthy().catch(async () => await new Promise(() => undefined))
     },
   }
 }

@@ -1,8 +1,8 @@
 import type { Clock } from '@leastwise/base'
 import { type AnnounceNodeEvent, toPublicError, warnOnce } from '@leastwise/contract'
-import { startCleanupContainer } from './cleanup-container.ts'
+import { CLEANUP_TASK_ID, startCleanupContainer } from './cleanup-container.ts'
 import { startContainerCleanupProcess } from './cleanup-process.ts'
-import type { ContainerOwner } from './container-config.ts'
+import { type ContainerOwner, containerNameOf } from './container-config.ts'
 import type { EngineApi } from './engine-api.ts'
 import {
   type ContainerRemover,
@@ -10,6 +10,7 @@ import {
   listWorkerContainers,
   type WorkerContainer,
 } from './remove-containers.ts'
+import { stopLeftover } from './stop-leftover.ts'
 import { isWorkerKilled, markWorkerAlive } from './worker-liveness.ts'
 
 // Limit (Secrets and tasks): time until a worker notices the containers of a killed worker on its engine | 30 seconds | `leftover-containers`
@@ -22,28 +23,35 @@ interface LeftoverOptions {
   readonly remover: ContainerRemover
   readonly announce: AnnounceNodeEvent
   readonly clock: Clock
-  /** Cancels the start of the node. */
-  readonly signal: AbortSignal
   /** Aborts when the worker has ended. */
   readonly closed: AbortSignal
 }
 
-/**
- * Removes the containers of the node's earlier runs and of dead workers. Also arranges that this worker's containers
- * are removed if it is killed.
- *
- * @param listed - The containers of all workers on the engine.
- * @returns a function to call when the worker ends. Its argument says whether the worker may still have containers.
- */
-export async function guardAgainstLeftovers(
-  listed: readonly WorkerContainer[],
-  { api, socket, owner, remover, announce, clock, signal, closed }: LeftoverOptions,
-): Promise<(hasLeftovers: boolean) => void> {
+interface LeftoverGuard {
+  /**
+   * Stops and removes the containers of the node's earlier runs and of dead workers. Call it when the engine answers.
+   *
+   * @param listed - The containers of all workers on the engine.
+   */
+  readonly begin: (listed: readonly WorkerContainer[]) => Promise<void>
+  /** Call it when the worker ends. The argument says whether the worker may still have containers. */
+  readonly release: (hasLeftovers: boolean) => void
+}
+
+/** Arranges that this worker's containers are stopped and removed if it is killed. */
+export async function guardAgainstLeftovers(options: LeftoverOptions): Promise<LeftoverGuard> {
+  const { api, socket, owner, remover, announce, clock, closed } = options
+  const stopAndRemove = async (container: WorkerContainer): Promise<void> => {
+    await stopLeftover(containerNameOf(container.task, container.run), { api, clock, signal: closed })
+    await remover.remove(container)
+  }
   const sweep = async (all: readonly WorkerContainer[], isLeftover?: (container: WorkerContainer) => boolean) => {
     const leftovers: WorkerContainer[] = []
     for (const container of all.filter(({ run }) => run !== owner.run))
       if (isLeftover?.(container) === true || (await isWorkerKilled(container))) leftovers.push(container)
-    await Promise.all(leftovers.map(remover.remove))
+    // A cleanup container goes last, because it may be stopping the others.
+    await Promise.all(leftovers.filter(({ task }) => task !== CLEANUP_TASK_ID).map(stopAndRemove))
+    await Promise.all(leftovers.filter(({ task }) => task === CLEANUP_TASK_ID).map(remover.remove))
     if (leftovers.length > 0) announce({ event: 'leftover-containers', count: leftovers.length })
   }
   const keepSweeping = async (): Promise<void> => {
@@ -52,19 +60,24 @@ export async function guardAgainstLeftovers(
       await sweep(await listWorkerContainers(api, closed).catch(() => []))
     }
   }
-  await sweep(listed, (container) => container.node === owner.node || isContainerOrphaned(container, owner))
-  keepSweeping().catch(() => undefined)
   const unmark = await markWorkerAlive(owner)
   const cleanup = startContainerCleanupProcess(socket, owner.run)
-  const mayHaveCleanupContainer = await startCleanupContainer(api, { socket, owner }, signal).catch(
-    (error: unknown) => {
-      const effect = "If this worker's container is killed, its containers run until the next worker starts"
-      warnOnce('LEASTWISE_CONTAINER', `${effect}: ${toPublicError(error).message}`)
-      return true
+  let mayHaveCleanupContainer = false
+  return {
+    begin: async (listed) => {
+      await sweep(listed, (container) => container.node === owner.node || isContainerOrphaned(container, owner))
+      keepSweeping().catch(() => undefined)
+      closed.throwIfAborted()
+      mayHaveCleanupContainer = true
+      mayHaveCleanupContainer = await startCleanupContainer(api, { socket, owner }, closed).catch((error: unknown) => {
+        const effect = "If this worker's container is killed, its containers run until the next worker starts"
+        if (!closed.aborted) warnOnce('LEASTWISE_CONTAINER', `${effect}: ${toPublicError(error).message}`)
+        return true
+      })
     },
-  )
-  return (hasLeftovers) => {
-    cleanup.release(hasLeftovers || mayHaveCleanupContainer)
-    unmark()
+    release: (hasLeftovers) => {
+      cleanup.release(hasLeftovers || mayHaveCleanupContainer)
+      unmark()
+    },
   }
 }

@@ -38,7 +38,7 @@ export interface PulledImage {
   readonly volumes: readonly string[]
 }
 
-interface PullOptions {
+export interface PullOptions {
   readonly api: EngineApi
   readonly login: () => Promise<RegistryLogin | undefined>
   /** Called when an image tag cannot be pulled, so that the engine's local image with that tag is used instead. It may throw. */

@@ -19,6 +19,7 @@ import {
   readEngineAnswer,
   START_TIMEOUT_MS,
 } from './engine-api.ts'
+import type { ServiceNames } from './service-names.ts'
 import { stopProgramsBehindShell } from './stop-behind-shell.ts'
 
 /** How a container ended. `message` is empty unless the engine was unreachable, or has stopped the container. */
@@ -39,6 +40,8 @@ interface RunContainerOptions extends CreateContainerOptions {
   /** The stop signal that the image specifies in place of SIGTERM. */
   readonly stopSignal: string
   readonly remove: () => Promise<void>
+  /** Runs the request that starts the container. */
+  readonly whileConnected: ServiceNames['whileConnected']
   /**
    * When the container outlasts a long outage of the engine. `if-seen` means: while the worker sees its process. The
    * engine's setting `live-restore` lets containers run on.
@@ -198,7 +201,9 @@ export async function runContainer(options: RunContainerOptions): Promise<Runnin
     // The worker attaches to the container before starting it, because the container may print output and exit
     // immediately.
     const exit = await link.follow(created.id, 'next-exit')
-    const started = await api.call({ method: 'POST', path: `/containers/${name}/start`, signal }, START_TIMEOUT_MS)
+    const started = await options.whileConnected(
+      async () => await api.call({ method: 'POST', path: `/containers/${name}/start`, signal }, START_TIMEOUT_MS),
+    )
     if (!isSuccessStatus(started.status)) throw engineRefusedError('start the container', started)
     const pid = getNestedField(await link.inspect().catch(() => null), 'Pid')
     return { ...created, exit, pid: typeof pid === 'number' ? pid : 0 }

@@ -57,8 +57,13 @@ stop $others
 kill -$signal $wrappers
 kill -CONT $wrappers`
 
+export const STOP_SCRIPT_NAME = 'leastwise-stop'
+
+/** The command that runs the script. The number of the signal follows it. */
+export const STOP_COMMAND: readonly string[] = ['/bin/sh', '-c', STOP_SCRIPT, STOP_SCRIPT_NAME]
+
 /** The script reads the lower half of a signal mask. */
-const MAX_SIGNAL_NUMBER = 31
+export const MAX_SIGNAL_NUMBER = 31
 
 /**
  * Stops the programs that a shell has started in a container, and resolves when they have ended. It does nothing if the
@@ -71,7 +76,7 @@ export async function stopProgramsBehindShell(
 ): Promise<void> {
   if (!(stopSignal <= MAX_SIGNAL_NUMBER)) return
   try {
-    const body = { Cmd: ['/bin/sh', '-c', STOP_SCRIPT, 'leastwise-stop', String(stopSignal)], AttachStdout: true }
+    const body = { Cmd: [...STOP_COMMAND, String(stopSignal)], AttachStdout: true }
     const created = await api.call({ method: 'POST', path: `/containers/${name}/exec`, body, signal })
     if (!isSuccessStatus(created.status)) return
     const path = `/exec/${String(getNestedField(created.body, 'Id'))}/start`

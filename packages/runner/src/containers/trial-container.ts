@@ -2,13 +2,32 @@ import { type ContainerOwner, containerNameOf, labelsOf } from './container-conf
 import { type EngineApi, engineRefusedError, isSuccessStatus, START_TIMEOUT_MS } from './engine-api.ts'
 import type { ContainerRemover } from './remove-containers.ts'
 
-/** A container that never starts. It is removed when it is disposed. */
+/** A container that does no work. It is removed when it is disposed. */
 export interface TrialContainer extends AsyncDisposable {
   readonly name: string
 }
 
-/** @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE` */
-export type CreateTrialContainer = (taskId: string, image: string, mounts: readonly object[]) => Promise<TrialContainer>
+/**
+ * @param network - Makes a container that can be started, to hold an address of this network. It is a shell without
+ * rights, which waits for input.
+ * @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE`
+ */
+export type CreateTrialContainer = (
+  taskId: string,
+  image: string,
+  mounts: readonly object[],
+  network?: string,
+) => Promise<TrialContainer>
+
+const WAITING_SHELL = {
+  Entrypoint: ['/bin/sh'],
+  Cmd: ['-c', 'read line'],
+  OpenStdin: true,
+  User: '65534:65534',
+  WorkingDir: '/',
+  Healthcheck: { Test: ['NONE'] },
+}
+const WITHOUT_RIGHTS = { CapDrop: ['ALL'], SecurityOpt: ['no-new-privileges'], ReadonlyRootfs: true }
 
 interface TrialContainerOptions {
   readonly owner: ContainerOwner
@@ -20,7 +39,7 @@ interface TrialContainerOptions {
 /** A trial container has the name and the labels of a task. So it is removed like one if the worker is killed. */
 export const createTrialContainers =
   (api: EngineApi, { owner, remover, closed }: TrialContainerOptions): CreateTrialContainer =>
-  async (taskId, image, mounts) => {
+  async (taskId, image, mounts, network) => {
     const task = `${taskId}.trial`
     const name = containerNameOf(task, owner.run)
     const remove = async (): Promise<void> => {
@@ -30,7 +49,13 @@ export const createTrialContainers =
       Image: image,
       Cmd: ['true'],
       Labels: labelsOf(owner, task),
-      HostConfig: { Mounts: mounts, NetworkMode: 'none', LogConfig: { Type: 'none' } },
+      ...(network === undefined ? {} : WAITING_SHELL),
+      HostConfig: {
+        Mounts: mounts,
+        NetworkMode: network ?? 'none',
+        LogConfig: { Type: 'none' },
+        ...(network === undefined ? {} : WITHOUT_RIGHTS),
+      },
     }
     try {
       const request = { method: 'POST', path: '/containers/create', query: { name }, body, signal: closed } as const

@@ -27,12 +27,12 @@ export async function openNodePrograms(
   const jwtFile = settings.join?.jwtFile
   if (jwtFile !== undefined) listJwtDirectoriesToHide(jwtFile, share)
   // At the first start of `openNode`, an unreachable engine is more probably a wrong option than a late start.
-  const waitsForEngine = settings.waitsForEngine ?? existsSync(join(dataDirectory, 'node.key'))
+  const ofProgram = existsSync(join(dataDirectory, 'node.key')) ? 'go-on' : 'fail'
   const openContainers = await connectEngineIfConfigured(settings.containers, {
     announce,
     clock,
     signal,
-    waitsForEngine,
+    ifEngineIsAway: settings.waitsForEngine === true ? 'wait' : ofProgram,
   })
   const chosen = secrets === null ? null : openSecretsTmpfs('chosen', resolve(secrets))
   const writeToDisk = settings[dangerouslyWriteSecretsToDisk] === true
