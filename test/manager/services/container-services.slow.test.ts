@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { formatServiceProgress } from '../../../packages/cli/src/output/service-table.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
-import { mockDigestOf } from '../../support/mock-engine.ts'
+import { type MockContainer, mockDigestOf } from '../../support/mock-engine.ts'
 import { until } from '../../support/until.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 
@@ -59,6 +59,58 @@ describe.skipIf(tmpfsMissing() !== null)('updates of services with an image', ()
     await manager.services.rollback('db')
     await settled()
     expect(images()).toEqual([imageOf('first'), imageOf('first')])
+  })
+
+  it('while the tag cannot be pulled, a changed definition keeps the digest, and a restart fails', async () => {
+    const { manager, addWorker, apply, settled, running, next, reason } = await startCluster()
+    const { engine } = await addWorker()
+    await apply()
+    await settled()
+    engine.registry.clear()
+    await apply({ env: { LEVEL: 'debug' } })
+    expect((await settled()).imageDigest).toBe(mockDigestOf('first'))
+    expect(running().map(({ config }) => [config.Image, String(config['Env']).includes('LEVEL=debug')])).toEqual([
+      [imageOf('first'), true],
+    ])
+    await manager.services.restart('db')
+    await expect(settled()).rejects.toThrow('IMAGE_UNAVAILABLE')
+
+    const [working] = running()
+    await apply({ env: { LEVEL: 'wrong' }, monitorMs: 60_000 })
+    const failing = await next(working!)
+    failing.exit(1)
+    await reason('the former version runs')
+    await manager.services.restart('db')
+    await expect(settled()).rejects.toThrow('IMAGE_UNAVAILABLE')
+  })
+
+  it('with pauseOnFailure, the former version never starts on the volume of a new copy that is late or ends', async () => {
+    const { manager, addWorker, apply, settled, push, next, running, cli } = await startCluster()
+    const { engine } = await addWorker({ volumes: ['db=/data'] })
+    await apply()
+    await settled()
+    const first = await next()
+    push('2', 'second')
+    engine.images.set(imageOf('second'), { Healthcheck: { Test: ['CMD', 'check'], Interval: 1e8, Retries: 1 } })
+    const started: unknown[] = []
+    engine.onStart = ({ config }) => started.push(config.Image)
+    expect((await cli(`service update db --pause-on-failure --image ${NAME}:2`)).code).toBe(0)
+    const second = await next(first)
+    await expect(settled()).rejects.toThrow(/health check.*the update is paused.*0 of 1 new copies run/)
+    expect([second.isRunning, second.signals]).toEqual([true, []])
+    second.exit(1)
+    const third = await next(first, second)
+    await cli('service scale db=0')
+    await until('no copy is left', () => running().length === 0)
+    await cli('service scale db=1')
+    ;(await next(third)).execCode = 0
+    await until('the update finishes', () => manager.services.inspect('db').state === 'settled')
+    expect(new Set(started)).toEqual(new Set([imageOf('second')]))
+    expect((await cli('service inspect db')).stdout).toMatch(/^FAILURE +pauses an update$/m)
+
+    await manager.services.rollback('db')
+    expect(await settled()).toMatchObject({ image: `${NAME}:1`, pauseOnFailure: true })
+    expect(await apply()).not.toHaveProperty('pauseOnFailure')
   })
 
   it('a copy keeps an image that was built on its machine, after the tag has moved', async () => {
@@ -254,19 +306,41 @@ describe.skipIf(tmpfsMissing() !== null)('services with a volume', () => {
 })
 
 describe.skipIf(tmpfsMissing() !== null)('the names and the checks of a copy', () => {
-  it('a copy has a host name from its slot, and gets the name of its service when its check has passed', async () => {
-    const { addWorker, apply, settled, next, reason } = await startCluster()
-    const { engine } = await addWorker({ network: 'inner' })
+  async function startNamedCluster() {
+    const cluster = await startCluster()
+    const { engine } = await cluster.addWorker({ network: 'inner' })
     engine.images.set(imageOf('first'), { Healthcheck: { Test: ['CMD', 'check'], Interval: 1e8, Retries: 1 } })
-    await apply()
-    const copy = await next()
-    await reason('a copy is unhealthy')
-    expect([copy.config['Hostname'], engine.requests.join().includes('Aliases')]).toEqual(['1-db', false])
-    copy.execCode = 0
+    await cluster.apply()
+    const first = await cluster.next()
+    const countReconnections = (): number =>
+      engine.requests.filter((one) => /^POST \/networks\/inner\/connect .*"Aliases":\["db"\]/.test(one)).length
+    const addCopy = async () => {
+      first.execCode = 0
+      await cluster.settled()
+      await cluster.apply({ replicas: 2 })
+      const second = await cluster.next(first)
+      await cluster.reason('a copy is unhealthy')
+      return second
+    }
+    return { ...cluster, first, addCopy, countReconnections }
+  }
+  const hasName = ({ config }: MockContainer): boolean => JSON.stringify(config).includes('"Aliases":["db"]')
+
+  it('the first copy has the name of its service from its start, and a further copy when its check has passed', async () => {
+    const { first, addCopy, settled, countReconnections } = await startNamedCluster()
+    expect([first.config['Hostname'], hasName(first)]).toEqual(['1-db', true])
+    const second = await addCopy()
+    expect([second.config['Hostname'], hasName(second), countReconnections()]).toEqual(['2-db', false, 0])
+    second.execCode = 0
     await settled()
-    expect(
-      engine.requests.filter((one) => /^POST \/networks\/inner\/connect .*"Aliases":\["db"\]/.test(one)),
-    ).toHaveLength(1)
+    expect(countReconnections()).toBe(1)
+  })
+
+  it('a copy that is not healthy gets the name of its service when the last healthy copy ends', async () => {
+    const { first, addCopy, countReconnections } = await startNamedCluster()
+    await addCopy()
+    first.exit(1)
+    await until('the name', () => countReconnections() === 1)
   })
 
   it('a check that exceeds its timeout is killed', async () => {

@@ -134,6 +134,32 @@ describe('stored services', () => {
     ])
   })
 
+  it('a paused update and the former digest that release 0.6 stored stay in a snapshot, with the event that 0.5 refuses', () => {
+    const { entries } = JSON.parse(readFileSync(new URL('paused-update.json', file), 'utf8')) as typeof stored
+    const events = [...snapshotEventsOf(replay([...versions.entries, ...entries]))]
+    const state = events.reduce(evolveCluster, emptyCluster)
+    const db = requireService(state, 'db')
+    expect(db).toMatchObject({
+      pauseOnFailure: true,
+      current: { isRestart: true },
+      fallback: { revision: { number: 2 } },
+    })
+    expect(findActiveFallback(state, db)).toBeNull()
+    expect(events).toContainEqual({ part: 'services', event: { type: 'pause-chosen', name: 'db' } })
+    expect(listTasks(state.tasks).at(-1)?.copyFacts?.formerDigest).toBe(`sha256:${'2'.repeat(64)}`)
+  })
+
+  it('beside a manager of release 0.5, only a service with pauseOnFailure is refused', async () => {
+    const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 5 } as const
+    const mixed = evolveCluster(emptyCluster, { part: 'managers', event })
+    const define = async (pauseOnFailure: boolean) => {
+      const wanted = await parseServiceRequest({ name: 'shop', command: ['shop'], pauseOnFailure })
+      return decideCluster(mixed, buildServiceDefinitionCommands(mixed, wanted, 0))
+    }
+    expect(await define(false)).toMatchObject([{ event: { type: 'service-set' } }])
+    await expect(define(true)).rejects.toThrowCode('MANAGER_TOO_OLD')
+  })
+
   it('creating a service is refused while a manager of release 0.2 is in the cluster', async () => {
     const event = { type: 'manager-announced', nodeId: 'old', address: 'old:4242', reads: 2 } as const
     const mixed = evolveCluster(emptyCluster, { part: 'managers', event })

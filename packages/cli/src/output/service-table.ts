@@ -51,6 +51,7 @@ export function formatServiceDetails(service: ServiceDetails, style: OutputStyle
     ...optional('IDENTITY', service.identity && formatTaskIdentity(service.identity)),
     ...optional('GRACE', stopGraceMs === undefined ? undefined : formatDuration(stopGraceMs)),
     ...optional('RESTART', service.restartOnSecretChange ? 'when a secret changes' : undefined),
+    ...optional('FAILURE', service.pauseOnFailure && 'pauses an update'),
     ['LOST', `after ${formatDuration(service.lostAfterMs)}`],
     ['MONITOR', formatDuration(service.monitorMs)],
     ['REVISION', String(service.revision)],

@@ -25,7 +25,8 @@ export interface ServiceAnswer
    * - `settled`: exactly the wanted copies run.
    * - `changing`: copies are being started, moved or stopped.
    * - `updating`: the copies are being replaced, one by one.
-   * - `update-stopped`: a new copy has failed. The copies run the former version, or return to it.
+   * - `update-stopped`: a new copy has failed. The copies run the former version, or return to it. With
+   *   `pauseOnFailure`, each copy keeps its version.
    * - `waiting`: a copy has failed, is unhealthy, has no node, or cannot be created or prepared.
    */
   readonly state: 'changing' | 'settled' | 'update-stopped' | 'updating' | 'waiting'
@@ -53,6 +54,8 @@ export interface ServiceAnswer
   readonly lostAfterMs: number
   readonly monitorMs: number
   readonly restartOnSecretChange: boolean
+  /** Present if a failed update pauses, and does not return to the former version. */
+  readonly pauseOnFailure?: true
   readonly createdAt: number
   readonly updatedAt: number
 }

@@ -19,7 +19,7 @@ import { TASK_DEFINITION_FIELDS, type TaskDefinitionRequest } from './tasks.ts'
  * A service: a task definition that the manager keeps running. Each copy (replica) of the service is a task with these
  * fields.
  *
- * A change of `replicas`, `lostAfterMs` or `monitorMs` leaves the copies running. A change of the task definition, the
+ * A change of `replicas`, `lostAfterMs`, `monitorMs` or `pauseOnFailure` leaves the copies running. A change of the task definition, the
  * zone, the node or `nodeLabels` replaces the copies one by one.
  *
  * A worker that runs as root uses one user for all programs of a service. The worker stores that user in its data
@@ -45,6 +45,11 @@ export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs
   readonly monitorMs?: number
   /** Replaces the copies one by one when one of their secrets gets a new value. */
   readonly restartOnSecretChange?: boolean
+  /**
+   * If a new copy fails in an update, each copy keeps its version, and none returns to the former one. Set it if a new
+   * version may convert data. Once a service has this option, release 0.5 cannot open the cluster's log.
+   */
+  readonly pauseOnFailure?: boolean
 }
 
 /** A service definition, in the form that is sent in a request. */
@@ -81,6 +86,12 @@ const SERVICE_FIELDS: OperationFields<Omit<ServiceRequest, 'name'>> = {
     optional: true,
     flag: '--restart-on-secret-change',
     help: 'replace the copies one by one when one of their secrets gets a new value',
+  },
+  pauseOnFailure: {
+    kind: 'boolean',
+    optional: true,
+    flag: '--pause-on-failure',
+    help: 'if a new copy fails in an update, keep it, and do not return to the former version',
   },
   lostAfterMs: {
     kind: 'duration',

@@ -5,14 +5,20 @@ import type { ServiceRecord } from '../state/parts/service-list.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
 import { findVolumeDetails } from '../state/parts/volumes.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
+import { isSameTaskTemplate } from './service-versions.ts'
 
-/** Whether a revision looks a tag up again that an earlier one has found in a registry. */
-function mustPull({ current, former, fallback }: ServiceRecord, revision: number): boolean {
-  if (revision !== current.number || current.resolvedImage !== undefined) return false
-  return [...former, fallback?.revision ?? current].some(
+/** Returns the facts for a revision that looks a tag up again which an earlier one has found in a registry. */
+function collectPullFacts({ current, former, fallback }: ServiceRecord, revision: number): CopyFacts {
+  if (revision !== current.number || current.resolvedImage !== undefined) return {}
+  const earlier = [...former, fallback?.revision ?? current].filter(
     ({ work, resolvedImage }) =>
       work.image === current.work.image && resolvedImage !== undefined && resolvedImage.isLocal !== true,
   )
+  const formerDigest = earlier.toSorted((a, b) => b.number - a.number)[0]?.resolvedImage?.digest
+  if (formerDigest === undefined) return {}
+  // A manager of release 0.5 does not mark a restart.
+  const isRestart = current.isRestart === true || earlier.some(({ work }) => isSameTaskTemplate(work, current.work))
+  return isRestart ? { mustPull: true } : { mustPull: true, formerDigest }
 }
 
 /** Returns the field `copyFacts` of a copy's task. It is absent if there are no facts, or the worker cannot read them. */
@@ -28,7 +34,7 @@ export function collectCopyFacts(
   const copyFacts: CopyFacts = {
     ...(volumeIds.length === 0 ? {} : { volumeIds }),
     ...(fallback === revision ? {} : { fallback }),
-    ...(mustPull(service, revision) ? { mustPull: true } : {}),
+    ...collectPullFacts(service, revision),
   }
   return Object.keys(copyFacts).length === 0 ? {} : { copyFacts }
 }

@@ -55,6 +55,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
     lostAfterMs = DEFAULT_LOST_AFTER_MS,
     monitorMs = DEFAULT_MONITOR_PERIOD_MS,
     restartOnSecretChange = false,
+    pauseOnFailure = false,
     ...fields
   } = given
   if (!SERVICE_NAME_PATTERN.test(name))
@@ -81,7 +82,8 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
     ...(nodeId === undefined ? {} : { nodeId }),
     ...(nodeLabels === undefined ? {} : { nodeLabels }),
   }
-  return { name, replicas, lostAfterMs, monitorMs, restartOnSecretChange, request, work }
+  const settings = { replicas, lostAfterMs, monitorMs, restartOnSecretChange }
+  return { name, ...settings, ...(pauseOnFailure ? { pauseOnFailure } : {}), request, work }
 }
 
 /** Merges changed fields into a service's stored request, and returns the complete new request. */
@@ -171,7 +173,13 @@ export function buildServiceDefinitionCommands(
  */
 export function buildServiceRestartCommand(state: ClusterState, service: ServiceRecord, at: number): ClusterCommand {
   const { resolvedImage: _, ...current } = service.current
-  return toUpdateServiceCommand(state, service, service, renewRevision(state, service, current), at)
+  return toUpdateServiceCommand(
+    state,
+    service,
+    service,
+    renewRevision(state, service, { ...current, isRestart: true }),
+    at,
+  )
 }
 
 /**

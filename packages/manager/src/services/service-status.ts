@@ -115,6 +115,11 @@ function explainProgress({ copies, replacement }: ServiceView): string | null {
 function explainStoppedUpdate(service: ServiceRecord, view: ServiceView, facts: ServiceStatusInputs): string {
   const failure = `a new copy has failed: ${service.update.reason ?? ''}`
   const fallback = findActiveFallback(facts.state, service)?.revision
+  if (service.pauseOnFailure === true) {
+    const updated = view.copies.filter(({ copy }) => copy.revision === service.current.number)
+    const running = updated.filter(({ copy, isUnhealthy }) => copy.state === 'running' && !isUnhealthy).length
+    return `${failure}; the update is paused, and each copy keeps its version (${running} of ${updated.length} new copies run)`
+  }
   if (fallback === undefined) return failure
   const problem = explainCopyProblem({ ...service, current: fallback }, view, fallback.number, facts)
   if (problem !== null) return `the former version is not back, because ${problem}. Before that, ${failure}`

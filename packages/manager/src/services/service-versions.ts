@@ -30,8 +30,15 @@ export function pickServiceSettings({
   lostAfterMs,
   monitorMs,
   restartOnSecretChange,
+  pauseOnFailure,
 }: ServiceSettings): ServiceSettings {
-  return { replicas, lostAfterMs, monitorMs, restartOnSecretChange }
+  return {
+    replicas,
+    lostAfterMs,
+    monitorMs,
+    restartOnSecretChange,
+    ...(pauseOnFailure === true ? { pauseOnFailure } : {}),
+  }
 }
 
 /**
@@ -64,7 +71,8 @@ export const findFormerVersion = (service: ServiceRecord): ServiceVersion | null
 
 /** Returns the version to which the copies return because an update has failed; null if they do not return. */
 export function findActiveFallback(state: ClusterState, service: ServiceRecord): ServiceVersion | null {
-  if (service.update.state !== 'stopped' || hasOlderServiceManager(state)) return null
+  if (service.update.state !== 'stopped' || service.pauseOnFailure === true || hasOlderServiceManager(state))
+    return null
   const version = findReplacedVersion(service)
   return service.former.some(({ number }) => number === version?.revision.number) ? version : null
 }

@@ -240,7 +240,9 @@ export function buildServiceView(state: ClusterState, service: ServiceRecord, so
     return mayArrive && lasts(computeRemainingStartupGraceMs(state, id, sources)) ? { ...node, isExpected: true } : node
   })
   // After a stopped update without a fallback, an added copy gets the revision of the copies that were not updated.
-  const outdated = update.state === 'stopped' && fallback === undefined ? service.former[0] : undefined
+  // With `pauseOnFailure` it does not, because the new version may have converted the data to which the copy returns.
+  const isLeftAsItIs = update.state === 'stopped' && fallback === undefined && service.pauseOnFailure !== true
+  const outdated = isLeftAsItIs ? service.former[0] : undefined
   const returning = listReturningCopies(state, service, outdated ?? targetRevisionOf(state, service))
   const wholePlan = planService(
     {

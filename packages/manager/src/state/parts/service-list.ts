@@ -37,8 +37,14 @@ export type ServiceEvent =
       readonly service: ServiceWithoutCopies
       readonly copies: readonly ServiceCopyRecord[]
     }
+  /**
+   * Accompanies a service with `pauseOnFailure`, and changes nothing. Release 0.5 would ignore that field, and start a
+   * former version on converted data. It refuses a log with this event.
+   */
+  | { readonly type: 'pause-chosen'; readonly name: string }
 
 const SERVICES_GENERATION = 3
+const PAUSE_GENERATION = 6
 /**
  * The bytes that are reserved in a snapshot for a service's numeric fields and update state, and for each copy of the
  * service.
@@ -84,7 +90,8 @@ function applyServiceDefinition(
   // The fallback is a new revision if its copies restart for a new value of a secret.
   const added = [definition.fallback?.revision ?? []].flat().filter((one) => one.number > before.lastRevision)
   const lastRevision = Math.max(before.lastRevision, number, ...added.map((one) => one.number))
-  const after = { ...before, ...definition, update, lastRevision, updatedAt: at }
+  const { pauseOnFailure: _, ...kept } = before
+  const after = { ...kept, ...definition, update, lastRevision, updatedAt: at }
   return withFormerRevisions(after, [...added, ...revisionsOf(before)])
 }
 
@@ -99,6 +106,8 @@ function evolveService(before: ServiceRecord | null, event: ServiceEvent): Servi
   switch (event.type) {
     case 'service-removed':
       return null
+    case 'pause-chosen':
+      return before
     case 'update-set':
       return withFormerRevisions({ ...before, update: event.update }, before.former)
     case 'copy-set':
@@ -142,7 +151,11 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
   initial: { byName: emptyImmutableMap(), bySecret: emptyImmutableMap() },
 
   decide(list: ServiceList, command: ServiceCommand): readonly ServiceEvent[] {
-    if (command.type === 'service-set') return [command]
+    if (command.type === 'service-set') {
+      const { name, pauseOnFailure } = command.service
+      const isNew = pauseOnFailure === true && findService(list, name)?.pauseOnFailure !== true
+      return isNew ? [command, { type: 'pause-chosen', name }] : [command]
+    }
     const service = findService(list, command.name)
     if (service === null) throw unknownServiceError()
     return command.type === 'copy-removed' && findServiceCopy(service, command.slot) === null ? [] : [command]
@@ -161,6 +174,7 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
     for (const record of valuesOfMap(byName)) {
       const { copies: _, ...service } = record
       yield { type: 'service-kept', service, copies: listServiceCopies(record) }
+      if (service.pauseOnFailure === true) yield { type: 'pause-chosen', name: service.name }
     }
   },
 
@@ -201,6 +215,7 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
       effect: 'takes',
       generation: ({ service }) => (service.current.work.nodeLabels ? NODE_LABELS_GENERATION : SERVICES_GENERATION),
     },
+    'pause-chosen': { effect: 'takes', generation: PAUSE_GENERATION },
     'service-removed': { effect: 'takes', generation: SERVICES_GENERATION },
     'update-set': { effect: 'gives', generation: SERVICES_GENERATION },
     'copy-set': { effect: 'gives', generation: SERVICES_GENERATION },

@@ -34,6 +34,8 @@ export interface ServiceRevision {
    * All later copies of this revision run that image.
    */
   readonly resolvedImage?: ResolvedImage & { readonly nodeId: string }
+  /** Present if an operator has asked for a restart. The revision then does not start without a pull of its tag. */
+  readonly isRestart?: true
 }
 
 /** A revision with the request from which it was made. */
@@ -48,6 +50,7 @@ export interface ServiceSettings {
   readonly lostAfterMs: number
   readonly monitorMs: number
   readonly restartOnSecretChange: boolean
+  readonly pauseOnFailure?: true
 }
 
 /** The fields of a service that an operator sets. */
