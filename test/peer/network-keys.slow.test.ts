@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { NetworkKeys, Node } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   isKeyRotationDue,
   networkKeysStatePart,
@@ -70,6 +70,24 @@ describe('network keys', () => {
     })
     const keys = rings.slice(0, 2).flatMap((ring) => [...ring.keys.values()].map((key) => key.toString('hex')))
     expect(new Set(keys).size).toBe(6)
+  })
+
+  it('networkKeys warns if the manager does not have the option', async () => {
+    await using bed = createTestbed()
+    const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    const node = await bed.openNode({ directory: 'node', managers: [manager.address], token })
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    const { rings } = ringsOf(node)
+    await until('the warning', () => warn.mock.calls.length > 0)
+    expect(warn.mock.calls[0]?.[0]).toContain('networkKeys: true')
+    warn.mockRestore()
+    await manager.close()
+    await bed.openManager({ directory: 'manager', listen: manager.address, networkKeys: true })
+    await until('the ring', async () => {
+      await bed.advance(1000)
+      return rings.length > 0
+    })
   })
 
   it('network keys are replaced within minutes after an eviction', async () => {

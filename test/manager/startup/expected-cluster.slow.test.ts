@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
+import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
+import { openAgent } from '@leastwise/cluster/agent'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
 
 const listen = '127.0.0.1:0'
 
@@ -25,5 +27,45 @@ describe.each([
     await (await open({ directory: other, listen })).close()
     await using again = await open({ directory: own, listen, clusterId: `${clusterId}\n` })
     expect(again.clusterId).toBe(clusterId)
+  })
+})
+
+const warningOf = async (manager: Manager, kind: string) =>
+  (await manager.status()).cluster?.warnings.find((warning) => warning.kind === kind) ?? null
+
+describe('the status of a manager', { timeout: 90_000 }, () => {
+  it.each(['sessions', 'proofs'])('warns of the %s of another cluster, until the first join', async (way) => {
+    const [origin, directory] = ['http://app.example', join(tempDir(), 'agent')]
+    const lost = await openManager({ directory: join(tempDir(), 'lost'), listen })
+    const { token } = await lost.tokens.create({ role: 'worker' })
+    await using agent = await openAgent({ directory, managers: [lost.address], token })
+    const headers = await agent.http.headers({ method: 'GET', url: origin })
+    await lost.close()
+
+    const address = way === 'sessions' ? lost.address : listen
+    await using manager = await openManager({ directory: join(tempDir(), 'empty'), listen: address, origin })
+    if (way === 'proofs') expect(await manager.http.peerOf(new Request(origin, { headers }))).toBeNull()
+    const warning = await until('the warning', async () => await warningOf(manager, 'other-cluster'))
+    expect(warning.some).toEqual([lost.clusterId])
+
+    const own = await manager.tokens.create({ role: 'worker' })
+    await using _ = await openAgent({
+      directory: join(tempDir(), 'own'),
+      managers: [manager.address],
+      token: own.token,
+    })
+    expect(await warningOf(manager, 'other-cluster')).toBeNull()
+  })
+
+  it('warns if the root was rotated after the newest backup', async () => {
+    await using manager = await openManager({ directory: join(tempDir(), 'm'), listen, unlockKey: createUnlockKey() })
+    const backUp = async () => await manager.backup(join(tempDir(), 'backup'))
+    const rotate = async () => await manager.root.rotate().then(async () => await manager.root.rotated())
+    const warnings = []
+    for (const step of [rotate, backUp, rotate, backUp]) {
+      await step()
+      warnings.push((await warningOf(manager, 'backup-outdated')) !== null)
+    }
+    expect(warnings).toEqual([false, false, true, false])
   })
 })

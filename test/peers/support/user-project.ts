@@ -21,9 +21,13 @@ export const lacksPackage = (): string | null =>
 export const readPage = (page: string): string => readFileSync(join(ROOT, 'docs', page), 'utf8')
 
 /** Installs the packed `leastwise` into a new project. `more` has further packages, and flags of npm. */
-export async function installProject(directory: string, more: readonly string[]): Promise<void> {
+export async function installProject(
+  directory: string,
+  more: readonly string[],
+  tarball = join(ROOT, TARBALL),
+): Promise<void> {
   mkdirSync(directory, { recursive: true })
-  copyFileSync(join(ROOT, TARBALL), join(directory, TARBALL))
+  copyFileSync(tarball, join(directory, TARBALL))
   writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
   const flags = ['--no-audit', '--no-fund', '--no-update-notifier', '--ignore-scripts', '--prefer-offline']
   await promisify(execFile)('npm', ['install', ...flags, `./${TARBALL}`, ...more], {

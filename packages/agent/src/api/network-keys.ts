@@ -1,5 +1,7 @@
 import { hkdfSync } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import { createNotifier, joinSignals } from '@leastwise/base'
+import { warnOnce } from '@leastwise/contract'
 import type { NetworkKey } from '@leastwise/swarm'
 
 /**
@@ -7,7 +9,7 @@ import type { NetworkKey } from '@leastwise/swarm'
  *
  * - **Changes.** The iterator yields the valid keys immediately, and again after each change. Three keys are valid: the
  *   former, the current and the next one. The keys rotate every 12 hours. After an eviction they rotate every minute,
- *   until all three keys that the evicted node knew are replaced.
+ *   until all three keys that the evicted node knew are replaced. So that node can read for two more minutes.
  * - **Use.** A key has 32 bytes, with the strength of 128 bits. All senders have the same keys, and AES-GCM needs a
  *   nonce that no other sender uses. So derive a key for each sender, by HKDF with its node ID.
  * - **Docker engines** get keys in their own form. The engines discover each other at the addresses of the managers,
@@ -65,6 +67,7 @@ function deriveKeyRing(sent: readonly NetworkKey[]): NetworkKeys | null {
 
 /** Holds the network keys that a node has received. */
 export interface NetworkKeyStore {
+  /** An empty list means that the manager has no keys. */
   readonly take: (sent: readonly NetworkKey[]) => void
   /** Yields the current keys, and then the keys after each change, until one of the signals aborts. */
   readonly read: (...signals: readonly (AbortSignal | undefined)[]) => AsyncGenerator<NetworkKeys, void, void>
@@ -73,17 +76,23 @@ export interface NetworkKeyStore {
 export function createNetworkKeyStore(): NetworkKeyStore {
   const changed = createNotifier()
   let ring: NetworkKeys | null = null
+  let isRefused = false
   return {
     take: (sent) => {
       const next = deriveKeyRing(sent)
-      if (next === null || [...next.keys.keys()].join() === [...(ring?.keys.keys() ?? [])].join()) return
-      ring = next
+      isRefused = next === null
+      if (next !== null && !isDeepStrictEqual(next, ring)) ring = next
       changed.notify()
     },
     read: async function* (...signals) {
       using joined = joinSignals(...signals)
       const { signal } = joined
       for (let seen: NetworkKeys | null = null; !signal.aborted; ) {
+        if (ring === null && isRefused)
+          warnOnce(
+            'LEASTWISE_NO_NETWORK_KEYS',
+            'networkKeys() waits, because the cluster has no network keys; start a manager with networkKeys: true, or with --network-keys',
+          )
         if (ring !== null && ring !== seen) {
           seen = ring
           yield ring

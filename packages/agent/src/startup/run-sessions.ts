@@ -90,7 +90,7 @@ export async function runSessions(settings: NodeSettings, parts: SessionParts): 
       saveRecoveryKey: member.saveRecoveryKey,
       saveCredentials: member.saveCredentials,
       saveManagers: member.storage.saveManagers,
-      ...(onNetworkKeys === undefined ? {} : { onNetworkKeys }),
+      ...(onNetworkKeys === undefined ? {} : { onNetworkKeys, onNoNetworkKeys: () => onNetworkKeys([]) }),
       ...(onRetrier === undefined ? {} : { onRetrier }),
       onRenewer: (given) => {
         renewer = given

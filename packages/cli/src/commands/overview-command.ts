@@ -16,7 +16,7 @@ import { buildRequest, defineCommand } from './define-command.ts'
 
 const MANAGER_STATE_TEXTS: Readonly<Record<StatusAnswer['state'], string>> = {
   locked: 'The manager is locked. Give it its unlock key: leastwise unlock < FILE-WITH-THE-KEY',
-  'read-only': 'The manager takes no changes, because a write has failed. Make room on its disk and start it again.',
+  'read-only': 'The manager takes no changes, because a write has failed. Make room on its disk.',
   ready: '',
   starting: 'The manager is starting.',
 }
@@ -33,6 +33,10 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
       return `${formatCountWithNoun(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for a certificate, which cannot be signed now${some[0] === undefined ? '' : ` (${some[0]})`}`
     case 'nodes-duplicated':
       return `Two machines use the identity of one node: ${names}. Switch one of them off, then: leastwise node approve NODE`
+    case 'other-cluster':
+      return `Nodes of another cluster call, and no node has joined this one: ${names}. If this manager has lost its state, stop it. Then give it its volume, or restore a backup.`
+    case 'backup-outdated':
+      return 'The newest backup is older than the root, so no node would trust its restore. Make a new one: leastwise backup FILE'
     case 'root-ending':
       return `The root certificate ${ends}. Bring in a new one: leastwise root rotate`
     case 'root-exposed':

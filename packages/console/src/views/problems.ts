@@ -44,7 +44,7 @@ export function describeConditionKinds(context: ProblemContext, condition: Condi
     ],
     'log-unwritable': [
       'The log takes no writes. Tasks go on, but nothing can be changed.',
-      'Check whether the database is read-only or full, or lacks its standby.',
+      'Check whether the disk or the database is read-only or full, and whether the database lacks its standby.',
     ],
     'zone-not-ready': [
       zone === undefined ? 'No worker can take tasks.' : html`No worker of the zone <b>${zone}</b> can take tasks.`,
@@ -159,6 +159,14 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
       html`The audit trail records nothing while a manager or replica runs an older release: ${nodes}`,
       'Update all managers and replicas.',
     ],
+    'backup-outdated': [
+      'The newest backup is older than the root, so no node would trust its restore.',
+      ['Make a new backup.', command`backup FILE`],
+    ],
+    'other-cluster': [
+      html`Nodes of another cluster call, and no node has joined this one: ${listed(some)}`,
+      'If this manager has lost its state, stop it. Then give it its volume, or restore a backup.',
+    ],
     'join-rules-open': [
       html`A stranger can start GitHub jobs that these join rules admit: ${listed(some)}`,
       [
@@ -204,7 +212,7 @@ const MANAGER_PROBLEMS: ReadonlyMap<string, Problem> = new Map([
     'read-only',
     {
       text: 'The manager takes no changes, because a write has failed.',
-      remedy: 'Make room on its disk, and restart it.',
+      remedy: 'Make room on its disk.',
     },
   ],
 ])

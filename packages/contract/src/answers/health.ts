@@ -31,6 +31,7 @@ export interface ManagerStatus extends StatusAnswer {
 export interface Warning {
   readonly kind:
     | 'audit-paused'
+    | 'backup-outdated'
     | 'certificates-ending'
     | 'join-rules-open'
     | 'log-unreachable'
@@ -38,6 +39,7 @@ export interface Warning {
     | 'nodes-lost'
     | 'nodes-waiting'
     | 'removals-reported'
+    | 'other-cluster'
     | 'root-ending'
     | 'root-exposed'
     | 'secrets-ending'
@@ -50,7 +52,7 @@ export interface Warning {
   /** The number of affected nodes, secrets or requests. */
   readonly count: number
   /**
-   * Examples of the affected items: their ids for nodes and join tokens, and otherwise their names. For
+   * Examples of the affected items: their ids for nodes, clusters and join tokens, and otherwise their names. For
    * `log-unreachable` and `signing-delayed`, the list holds the error code instead. For `root-exposed`, it holds
    * `root` or `intermediate`.
    */

@@ -51,7 +51,7 @@ export type ManagerAnnouncement =
   | { readonly event: 'locked'; readonly data: string }
   /** The manager stops because of this error. */
   | { readonly event: 'failed'; readonly code: string }
-  /** A write failed. The manager still answers, and refuses changes until it is started again. */
+  /** A write failed. The manager still answers, and refuses changes until its disk takes writes again. */
   | { readonly event: 'log-failed'; readonly code: string }
   /**
    * A background job failed. `job` is its name. The event is repeated at most once a minute, unless the code changes.

@@ -18,6 +18,7 @@ import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { spiffeIdOfNode } from '../state/parts/trust-domain.ts'
 import { createRevokedIssuerCheck } from '../state/revoked-issuers.ts'
+import type { OtherClusters } from './other-clusters.ts'
 
 /** Identifies the peer of a connection, and checks that the issuer of its certificate is still valid. */
 export interface PeerIdentifier {
@@ -69,9 +70,16 @@ export interface PeerIdentifierOptions {
   /** Returns the same array while the trusted roots do not change. */
   readonly trustedRoots: () => readonly Certificate[]
   readonly now: () => number
+  readonly otherClusters?: Pick<OtherClusters, 'note'>
 }
 
-export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: PeerIdentifierOptions): PeerIdentifier {
+export function createPeerIdentifier({
+  state,
+  clusterId,
+  trustedRoots,
+  now,
+  otherClusters,
+}: PeerIdentifierOptions): PeerIdentifier {
   const isRevokedIssuer = createRevokedIssuerCheck(state, now)
   const sockets = new WeakMap<PeerIdentity, TLSSocket>()
   const trust = (roots: readonly Certificate[]): PeerTrust => {
@@ -114,6 +122,7 @@ export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: Pe
   return {
     verify,
     verifyChain: (chain, roots) => {
+      otherClusters?.note(() => chain[0])
       const peer = verifyPeerSync(chain, { ...trust(roots), verifier: systemVerifier, digest: systemDigest })
       checkId(peer)
       return peer
@@ -123,6 +132,7 @@ export function createPeerIdentifier({ state, clusterId, trustedRoots, now }: Pe
       try {
         peer = verify(socket, roots)
       } catch (error) {
+        otherClusters?.note(() => parseCertificate(socket.getPeerX509Certificate()?.raw ?? new Uint8Array()))
         if (!isRevoked(error)) throw error
         peer = renewing(socket, roots, error)
       }

@@ -1,5 +1,6 @@
 import type { AuditTarget, EventStream, ManagerAnnouncement } from '@leastwise/contract'
 import type { LogBroker } from '@leastwise/swarm'
+import type { OtherClusters } from '../nodes/other-clusters.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
@@ -26,7 +27,8 @@ export interface SharedContext extends Omit<ManagerComponents, 'announce' | 'pre
    * longer waits for the clock to be corrected.
    */
   readonly believeClock: () => void
-  /** Returns true after a write to the log has failed. */
+  readonly otherClusters?: Pick<OtherClusters, 'list'>
+  /** Returns true while the log on disk takes no writes. */
   readonly isReadOnly: () => boolean
   readonly events: Pick<EventStream<ManagerAnnouncement>, 'announce' | 'counts'>
   readonly recordCall: RecordCall

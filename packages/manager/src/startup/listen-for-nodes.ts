@@ -76,7 +76,7 @@ export async function listenForNodes(
     where === null ? { here: url, elsewhere: url } : chooseAdvertisedAddresses(wantedAddressOf(advertise, where), port)
   const tls = hotTls(toTlsIdentity(keys.identity()))
   const trustedRoots = createTrustedRootsGetter(store)
-  const identifying = createPeerIdentifier({ state: store.state, clusterId, trustedRoots, now })
+  const identifying = createPeerIdentifier({ ...parts, state: store.state, trustedRoots })
   const standing = createPeerAuthorization(clusterId, () => store.state().membership, identifying.issuerCounts)
   const logLag = createLogLagMonitor({ ...parts, recheck: () => recheck() })
   const identify = (socket: TLSSocket): PeerIdentity | null => {

@@ -9,6 +9,7 @@ import type { Refusal } from '../ca/issuing/retry-queue.ts'
 import { checkRootSettingsMatchLog } from '../ca/root/fits-log.ts'
 import { certificateValidityOf, toClientIdentity } from '../keys/identity-views.ts'
 import { loadLastSeenRecords } from '../nodes/last-seen.ts'
+import { createOtherClusters } from '../nodes/other-clusters.ts'
 import type { ExternalRootKeyAccess, RootSigner } from '../ports/root-signer.ts'
 import { checkIsExpectedCluster } from '../settings/expected-cluster.ts'
 import type { ManagerSettings } from '../settings/manager-settings.ts'
@@ -120,5 +121,6 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
     rootSigner: signer,
     isReadOnly: () => (engine.writeFailure?.current() ?? null) !== null,
     changeAtStart,
+    otherClusters: createOtherClusters(clusterId, store.state, now),
   }
 }

@@ -197,6 +197,8 @@ export interface AgentOptions {
   readonly saveCredentials: (credentials: NodeCredentials) => Promise<void>
   /** Called with the keys that encrypt the traffic between nodes, for each session message that contains such keys. */
   readonly onNetworkKeys?: (keys: readonly NetworkKey[]) => void
+  /** Called for each session message without such keys. */
+  readonly onNoNetworkKeys?: () => void
   /** Saves the list of managers for the next start. */
   readonly saveManagers: (managers: readonly ManagerPeer[]) => Promise<void>
   readonly signal: AbortSignal

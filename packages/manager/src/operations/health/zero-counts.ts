@@ -4,6 +4,7 @@ import type { ManagerEvent, Warning } from '@leastwise/contract'
 
 export const NO_WARNINGS: Readonly<Record<Warning['kind'], 0>> = {
   'audit-paused': 0,
+  'backup-outdated': 0,
   'certificates-ending': 0,
   'join-rules-open': 0,
   'log-unreachable': 0,
@@ -11,6 +12,7 @@ export const NO_WARNINGS: Readonly<Record<Warning['kind'], 0>> = {
   'nodes-lost': 0,
   'nodes-waiting': 0,
   'removals-reported': 0,
+  'other-cluster': 0,
   'root-ending': 0,
   'root-exposed': 0,
   'secrets-ending': 0,

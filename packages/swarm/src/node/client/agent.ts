@@ -135,6 +135,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
           timeTickets: options.timeTickets,
           onNotice: async (notice) => {
             if (notice.networkKeys.length > 0) options.onNetworkKeys?.(notice.networkKeys)
+            else options.onNoNetworkKeys?.()
             options.onFormerRoots?.(notice.formerRootsDrain === true)
             options.onDuplicatedNodes?.(notice.duplicatedNodeIds ?? [])
             await notices.take(notice)

@@ -1,0 +1,39 @@
+import { type Certificate, type ClusterId, listNodes, parseNodeSubject } from '@leastwise/identity'
+import type { ClusterState } from '../state/cluster-state.ts'
+
+/** Nodes retry much more often. */
+const REMEMBERED_MS = 10 * 60_000
+const MAX_CLUSTERS = 3
+
+/** Notices the nodes of another cluster. They call a manager that has founded a new cluster in place of its own. */
+export interface OtherClusters {
+  /** Takes the certificate of a caller. `read` may throw. */
+  readonly note: (read: () => Certificate | undefined) => void
+  /** Returns the ids of the clusters whose nodes have called lately. */
+  readonly list: () => readonly string[]
+}
+
+/** Nothing verifies these certificates. So they count only while no node has joined this cluster. */
+export function createOtherClusters(own: ClusterId, state: () => ClusterState, now: () => number): OtherClusters {
+  const calledAt = new Map<string, number>()
+  let isInUse = false
+  const checkInUse = (): boolean =>
+    (isInUse ||= state().evictions.sequence > 0 || listNodes(state().membership).length > 1)
+  const list = (): readonly string[] => {
+    for (const [id, at] of calledAt) if (Math.abs(now() - at) > REMEMBERED_MS) calledAt.delete(id)
+    return checkInUse() ? [] : [...calledAt.keys()]
+  }
+  return {
+    list,
+    note: (read) => {
+      if (checkInUse()) return
+      try {
+        const leaf = read()
+        const id = leaf === undefined ? own : parseNodeSubject(leaf.subject).clusterId
+        if (id !== own && (calledAt.has(id) || list().length < MAX_CLUSTERS)) calledAt.set(id, now())
+      } catch {
+        // The certificate is not a node's.
+      }
+    },
+  }
+}
