@@ -91,11 +91,6 @@ async function revive(fleet: Fleet, member: Member): Promise<boolean> {
 async function followStatus(fleet: Fleet, manager: Member): Promise<string> {
   const { world } = fleet
   const { value: status } = await world.call<ManagerStatus>(manager.machine, 'manager.status')
-  if (status?.state === 'read-only') {
-    world.note('operator', `restarts ${manager.machine.name}, which is read-only`)
-    void fleet.start(manager)
-    return 'remedied'
-  }
   if (status?.cluster === undefined) return 'unhealthy'
   const { warnings, workers, rotation } = status.cluster
   const isAsked = warnings.some(({ kind }) => kind === 'nodes-waiting' || kind === 'nodes-duplicated')
