@@ -200,8 +200,9 @@ async function work(name) {
 
 async function eraseAndRotate() {
   for (const { name } of manager.services.list().slice(1)) await manager.services.remove(name)
-  await manager.root.rotate()
-  await manager.root.rotated()
+  // A third rotation would have to wait until the first root is no longer trusted.
+  if (run === 'upgraded' || run === 'returned')
+    await manager.root.rotate().then(async () => await manager.root.rotated())
   await manager.secrets.create({ name: 'passing', value: 'one' })
   await manager.secrets.rotate('passing', { change: () => Promise.resolve() })
   await manager.secrets.remove('passing')
