@@ -5,6 +5,7 @@ import { changedSecrets, inspectSecret, listSecrets, secretCatalogue, secretVers
 import { listTokens } from '@leastwise/tokens'
 import { admitsJobsOfStrangers } from '../../nodes/join-rules/github-events.ts'
 import { listReportedRemovals } from '../../nodes/restore/learn-evictions.ts'
+import { hasRootRotatedSinceBackup } from '../../state/audit/last-backup.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { AUDIT_GENERATION } from '../../state/parts/audit-trail.ts'
@@ -132,7 +133,9 @@ export function listStateWarnings(
   return [
     ...createWarningIfAny('nodes-duplicated', duplicated ?? []),
     ...createWarningIfAny('removals-reported', listReportedRemovals(state, context.presence, now)),
+    ...createWarningIfAny('other-cluster', context.otherClusters?.list() ?? []),
     ...listUnlockedKeyWarnings(state),
+    ...(hasRootRotatedSinceBackup(state.audit) ? [{ kind: 'backup-outdated', count: 1, some: [] } as const] : []),
     ...(root.notAfter < now + lifetimeMs * ROOT_EXPIRY_WARNING_NODE_LIFETIMES
       ? createWarningIfAny('root-ending', [''], root.notAfter)
       : []),
