@@ -63,6 +63,19 @@ describe('the first use of sealed secrets', () => {
     expect(statSync(join(trust, 'pay.rescue.key')).mode & 0o777).toBe(0o600)
   })
 
+  it('names the version to which each rollback goes', async () => {
+    await begin()
+    for (const value of ['good', 'bad']) await succeed('secret seal db', value)
+    for (const [from, version] of [
+      [1, 3],
+      [2, 4],
+    ]) {
+      const { stdout, stderr } = await operate(['secret', 'rollback', 'db'], '', 'leastwise')
+      expect(stdout).toMatch(new RegExp(`^\\w+  db  version ${version}\n$`))
+      expect(stderr).toContain(`db has the value of version ${from} again`)
+    }
+  })
+
   it('seals an .env file, and sends no plain value for a name that the manager has lost', async () => {
     const { manager, openReader } = await begin()
     const line = 'secret import - --seal --prefix shop. --grant-zone pay --skip-empty --json'

@@ -34,6 +34,14 @@ const formatSecretRestrictions = ({ zones, services }: Reach): string =>
 const formatSecretVersion = ({ id, name, valueVersion }: SecretAnswer): string =>
   `${id}  ${name}  version ${valueVersion}`
 
+/** A sealed secret has only one former value, so a repeated rollback brings the replaced value back. */
+function formatRollbackNotice(secret: SecretAnswer): string | null {
+  if (secret.sealed !== true) return formatWarnings(secret)
+  const value = secret.from === undefined ? 'its former value' : `the value of version ${secret.from}`
+  const notice = `${secret.name} has ${value} again. A further rollback would undo this one`
+  return [notice, formatWarnings(secret) ?? []].flat().join('; ')
+}
+
 const isSealed = ({ sealed }: SecretAnswer): boolean => sealed === true
 
 const MAX_LISTED_HOLDER_IDS = 3
@@ -156,7 +164,7 @@ export const secretCommands: readonly OperatorCommand[] = [
         },
       }
     },
-    notice: formatWarnings,
+    notice: formatRollbackNotice,
     show: formatSecretVersion,
   }),
   defineCommand(retireSecretVersion, {

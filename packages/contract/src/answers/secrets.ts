@@ -14,6 +14,8 @@ export interface SecretAnswer extends Reach {
   readonly users: readonly string[]
   /** Present if managers cannot read the value. `sizeBytes` is then the size of the encrypted file. */
   readonly sealed?: true
+  /** In the answer to a change of a sealed secret: the former version whose value is back, as after a rollback. */
+  readonly from?: number
   /** The zones and nodes to which the secret is granted. Absent if there are none. */
   readonly grants?: readonly Grantee[]
 }

@@ -21,6 +21,7 @@ import {
   reachOf,
   type SecretCatalogueCommand,
   type SecretDetails,
+  secretHasValue,
   listSecrets as secretsIn,
   secretVersions,
 } from '@leastwise/secrets'
@@ -54,6 +55,15 @@ const toSecretAnswer = (state: ClusterState, given: string): SecretAnswer => {
     ...reachOf(secret),
     ...(grants.length === 0 ? {} : { grants }),
   }
+}
+
+/** The rollback of a sealed secret sends a former file again. Returns the first stored version that has this file. */
+function findFormerVersionWith(state: ClusterState, given: string, file: Uint8Array): number | undefined {
+  const { id } = findSecret(state, given)
+  const same = secretVersions(state.secrets, id).filter(
+    ({ state: stage, valueVersion }) => stage !== 'current' && secretHasValue(state.secrets, id, file, valueVersion),
+  )
+  return same.length === 0 ? undefined : Math.min(...same.map(({ valueVersion }) => valueVersion))
 }
 
 type SecretValueCommand = SecretCatalogueCommand & { readonly type: 'retire' | 'rollback' | 'update' }
@@ -97,6 +107,7 @@ export function createSecretHandlers(context: OperationContext): readonly Operat
     defineHandler(updateSecret, async ({ value, keep, expiresInMs, ...given }) => {
       if (keep !== undefined && keep > MAX_KEPT_VALUES)
         throw new ClusterError('USAGE', `a secret keeps at most ${MAX_KEPT_VALUES} former values`)
+      const from = given.isSealed === true ? findFormerVersionWith(store.state(), given.secret, value) : undefined
       const secret = await change(given, (id) => ({
         type: 'update',
         id,
@@ -108,7 +119,7 @@ export function createSecretHandlers(context: OperationContext): readonly Operat
       // Only an update with `keep` waits until the old value is erased from the log. Other updates also drop an old
       // value, but do not wait.
       if (keep !== undefined) await eraser.eraseSoon()
-      return secret
+      return from === undefined ? secret : { ...secret, from }
     }),
     defineHandler(
       rollBackSecret,

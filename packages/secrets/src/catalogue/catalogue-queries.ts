@@ -56,10 +56,21 @@ export function listSecrets(state: SecretCatalogueState): readonly SecretSummary
   return sortedSecrets(partsOf(state)).map(summaryOf)
 }
 
-/** Whether the current value of the secret `id` equals `value`. False if there is no such secret. */
-export function secretHasValue(state: SecretCatalogueState, id: string, value: Uint8Array): boolean {
+/**
+ * Whether the value of the secret `id` equals `value`. False if there is no such secret, or the value is erased.
+ *
+ * @param valueVersion - The version to compare. The default is the current one.
+ */
+export function secretHasValue(
+  state: SecretCatalogueState,
+  id: string,
+  value: Uint8Array,
+  valueVersion?: number,
+): boolean {
   using given = Secret.copyOf(value)
-  return partsOf(state).secrets.get(id)?.value.equals(given) === true
+  const secret = partsOf(state).secrets.get(id)
+  const stored = secret && valueVersion !== undefined ? versionOf(secret.values, valueVersion)?.value : secret?.value
+  return stored?.equals(given) === true
 }
 
 /** Returns the metadata of the secret with this id, or `null` if there is none. */
