@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseJoinToken, parseUnlockKey, verifyTrustBundle } from '@leastwise/tokens'
 import { generateUnlockKey, type JoinTokensOptions, openJoinTokens, systemDigest } from '@leastwise/tokens/node'
@@ -31,6 +31,18 @@ describe('openJoinTokens', () => {
     await tokens.close()
     const again = await open({ directory, unlockKey, trustBundle: next })
     expect(again.list().map(({ state }) => state)).toEqual(['revoked', 'live'])
+  })
+
+  it('reads the trust bundles of the tokens in the stored sample', async () => {
+    const sample = readFileSync(join(import.meta.dirname, '../vectors/tokens/bundle-hashes.json'), 'utf8')
+    const { state, ...options } = JSON.parse(sample) as Record<'state' | 'trustBundle' | 'unlockKey', string>
+    const statesFor = async (roots: string) => {
+      const directory = tempDir()
+      writeFileSync(join(directory, 'tokens.state'), state, { mode: 0o600 })
+      return (await open({ ...options, directory, trustBundle: roots })).list().map((token) => token.state)
+    }
+    expect(await statesFor(options.trustBundle)).toEqual(['live', 'live'])
+    expect(await statesFor(trustBundle)).toEqual(['revoked', 'revoked'])
   })
 
   it('refuses a token of several megabytes by its size', async () => {
