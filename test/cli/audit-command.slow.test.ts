@@ -53,7 +53,7 @@ it('leastwise audit lists, exports and verifies, also a file that Windows has co
     [(await run('audit', '--after', '0', '--json')).stdout, 'has no signature'],
   ] as const)
     expect((await verify(content)).stderr).toMatch(new RegExp(`AUDIT_ALTERED: .*${cause}`))
-  const trustBundle = manager.ca.info().certificate
+  const trustBundle = manager.ca.info().certificate.replaceAll('\n', '\r\n').trim()
   expect(await verifyAudit(text, { trustBundle, after: `${hash}\n` })).toMatchObject({ hash })
   for (const words of [
     ['--verify', file, '--after', '2'],
@@ -69,7 +69,8 @@ it('leastwise audit lists, exports and verifies, also a file that Windows has co
 it("names an operator in its records and refusals, also after the operator's removal", async () => {
   const { sandbox, manager, events } = await startManager()
   const identity = sandbox.path('identity')
-  const { id, pem } = await manager.operators.issue({ name: 'alice', csr: await createIdentityFile(identity) })
+  const fromWindows = (await createIdentityFile(identity)).replaceAll('\n', '\r\n').trim()
+  const { id, pem } = await manager.operators.issue({ name: 'alice', csr: fromWindows })
   appendFileSync(identity, pem)
   const address = events.find((one) => one.event === 'ready')!.operatorAddress!
   await using alice = await connectManager({ address, identity })

@@ -125,6 +125,16 @@ describe('an operator', () => {
     expect(roles.every(({ expires, keys, threshold }) => expires > now && keys === 1 && threshold === 1)).toBe(true)
   })
 
+  it('is warned of a zone or a name with spaces around it in a policy', async () => {
+    const warnings: string[] = []
+    const publisher = await createPublisher(options(tempDir(), { onWarning: (message) => warnings.push(message) }))
+    await publisher.setPolicy({ rules: [{ signers: ['targets'], names: ['shop/* '], zones: ['oslo', ' paris'] }] })
+    expect(warnings.flatMap((message) => /(".*") in the policy has spaces/.exec(message)?.[1] ?? [])).toEqual([
+      '"shop/* "',
+      '" paris"',
+    ])
+  })
+
   it('keeps the list of managers when only the rules change', async () => {
     const publisher = await createPublisher(options(tempDir()))
     const [rules, managers] = [[{ signers: ['targets'] }], ['ab'.repeat(32)]]

@@ -38,8 +38,9 @@ const ID = /^[a-zA-Z0-9][a-zA-Z0-9._-]*$/
 const BROKEN_TEXT = /[\p{Surrogate}\p{Cc}]/u
 const encoder = new TextEncoder()
 
-/** Returns the length of a string in UTF-8 bytes. */
-export const utf8Length = (text: string): number => encoder.encode(text).length
+/** Whether a string has more than `maxBytes` in UTF-8. A string with more characters than that is not encoded. */
+export const isLongerThan = (text: string, maxBytes: number): boolean =>
+  text.length > maxBytes || encoder.encode(text).length > maxBytes
 
 /** Whether a string has no control characters, and no unpaired surrogates, which UTF-8 cannot encode. */
 export const isPlainText = (text: string): boolean => !BROKEN_TEXT.test(text)
@@ -83,7 +84,7 @@ export function checkValueSize(sizeBytes: number): void {
       'SECRET_VALUE_SIZE',
       sizeBytes < 1
         ? 'the value of the secret is empty; give it at least one byte'
-        : `a secret has at most ${MAX_SECRET_BYTES} bytes and this one has ${sizeBytes}; keep a key as the secret, and the data elsewhere`,
+        : `a secret has at most ${MAX_SECRET_BYTES} bytes and this one has more; keep a key as the secret, and the data elsewhere`,
     )
   }
 }
@@ -107,8 +108,7 @@ export function checkLabels(labels: Readonly<Record<string, string>>): Readonly<
   }
   for (const [key, value] of entries) {
     checkLabelValue('the value of a label', value)
-    const keyBytes = utf8Length(key)
-    if (keyBytes < 1 || keyBytes > MAX_LABEL_KEY_BYTES || utf8Length(value) > MAX_LABEL_VALUE_BYTES) {
+    if (key === '' || isLongerThan(key, MAX_LABEL_KEY_BYTES) || isLongerThan(value, MAX_LABEL_VALUE_BYTES)) {
       throw new SecretsError(
         'SECRET_LABELS_INVALID',
         `a label has a key of 1 to ${MAX_LABEL_KEY_BYTES} bytes and a value of at most ${MAX_LABEL_VALUE_BYTES}; shorten it`,

@@ -1,6 +1,6 @@
 import { checkString, checkStringOrNumber, checkWholeNumber } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
-import { isPlainText, utf8Length } from './limits.ts'
+import { isLongerThan, isPlainText } from './limits.ts'
 import { parseSecretName, type SecretName } from './secret-name.ts'
 
 /** The default mode of a secret file: only its owner can read it. */
@@ -71,10 +71,9 @@ const refuse = (message: string): SecretsError => new SecretsError('REFERENCE_IN
  */
 export function checkTarget(target: string): void {
   checkStringOrNumber('the name of a file', target)
-  const sizeBytes = utf8Length(target)
   if (
-    sizeBytes < 1 ||
-    sizeBytes > MAX_TARGET_BYTES ||
+    target === '' ||
+    isLongerThan(target, MAX_TARGET_BYTES) ||
     target === '.' ||
     target === '..' ||
     RESERVED.test(target) ||

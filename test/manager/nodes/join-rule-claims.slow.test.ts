@@ -72,3 +72,13 @@ it('a worker sends no JWT of Azure that is for another cluster, service or tenan
   for (const aud of ['api://tenant/leastwise-other', 'api://tenant/shop', `api://other/leastwise-${manager.clusterId}`])
     await expect(open('a', () => jwtWith({ tid: 'tenant', oid: 'vm', aud }))).rejects.toThrowCode('JOIN_JWT_UNUSABLE')
 })
+
+it('a worker joins with a JWT that has quotes around it', async () => {
+  await using bed = createTestbed()
+  const { open, jwtWith } = await clusterWith(bed, { ...BASE, name: 'vms', claims: { oid: 'vm' } })
+  for (const [name, quote] of [
+    ['a', '"'],
+    ['b', "'"],
+  ] as const)
+    expect((await open(name, () => `${quote}${jwtWith({ oid: 'vm' })}${quote}\r\n`)).id).toHaveLength(25)
+})

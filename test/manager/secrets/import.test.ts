@@ -47,6 +47,18 @@ describe('parsing of .env files', () => {
     expect([await valuesIn(Buffer.from(text)), parse(text)['A']]).toEqual([{ A: 'abc', B: '2' }, 'abc'])
   })
 
+  it('names the line of a quoted value of many megabytes', async () => {
+    await expect(valuesIn(Buffer.from(`A=1\nB="${'x'.repeat(30_000_000)}"`))).rejects.toThrow('the value in line 2')
+  })
+
+  it('lets other work run while it reads a file with many lines', async () => {
+    await valuesIn(Buffer.from('A=1'))
+    const other = vi.fn<() => void>()
+    setImmediate(other)
+    await valuesIn(Buffer.from('# note\n'.repeat(20_000)))
+    expect(other).toHaveBeenCalled()
+  })
+
   it('refuses a file in an unsupported encoding', async () => {
     await expect(valuesIn(Buffer.from('A=1\nB=ä', 'latin1'))).rejects.toThrow('UTF-16: 2;')
   })

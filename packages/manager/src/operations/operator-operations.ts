@@ -18,6 +18,7 @@ import {
   listOperators as operatorsIn,
   parseCsr,
   parseNodeId,
+  pemInFile,
 } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
 import { createId } from '@leastwise/tokens'
@@ -180,7 +181,8 @@ export function createOperatorHandlers(context: OperationContext): readonly Oper
         )
       const stored = known === undefined ? rights : rightsOf(state.rights, operatorId)
       const maxLifetimeMs = checkLifetime(state, stored, lifetimeMs)
-      const certificate = await signOperatorRequest(context, parseCsr(csr), { operatorId, lifetimeMs, maxLifetimeMs })
+      const request = parseCsr(pemInFile('certificate request', csr, 'csr'))
+      const certificate = await signOperatorRequest(context, request, { operatorId, lifetimeMs, maxLifetimeMs })
       const recordMaker = planMakerRecord(store.caller, 'certificate', certificate.serial)
       const after = await store.commit((latest) => [
         ...buildIssueCommands({ operatorId, name, rights: stored }, certificate, now()),

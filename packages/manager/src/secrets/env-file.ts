@@ -1,4 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
 import { ClusterError, decodeText, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
+import { MAX_SECRET_BYTES, SecretsError } from '@leastwise/secrets'
 
 /** One variable of an .env file. */
 export interface EnvEntry {
@@ -28,6 +30,9 @@ const STATEMENT_PATTERN = new RegExp(
   'gy',
 )
 
+/** A manager serves its nodes between these parts of a large file. */
+const STATEMENTS_PER_TURN = 10_000
+
 /** An error message lists at most this many lines or names. */
 const MAX_ITEMS_LISTED_IN_ERROR = 10
 
@@ -54,20 +59,31 @@ export async function readEnvFile(bytes: Uint8Array): Promise<readonly EnvEntry[
   const withValue = new Set<string>()
   const unreadable: number[] = []
   let line = 1
-  for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT_PATTERN)) {
-    const text = statement.trim()
-    if (text !== '' && !text.startsWith('#')) {
-      const [found, ...more] = Object.entries(parse(text))
-      // A value with the character U+FFFD is refused, because it would be stored damaged. The decoder inserts that
-      // character for bytes that are not valid in the file's encoding.
-      if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
-      else {
-        const [name, value] = found
-        entries.set(name, { name, value, line, isCut: isCutByComment(text, value) })
-        if (value !== '' && withValue.add(name).size > MAX_IMPORTED_SECRETS) throw tooManyVariablesError()
+  let count = 0
+  try {
+    for (const [statement] of `${decodeText(bytes).replace(/\r\n?/g, '\n')}\n`.matchAll(STATEMENT_PATTERN)) {
+      const text = statement.trim()
+      if (text !== '' && !text.startsWith('#')) {
+        const [found, ...more] = Object.entries(parse(text))
+        // A value with the character U+FFFD is refused, because it would be stored damaged. The decoder inserts that
+        // character for bytes that are not valid in the file's encoding.
+        if (found === undefined || more.length > 0 || found[1].includes('\uFFFD')) unreadable.push(line)
+        else {
+          const [name, value] = found
+          entries.set(name, { name, value, line, isCut: isCutByComment(text, value) })
+          if (value !== '' && withValue.add(name).size > MAX_IMPORTED_SECRETS) throw tooManyVariablesError()
+        }
       }
+      line += statement.split('\n').length - 1
+      if ((count += 1) % STATEMENTS_PER_TURN === 0) await setImmediate()
     }
-    line += statement.split('\n').length - 1
+  } catch (error) {
+    // A regular expression runs out of stack in a quoted value of several megabytes.
+    if (!(error instanceof RangeError)) throw error
+    throw new SecretsError(
+      'SECRET_VALUE_SIZE',
+      `a secret has at most ${MAX_SECRET_BYTES} bytes; shorten the value in line ${line}, or close its quote`,
+    )
   }
   if (unreadable.length === 0) return [...entries.values()]
   throw new ClusterError(

@@ -1,6 +1,6 @@
 import { checkOneOf, checkString } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
-import { utf8Length } from '../limits.ts'
+import { isLongerThan } from '../limits.ts'
 import { envParts, type Mark } from './env-parts.ts'
 import type { Escape } from './escapes.ts'
 import type { Placeholder, Template } from './placeholder.ts'
@@ -93,7 +93,7 @@ function percentIn(format: TemplateFormat, as: Escape): Pick<Placeholder, 'perce
 export async function parseTemplate(text: string, format: TemplateFormat): Promise<Template> {
   checkString('the text of a template', text)
   checkOneOf('the format of a template', format, [...Object.keys(FINDERS), 'env', 'yaml'])
-  if (text === '' || utf8Length(text) > MAX_TEMPLATE_BYTES) throw refuse(`it has 1 to ${MAX_TEMPLATE_BYTES} bytes`)
+  if (text === '' || isLongerThan(text, MAX_TEMPLATE_BYTES)) throw refuse(`it has 1 to ${MAX_TEMPLATE_BYTES} bytes`)
   const { rest, gaps } = takeGaps(text)
   if (format === 'env') return envParts(rest, gaps, refuse)
   const find = await finderFor(format)
