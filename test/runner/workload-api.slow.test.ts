@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { status } from '@grpc/grpc-js'
 import { type Manager, openNode } from '@leastwise/cluster'
-import { decodeProtectedHeader } from 'jose'
+import { createLocalJWKSet, decodeJwt, decodeProtectedHeader, type JSONWebKeySet, jwtVerify } from 'jose'
 import { describe, expect, it } from 'vitest'
 import { openRunCluster, sh, spiffeIdOf } from '../cluster/support/run-support.ts'
 import { connectWorkload, fieldOf } from '../cluster/support/workload-client.ts'
@@ -23,7 +23,8 @@ async function checkSocketIn(directory: string, manager: Manager): Promise<void>
   expect(new X509Certificate(fieldOf(svid, 2)).checkPrivateKey(key)).toBe(true)
   expect(fieldOf(svid, 4).includes(new X509Certificate((await manager.ca.tasks()).pem).raw)).toBe(true)
   expect(fieldOf(firstRoots, 2)).toEqual(fieldOf(svid, 4))
-  expect(String(fieldOf(firstKeys, 2))).toContain('"use":"jwt-svid"')
+  const keySet = createLocalJWKSet(JSON.parse(String(fieldOf(firstKeys, 2))) as JSONWebKeySet)
+  expect((await jwtVerify(await jwt('vault'), keySet, { audience: 'vault' })).payload.sub).toBe(SHOP)
   expect(String(fieldOf(await validate('vault', await jwt('vault')), 1))).toBe(SHOP)
   await expect(jwt('bank')).rejects.toMatchObject(DENIED)
 
@@ -50,6 +51,23 @@ describe('the SPIFFE Workload API', { timeout: 90_000 }, () => {
     await manager.identities.revoke({ service: 'shop', zone: 'api' })
     expect(await ended).toMatchObject({ code: 125, stderr: expect.stringContaining('IDENTITY_NOT_GRANTED') as string })
     expect(existsSync(directory)).toBe(false)
+  })
+
+  it('gives a program one JWT for several audiences, if each of them is granted', async () => {
+    const { run, manager } = await openRunCluster()
+    const grant = { service: 'shop', zone: 'api' }
+    await manager.identities.grant({ ...grant, audiences: ['vault', 'billing'] })
+    const { printed } = run('--service', 'shop', ...sh('echo "$SPIFFE_ENDPOINT_SOCKET"; sleep 600'))
+    const { call, validate } = connectWorkload((await printed(/^(unix:.*)\n/)).join())
+    const jwtFor = async (...all: string[]) =>
+      String(fieldOf(await call('FetchJWTSVID', ...all.map((one) => [1, one] as const)), 1, 2))
+    const jwt = await jwtFor('vault', 'billing', 'vault')
+    expect(decodeJwt(jwt).aud).toEqual(['vault', 'billing'])
+    expect(String(fieldOf(await validate('billing', jwt), 1))).toBe(SHOP)
+    for (const all of [['vault', 'bank'], ['vault billing'], ['vault', '']])
+      await expect(jwtFor(...all), all.join()).rejects.toMatchObject(DENIED)
+    await manager.identities.grant({ ...grant, audiences: ['vault'] })
+    await until('the refusal', async () => (await jwtFor('vault', 'billing').catch(() => '')) === '')
   })
 
   it('serves a task only the files of its own identity', async () => {

@@ -27,7 +27,7 @@ const keyOf = ({ service, audience }: CredentialName): string => `${service} ${a
 /** Returns null if the credential is not granted. */
 function grantedLifetimeMs(view: IdentityView | null, { service, audience }: CredentialName): number | null {
   const grant = view?.services.find((one) => one.service === service)
-  if (grant === undefined || (audience !== null && !grant.audiences.includes(audience))) return null
+  if (grant === undefined || audience?.split(' ').some((one) => !grant.audiences.includes(one)) === true) return null
   return grant.lifetimeMs || defaultIdentityLifetimeMs(audience)
 }
 

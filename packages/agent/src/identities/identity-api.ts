@@ -28,11 +28,12 @@ export interface ServiceIdentity {
   readonly bundle: IdentityBundle
   /**
    * Returns a JWT with at least half of its lifetime left. JWTs are cached, so call this method for each use. While no
-   * manager answers, it returns the last JWT until that expires.
+   * manager answers, it returns the last JWT until that expires. With a list, the JWT has all of these audiences.
+   * Each of them can then use it at the others.
    *
    * @throws `IDENTITY_NOT_GRANTED`, `MANAGER_UNREACHABLE`, `NODE_CLOSED`, `NODE_EVICTED`
    */
-  readonly jwt: (audience: string) => Promise<string>
+  readonly jwt: (audience: string | readonly string[]) => Promise<string>
   /**
    * Returns the given TLS options, together with `cert` and `key` in PEM. These two are getters, so a client that reads
    * them for each connection follows the renewals. They are empty while the grant is revoked, and after the node has

@@ -44,7 +44,8 @@ const wrongIdentityAnswerError = (): Error =>
 function isJwtForAudience(audience: string, text: string): boolean {
   try {
     const claims: unknown = JSON.parse(Buffer.from(JWT_PATTERN.exec(text)?.[1] ?? '', 'base64url').toString())
-    return Reflect.get(Object(claims) as object, 'aud') === audience
+    const aud: unknown = Reflect.get(Object(claims) as object, 'aud')
+    return audience.includes(' ') ? JSON.stringify(aud) === JSON.stringify(audience.split(' ')) : aud === audience
   } catch {
     return false
   }

@@ -81,9 +81,11 @@ function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiff
     get bundle() {
       return requireBundle(parts)
     },
-    jwt: async (audience) => {
-      checkArgument('identity.jwt', 'audience', audience, 'a string')
-      if (!isAudience(audience)) throw notGrantedError({ ...name, audience })
+    jwt: async (given) => {
+      const all = new Set<string>(Array.isArray(given) ? given : [given])
+      for (const one of all) checkArgument('identity.jwt', 'audience', one, 'a string')
+      const audience = [...all].join(' ')
+      if (all.size === 0 || ![...all].every(isAudience)) throw notGrantedError({ ...name, audience })
       return (await cache.best({ ...name, audience })).text
     },
     tls: <Options extends object>(options: Options = {} as Options) => {

@@ -61,7 +61,14 @@ export async function openServiceFiles(
   return {
     versions: () => new Map([...contents].map(([id, { version }]) => [id, version])),
     reader: { read: async (id) => await Promise.resolve(new Secret(new TextEncoder().encode(contents.get(id)?.text))) },
-    source: { certificate, jwt: identity.jwt, bundle: () => identity.bundle, onChange: changed.listen, now: clock.now },
+    source: {
+      certificate,
+      jwt: identity.jwt,
+      jwtForAll: identity.jwt,
+      bundle: () => identity.bundle,
+      onChange: changed.listen,
+      now: clock.now,
+    },
     follow: async (onChange, signal) =>
       await raceJobs(signal, [watch, async (stop) => await keepFresh(onChange, stop)]),
   }

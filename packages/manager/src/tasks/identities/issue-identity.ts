@@ -71,10 +71,19 @@ function findServiceIdentity(state: ClusterState, nodeId: string, request: Servi
   const zone = nodeOf(state.membership, nodeId)?.zone
   const grant = zone === undefined ? null : findIdentityGrant(state.identityGrants, { service, zone })
   const audience = request.audience === '' ? null : request.audience
-  if (grant === null || (audience !== null && !grant.audiences.includes(audience))) return null
+  const all = audience?.split(' ') ?? []
+  if (grant === null || new Set(all).size < all.length || !all.every((one) => grant.audiences.includes(one)))
+    return null
   const { lifetimeMs = defaultIdentityLifetimeMs(audience) } = grant
   const names = identityNamesOf(requireTrustDomain(state), service, zone)
-  return { nodeId, names, audience, lifetimeMs, limitKey: `${nodeId} ${service} ${request.audience}` }
+  // All lists share one limit, because a few audiences make very many lists.
+  return {
+    nodeId,
+    names,
+    audience,
+    lifetimeMs,
+    limitKey: `${nodeId} ${service} ${all.length > 1 ? ' ' : request.audience}`,
+  }
 }
 
 /**

@@ -10,7 +10,7 @@ export interface AllowedIdentity {
   readonly nodeId: string
   readonly taskId?: string
   readonly names: TaskIdentityNames
-  /** Null for a certificate. */
+  /** Null for a certificate. Spaces separate several audiences. */
   readonly audience: string | null
   readonly lifetimeMs: number
 }
@@ -67,7 +67,7 @@ export async function signIdentity(
   const jwt = signJwt(keys, {
     iss,
     sub: spiffeId,
-    aud: audience,
+    aud: audience.includes(' ') ? audience.split(' ') : audience,
     iat,
     exp,
     jti,

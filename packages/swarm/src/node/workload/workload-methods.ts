@@ -63,9 +63,10 @@ const fetchX509Bundles: WorkloadMethod['answer'] = async (source) => {
 
 const fetchJwtSvid: WorkloadMethod['answer'] = async (source, request) => {
   const [[audience = '', ...others], wantedId] = [new Set(readStrings(request, 1)), readString(request, 2)]
-  if (audience === '' || others.length > 0)
-    throw new ConnectError('a JWT has exactly one audience; request one JWT for each', Code.InvalidArgument)
-  const jwt = await source.jwt(audience)
+  if (audience === '') throw new ConnectError('the request has no audience; give one', Code.InvalidArgument)
+  const jwt = await (others.length === 0 ? source.jwt(audience) : source.jwtForAll?.([audience, ...others]))
+  if (jwt === undefined)
+    throw new ConnectError('a JWT of this workload has one audience; request one JWT for each', Code.InvalidArgument)
   const { spiffeId, expiresAt } = decodeJwtSvid(jwt)
   if (wantedId !== '' && wantedId !== spiffeId)
     throw new ConnectError('this workload has another SPIFFE ID', Code.PermissionDenied)
@@ -75,8 +76,8 @@ const fetchJwtSvid: WorkloadMethod['answer'] = async (source, request) => {
 
 const fetchJwtBundles: WorkloadMethod['answer'] = async (source) => {
   const { trustDomain, jwks } = await source.bundle()
-  const keys = jwks.keys.map((key) => ({ ...key, use: 'jwt-svid' }))
-  return encode({ 1: encode({ 1: `spiffe://${trustDomain}`, 2: JSON.stringify({ keys }) }) })
+  // The keys have no `use`. JWT libraries skip a key with the use `jwt-svid`, which belongs into a SPIFFE bundle.
+  return encode({ 1: encode({ 1: `spiffe://${trustDomain}`, 2: JSON.stringify({ keys: jwks.keys }) }) })
 }
 
 const validateJwtSvid: WorkloadMethod['answer'] = async (source, request) => {

@@ -15,6 +15,8 @@ export interface WorkloadSource {
   /** Returns the current certificate and its PKCS #8 key, in one PEM text. */
   readonly certificate: () => string
   readonly jwt: (audience: string) => Promise<string> | string
+  /** Returns one JWT for several audiences. Without this method, such a request is refused. */
+  readonly jwtForAll?: (audiences: readonly string[]) => Promise<string> | string
   readonly bundle: () => Promise<WorkloadBundle> | WorkloadBundle
   /** Calls `listener` whenever the certificate or the bundle may have changed, until the result is disposed. */
   readonly onChange: (listener: () => void) => Disposable
