@@ -115,6 +115,7 @@ export const workerFlags: readonly FlagDefinition<NodeOptions>[] = [
   ['--rule NAME', 'join by this rule and a JWT in place of a token, as a temporary worker'],
   ['--cluster DIGEST', 'with --rule: the digest that join-rule ls prints'],
   ['--jwt-file FILE', 'with --rule: the JWT, read again for each renewal; its directory is hidden from tasks'],
+  ['--jwt-command COMMAND', 'in place of --jwt-file: a shell command that prints a JWT for $LEASTWISE_AUDIENCE'],
   [
     '--wait-for-directory DURATION',
     'wait that long while another process holds the directory',

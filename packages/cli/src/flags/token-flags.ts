@@ -7,15 +7,22 @@ import { type ParsedArguments, readStringOption } from './command.ts'
 /** The size limit for a token file. A token has 86 characters, but the file may have other text around it. */
 const MAX_TOKEN_FILE_BYTES = 64 * 1024
 
-/** Builds the node's option `join` from the flags `--rule`, `--cluster` and `--jwt-file`. */
+/** Builds the node's option `join` from the flags `--rule`, `--cluster`, and `--jwt-file` or `--jwt-command`. */
 export function readJoinRuleFlags(given: ParsedArguments): Pick<NodeOptions, 'join'> {
-  const [rule, cluster, jwtFile] = ['rule', 'cluster', 'jwt-file'].map((flag) => readStringOption(given, flag))
-  if ((rule ?? cluster ?? jwtFile) === undefined) return {}
-  if (rule === undefined || cluster === undefined || jwtFile === undefined || jwtFile === '')
+  const flags = ['rule', 'cluster', 'jwt-file', 'jwt-command']
+  const [rule, cluster, jwtFile, command] = flags.map((flag) => readStringOption(given, flag))
+  const source = jwtFile ?? command
+  if ((rule ?? cluster ?? source) === undefined) return {}
+  if (jwtFile !== undefined && command !== undefined)
+    throw new ClusterError('USAGE', 'give the JWT with --jwt-file or with --jwt-command, not with both')
+  if (rule === undefined || cluster === undefined || source === undefined || source === '')
     throw new ClusterError('USAGE', 'a join by a rule needs --rule NAME, --cluster DIGEST and --jwt-file FILE')
   if ((readStringOption(given, 'token') ?? readStringOption(given, 'token-file')) !== undefined)
     throw new ClusterError('USAGE', 'a worker joins by a rule or with a token; leave one of them out')
-  return { join: { rule, cluster, jwtFile } }
+  if (jwtFile !== undefined) return { join: { rule, cluster, jwtFile } }
+  const jwt = async (audience: string): Promise<string> =>
+    await (await import('./jwt-command.ts')).runJwtCommand(source, audience)
+  return { join: { rule, cluster, jwt } }
 }
 
 /**

@@ -83,11 +83,15 @@ async function readJwtFile(path: string): Promise<string> {
   return decodeText(await readFile(path).catch(refuse))
 }
 
-async function readJwtResponse(response: Response): Promise<unknown> {
+async function readJwtResponse(response: Response): Promise<string> {
   const body = await response.text()
   if (!response.ok) throw Object.assign(new Error('the source of JWTs has refused'), { status: response.status })
-  return body.trimStart().startsWith('{') ? (JSON.parse(body) as { access_token?: unknown }).access_token : body
+  return body
 }
+
+/** Azure and other servers of OAuth answer with JSON. */
+const unwrapAccessToken = (given: unknown): unknown =>
+  typeof given === 'string' ? (/^\s*\{.*?"access_token"\s*:\s*"([^"]*)"/s.exec(given)?.[1] ?? given) : given
 
 /** The cause's message is left out, because it may hold a JWT. */
 function describeFailure(cause: unknown): string {
@@ -149,7 +153,7 @@ export function createRuleJoin(join: RuleJoinOptions, clock: Clock): NonNullable
         throw failedSourceError('no JWT has come within 30 seconds; see whether its issuer answers')
       })
       try {
-        return validateJwt(await Promise.race([obtainJwt(join, audience), late]), audience)
+        return validateJwt(unwrapAccessToken(await Promise.race([obtainJwt(join, audience), late])), audience)
       } finally {
         signal.removeEventListener('abort', abort)
         done.abort()
