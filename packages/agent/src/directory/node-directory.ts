@@ -13,6 +13,8 @@ import { openIdentityFiles, openNodeKeyFile, replaceJsonFile } from './identity-
 import { openLastProofUse } from './last-proof.ts'
 import { openSignedLists } from './signed-lists.ts'
 
+const MANAGERS_FILE = 'managers.json'
+
 /** Reads the managers that the node learned of earlier. The file is only a cache, so invalid content is ignored. */
 function readManagers(path: string): readonly string[] {
   try {
@@ -23,6 +25,9 @@ function readManagers(path: string): readonly string[] {
     return []
   }
 }
+
+export const readStoredManagers = (directory: string): readonly string[] =>
+  readManagers(join(resolveDataDirectory(directory), MANAGERS_FILE))
 
 /** Opens and locks a node's data directory. Creates the directory if it does not exist. */
 export async function openNodeDirectory(settings: NodeSettings): Promise<NodeStorage> {
@@ -48,7 +53,7 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
     )
     programs = await settings.openPrograms?.(settings, path)
     const identity = await openIdentityFiles(path)
-    const managersFile = join(path, 'managers.json')
+    const managersFile = join(path, MANAGERS_FILE)
     let history: TaskHistory | undefined
     return {
       path,

@@ -129,12 +129,10 @@ export async function loadIdentityOrJoin(context: IdentityContext): Promise<Firs
   const { store, settings, clock } = context
   const { join, knownNodeId, replacesIdentity = false, signal } = settings
   const kept = await store.load()
-  // A node of a join rule cannot recover an expired certificate.
-  if (
-    kept !== null &&
-    !replacesIdentity &&
-    !(join !== undefined && kept.temporary === true && clock.now() > kept.notAfter)
-  ) {
+  // A node of a join rule cannot recover an expired certificate. A process that takes a running node over still
+  // continues with it, because its program has to outlast the outage.
+  const hasExpired = join !== undefined && kept?.temporary === true && clock.now() > kept.notAfter
+  if (kept !== null && !replacesIdentity && (!hasExpired || kept.nodeId === knownNodeId)) {
     const match = await matchIdentity(context, kept, store.loadRecord())
     if (match !== 'differs' && kept.nodeId === (knownNodeId ?? kept.nodeId))
       return { credentials: kept, origin: match === 'unknown' ? 'unchecked' : 'stored' }

@@ -6,13 +6,15 @@ import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
 import { runNode } from '../startup/run-node.ts'
 import { openChannel } from './channel.ts'
 import {
+  type FileAnswer,
+  type FileSharing,
   type FollowerMessage,
+  type FollowerRequest,
   type IdentityAnswer,
-  type IdentityRequest,
+  isAboutFiles,
   type NodeStateUpdate,
   type Protocol,
   type SecretAnswer,
-  type SecretRequest,
   type SessionHolderMessage,
 } from './messages.ts'
 import type { NodeMirror } from './node-mirror.ts'
@@ -25,17 +27,31 @@ import { createSecretServer } from './shared-secrets.ts'
  */
 const EVENTS_FOR_ALL_PROCESSES: ReadonlySet<NodeAnnouncement['event']> = new Set(['evicted', 'renewed', 'trust-bundle'])
 
+/** The processes of `leastwise run` also get these events, because a program starts only while there is a session. */
+const SESSION_EVENTS: ReadonlySet<NodeAnnouncement['event']> = new Set([
+  'disconnected',
+  'identity-lost',
+  'join-failed',
+  'joined',
+  'session',
+])
+
+type RequestAnswer = FileAnswer | IdentityAnswer | SecretAnswer
+
 /** Answers the requests of one process for secrets and identities. */
-function createRequestServer(node: JoinedNode, send: (answer: IdentityAnswer | SecretAnswer) => void) {
+function createRequestServer(node: JoinedNode, send: (answer: RequestAnswer) => void, sharing?: FileSharing) {
   const [secrets, identities] = [createSecretServer(node.secrets, send), createIdentityServer(node.identities, send)]
+  const files = sharing?.serve(send)
   return {
-    take: (request: IdentityRequest | SecretRequest): void => {
-      if (isIdentityRequest(request)) identities.take(request)
+    take: (request: FollowerRequest): void => {
+      if (isAboutFiles(request)) files?.take(request)
+      else if (isIdentityRequest(request)) identities.take(request)
       else secrets.take(request)
     },
     close: (): void => {
       secrets.close()
       identities.close()
+      files?.close()
     },
   }
 }
@@ -43,13 +59,14 @@ function createRequestServer(node: JoinedNode, send: (answer: IdentityAnswer | S
 type RequestServer = ReturnType<typeof createRequestServer>
 
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
-function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null) {
+function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null, sharing?: FileSharing) {
   /**
    * The latest update of each type. The identity comes before each update for which a `NodeMirror` needs it.
    */
   const latest = new Map<NodeStateUpdate['type'], NodeStateUpdate>()
   const receivers = new Set([mirror.take])
   const sockets = new Set<Socket>()
+  let currentSession: SessionHolderMessage | null = null
   let setNode = (_node: JoinedNode): void => undefined
   const joining = new Promise<JoinedNode>((resolve) => {
     setNode = resolve
@@ -65,8 +82,9 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
           take(message)
         })
       else if (message.protocol === protocol) {
-        server ??= joining.then((node) => createRequestServer(node, send))
+        server ??= joining.then((node) => createRequestServer(node, send, sharing))
         for (const each of [{ ...message, rule, servesIdentities: true }, ...latest.values()]) send(each)
+        if (currentSession !== null) send(currentSession)
         receivers.add(send)
       } else socket.destroy()
     })
@@ -82,6 +100,10 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
   return {
     accept,
     publish,
+    publishSessionEvent: (event: NodeAnnouncement): void => {
+      currentSession = event.event === 'session' ? { type: 'event', event } : null
+      publish({ type: 'event', event })
+    },
     setNode,
     update: (update: NodeStateUpdate): void => {
       latest.set(update.type, update)
@@ -104,11 +126,13 @@ export async function runAsSessionHolder(
   settings: NodeSettings,
   mirror: NodeMirror,
   protocol: Protocol,
+  sharing?: FileSharing,
 ): Promise<'evicted' | 'stopped'> {
-  const { accept, publish, update, setNode, close } = createNodeStatePublisher(
+  const { accept, publish, publishSessionEvent, update, setNode, close } = createNodeStatePublisher(
     mirror,
     protocol,
     settings.join?.rule ?? null,
+    sharing,
   )
   const own: { server?: RequestServer; onEvictions?: (view: EvictionView) => void } = {}
   const joined = (node: JoinedNode): void => {
@@ -116,13 +140,11 @@ export async function runAsSessionHolder(
     own.onEvictions = (view) => {
       update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })
     }
-    own.server = createRequestServer(node, (answer) => {
-      mirror.take(
-        answer.type !== 'secret' || answer.value === undefined
-          ? answer
-          : { ...answer, value: Uint8Array.from(answer.value) },
-      )
-    })
+    const takeCopy = (answer: RequestAnswer): void => {
+      const hasBytes = (answer.type === 'secret' || answer.type === 'files-value') && answer.value !== undefined
+      mirror.take(hasBytes ? { ...answer, value: Uint8Array.from(answer.value ?? []) } : answer)
+    }
+    own.server = createRequestServer(node, takeCopy, sharing)
     setNode(node)
     mirror.connect(own.server.take, true)
     settings.announce({ event: 'process-role', role: 'holder' })
@@ -137,6 +159,7 @@ export async function runAsSessionHolder(
       joined,
       announce: (event) => {
         if (EVENTS_FOR_ALL_PROCESSES.has(event.event)) publish({ type: 'event', event })
+        else if (sharing !== undefined && SESSION_EVENTS.has(event.event)) publishSessionEvent(event)
         else settings.announce(event)
       },
       onNetworkKeys: (keys) => {

@@ -14,7 +14,8 @@ export type Protocol = number | string
 
 /**
  * Agents have a protocol name of their own, so that an agent never shares a node with a process of `openNode`. That
- * process would run the manager's commands under the agent's identity.
+ * process would run the manager's commands under the agent's identity. The processes of `leastwise run` share a node only
+ * with each other.
  *
  * With a reader key, the name also has the key's zone and root, and the option `unsealedSecrets`. So a process never
  * gets a value from a process that checks less.
@@ -22,8 +23,9 @@ export type Protocol = number | string
  * @throws TrustError `READER_KEY_INVALID`
  */
 export async function protocolOf(settings: NodeSettings): Promise<Protocol> {
-  const { openPrograms, readerKey, unsealedSecrets = [] } = settings
-  const protocol = openPrograms === undefined ? `agent ${PROTOCOL_VERSION}` : PROTOCOL_VERSION
+  const { onGrants, openPrograms, readerKey, unsealedSecrets = [] } = settings
+  const kind = onGrants === undefined ? 'agent' : 'run'
+  const protocol = openPrograms === undefined ? `${kind} ${PROTOCOL_VERSION}` : PROTOCOL_VERSION
   if (readerKey === undefined) return protocol
   const { zone, root } = await (await import('../sealed/node-reader.ts')).openNodeReader(readerKey, settings)
   const unsealed = [...new Set(unsealedSecrets.map((name) => name.toLowerCase()))].sort()
@@ -64,6 +66,42 @@ export interface IdentityAnswer extends Pick<SecretAnswer, 'error' | 'id'> {
   readonly value?: Credential | IdentityView
 }
 
+type Pairs<Value> = readonly (readonly [string, Value])[]
+
+/** A request of `leastwise run`. `names` has the names of its secrets, by ids that all other messages use. */
+export type FileRequest =
+  | { readonly type: 'files-open'; readonly names: Pairs<string> }
+  | { readonly type: 'files-read'; readonly id: string }
+  | { readonly type: 'files-refused'; readonly id: string; readonly version: number; readonly reason: string }
+  | {
+      readonly type: 'files-report'
+      readonly kind: 'fixed' | 'notNotified' | 'taken'
+      readonly versions: Pairs<number>
+      readonly reason: string
+    }
+
+/** `files-versions` follows `files-open`, and each change. */
+export type FileAnswer =
+  | { readonly type: 'files-versions'; readonly versions: Pairs<number> }
+  | { readonly type: 'files-value'; readonly id: string; readonly value?: Uint8Array }
+  | ({ readonly type: 'files-failed' } & Pick<SecretAnswer, 'error'>)
+
+export const isAboutFiles = <Message extends { readonly type: string }>(
+  message: Message,
+): message is Extract<Message, FileAnswer | FileRequest> => message.type.startsWith('files-')
+
+/** The two ends of those messages, in a process of `leastwise run`. */
+export interface FileSharing {
+  readonly client: {
+    readonly connect: (send: ((request: FileRequest) => void) | null) => void
+    readonly take: (answer: FileAnswer) => void
+  }
+  /** Returns null unless this process holds the session. */
+  readonly serve: (
+    send: (answer: FileAnswer) => void,
+  ) => { readonly take: (request: FileRequest) => void; readonly close: () => void } | null
+}
+
 interface HelloMessage {
   readonly type: 'hello'
   readonly protocol: Protocol
@@ -78,6 +116,7 @@ export type SessionHolderMessage =
   | HelloMessage
   | SecretAnswer
   | IdentityAnswer
+  | FileAnswer
   | NodeStateUpdate
   | { readonly type: 'event'; readonly event: NodeAnnouncement }
 
@@ -91,4 +130,6 @@ export type SecretRequest =
   | { readonly type: 'cancel'; readonly id: number }
 
 /** A message from another process of the node to the process that holds the session. */
-export type FollowerMessage = HelloMessage | IdentityRequest | SecretRequest
+export type FollowerMessage = FollowerRequest | HelloMessage
+
+export type FollowerRequest = FileRequest | IdentityRequest | SecretRequest

@@ -17,7 +17,7 @@ import { createIdentityFeed } from '../identities/identity-feed.ts'
 import { createManagerSyncedClock } from '../peers/manager-time.ts'
 import { createNodeTls, type NodeTls } from '../peers/node-tls.ts'
 import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
-import type { IdentityRequest, SecretRequest, SessionHolderMessage } from './messages.ts'
+import { type FileSharing, type FollowerRequest, isAboutFiles, type SessionHolderMessage } from './messages.ts'
 import { createIdentityClient } from './shared-identities.ts'
 import { createSecretClient } from './shared-secrets.ts'
 
@@ -28,10 +28,7 @@ import { createSecretClient } from './shared-secrets.ts'
  */
 export interface NodeMirror {
   /** Sets the function that sends requests to the holder. Pass null while no process holds the session. */
-  readonly connect: (
-    send: ((request: IdentityRequest | SecretRequest) => void) | null,
-    servesIdentities?: boolean,
-  ) => void
+  readonly connect: (send: ((request: FollowerRequest) => void) | null, servesIdentities?: boolean) => void
   readonly take: (message: SessionHolderMessage) => void
   /** Returns the node's id, or null until this process has received the node's identity. */
   readonly nodeId: () => string | null
@@ -69,7 +66,7 @@ function createEvictionsMirror(credentials: NodeCredentials): {
   }
 }
 
-export function createNodeMirror(settings: NodeSettings): NodeMirror {
+export function createNodeMirror(settings: NodeSettings, files?: FileSharing['client']): NodeMirror {
   const { acceptStaleEvictions, announce, clock = systemClock } = settings
   // The program may change its working directory.
   const directory = resolve(settings.directory)
@@ -122,13 +119,17 @@ export function createNodeMirror(settings: NodeSettings): NodeMirror {
     evicted: evicted.signal,
     connect: (send, servesIdentities = false) => {
       client.connect(send)
+      files?.connect(send)
       identityClient?.close()
       identityClient = send && createIdentityClient(servesIdentities ? send : null)
       identities.connect(identityClient?.source ?? 'connecting')
     },
     take: (message) => {
       if (closed.signal.aborted || evicted.signal.aborted) return
-      if (message.type === 'identity') takeIdentity(message.credentials, message.formerId)
+      if (isAboutFiles(message)) {
+        files?.take(message)
+        if (message.type === 'files-value') message.value?.fill(0)
+      } else if (message.type === 'identity') takeIdentity(message.credentials, message.formerId)
       else if (message.type === 'evictions') node?.takeEvictions(message.view)
       else if (message.type === 'former-roots') node?.own.onFormerRoots(message.drain)
       else if (message.type === 'duplicated-nodes') node?.own.onDuplicatedNodes(message.nodeIds)

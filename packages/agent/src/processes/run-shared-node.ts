@@ -19,7 +19,13 @@ import type { NodeSettings } from '../settings/node-settings.ts'
 import { nodeClosedError } from '../startup/running-node.ts'
 import { openChannel } from './channel.ts'
 import { runAsSessionHolder } from './hold-session.ts'
-import { type FollowerMessage, type Protocol, protocolOf, type SessionHolderMessage } from './messages.ts'
+import {
+  type FileSharing,
+  type FollowerMessage,
+  type Protocol,
+  protocolOf,
+  type SessionHolderMessage,
+} from './messages.ts'
 import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
 
 const RETRY_PAUSE_MS = 50
@@ -36,6 +42,11 @@ const MAX_REFUSED_CONNECTION_ATTEMPTS = 5
 const DEFAULT_SESSION_HOLDER_WAIT_MS = 30_000
 const MIN_SESSION_HOLDER_WAIT_MS = 1000
 const GROUP_OR_OTHERS_WRITE_BITS = 0o022
+
+const SHARING_REMEDY =
+  'give it the option multiProcess, the same readerKey and unsealedSecrets, and use openAgent in all processes or openNode in all'
+const RUN_SHARING_REMEDY =
+  'use leastwise run in all processes, with the same --reader-key-file and without --leave-on-stop'
 
 type FollowSessionHolderOutcome = 'absent' | 'ended' | 'refused' | 'silent'
 
@@ -131,8 +142,15 @@ async function followSessionHolder(
  * Holds the node's session, or follows the process that holds it. The role can change repeatedly, until the signal
  * fires or the node is removed.
  */
-async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): Promise<'evicted' | 'stopped'> {
-  const { announce, clock = systemClock, waitForDirectoryMs = 0 } = settings
+async function holdOrFollowSession(
+  settings: NodeSettings,
+  mirror: NodeMirror,
+  sharing?: FileSharing,
+): Promise<'evicted' | 'stopped'> {
+  const { announce, clock = systemClock } = settings
+  // `leastwise run` waits this long to have the directory to itself. After that it shares the node.
+  const aloneUntil = sharing === undefined ? -Infinity : clock.now() + (settings.waitForDirectoryMs ?? -Infinity)
+  const waitForDirectoryMs = sharing === undefined ? (settings.waitForDirectoryMs ?? 0) : 0
   // The program may change its working directory before this process takes over.
   const directory = resolve(resolveDataDirectory(settings.directory))
   const protocol = await protocolOf(settings)
@@ -156,14 +174,18 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
     // If the node is already open in this process, its services keep running. This process then waits without a time
     // limit for a process that holds the session.
     const timeoutMs = mirror.nodeId() === null ? leftMs : null
-    const outcome = await followSessionHolder(workerSocketPath(home.path), mirror, {
-      announce,
-      signal,
-      clock,
-      protocol,
-      timeoutMs,
-      checkIdentity: createIdentityCheck(settings, clock, home.path),
-    })
+    const mayFollow = mirror.nodeId() !== null || clock.now() >= aloneUntil
+    if (!mayFollow) silentSince = clock.now()
+    const outcome = !mayFollow
+      ? 'absent'
+      : await followSessionHolder(workerSocketPath(home.path), mirror, {
+          announce,
+          signal,
+          clock,
+          protocol,
+          timeoutMs,
+          checkIdentity: createIdentityCheck(settings, clock, home.path),
+        })
     if (settings.signal.aborted || mirror.evicted.aborted) break
     if (outcome === 'ended') silentSince = clock.now()
     if (outcome === 'silent') throw sessionHolderTimeoutError(directory)
@@ -172,11 +194,11 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
     if (count >= MAX_REFUSED_CONNECTION_ATTEMPTS && clock.now() - refusals.since >= waitForDirectoryMs)
       throw new ClusterError(
         'ALREADY_RUNNING',
-        `another worker runs in ${directory} and does not share its node; give it the option multiProcess, the same readerKey and unsealedSecrets, and use openAgent in all processes or openNode in all, or stop it first`,
+        `another worker runs in ${directory} and does not share its node; ${sharing === undefined ? SHARING_REMEDY : RUN_SHARING_REMEDY}, or stop it first`,
       )
     if (outcome === 'absent')
       try {
-        return await runAsSessionHolder({ ...settings, directory }, mirror, protocol)
+        return await runAsSessionHolder({ ...settings, directory }, mirror, protocol, sharing)
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
         if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
@@ -190,21 +212,24 @@ async function holdOrFollowSession(settings: NodeSettings, mirror: NodeMirror): 
 }
 
 /** Like `runNode`, for one of several processes that use one identity. */
-export async function runMultiProcessNode(settings: NodeSettings): Promise<'evicted' | 'stopped'> {
+export async function runMultiProcessNode(
+  settings: NodeSettings,
+  sharing?: FileSharing,
+): Promise<'evicted' | 'stopped'> {
   if (settings.openStorage !== undefined)
     throw new TypeError('a testbed has one process; leave out the option multiProcess')
-  if (settings.trust !== undefined)
+  if (settings.trust !== undefined && sharing === undefined)
     throw new TypeError('the options multiProcess and trust do not work together; leave one of them out')
   if (isWindows())
     throw new ClusterError('USAGE', 'the option multiProcess does not work on Windows; give each process a directory')
-  const mirror = createNodeMirror(settings)
+  const mirror = createNodeMirror(settings, sharing?.client)
   // When the node is evicted, its services end immediately. They do not wait for the process that holds the session,
   // whose tasks may take some time to stop.
   mirror.evicted.addEventListener('abort', () => {
     mirror.close(evictedError(settings))
   })
   try {
-    const end = await holdOrFollowSession(settings, mirror)
+    const end = await holdOrFollowSession(settings, mirror, sharing)
     if (end === 'evicted') mirror.close(evictedError(settings))
     return end
   } catch (error) {

@@ -32,7 +32,7 @@ function findUsageProblem(given: ParsedArguments): string | null {
   const has = (flag: string): boolean => given.options[flag] !== undefined
   const [forProgram, forService] = [
     ['env', 'secret-signal'].find(has),
-    ['certificate', 'jwt', 'identity-uid'].find(has),
+    ['certificate', 'jwt', ...(has('bundle') ? [] : ['identity-uid'])].find(has),
   ]
   if (given.positionals.length > 0) return 'put the program after --; '
   if (given.rest[0] === '' || Object.values(given.options).includes('')) return 'an argument is empty; '
@@ -69,8 +69,8 @@ export async function runProgramCommand(
     const { code, message } = toPublicError(error)
     print(escapeToOneLine(`${code}: ${message}`))
   }
-  const [data = '', address = '', service, directory] = ['data', 'join', 'service', 'secrets'].map((flag) =>
-    readStringOption(given, flag),
+  const [data = '', address = '', service, directory, bundle] = ['data', 'join', 'service', 'secrets', 'bundle'].map(
+    (flag) => readStringOption(given, flag),
   )
   try {
     const work = await completeTaskInputFromFlags(readFields(runTask, given, true), given)
@@ -85,7 +85,7 @@ export async function runProgramCommand(
       },
     }
     const isSealed = settings.readerKey !== undefined
-    return await runProgram({ ...work, service, directory, isSealed, standIns }, settings, printError)
+    return await runProgram({ ...work, service, directory, bundle, isSealed, standIns }, settings, printError)
   } catch (error) {
     const { code } = toPublicError(error)
     if (code === 'USAGE' || code === 'INTERNAL') throw error

@@ -1,6 +1,9 @@
-import { evictedError, type GrantAccess, type JoinedNode, type NodeSettings, runNode } from '@leastwise/agent'
+import { evictedError, type JoinedNode, type NodeSettings } from '@leastwise/agent'
+import { type OpenGrantedFiles, runNodeWithSharedFiles } from '@leastwise/agent/shared-files'
+import { joinSignals } from '@leastwise/base'
 import { ClusterError, type NodeAnnouncement } from '@leastwise/contract'
 import { SwarmError } from '@leastwise/swarm'
+import { areManagersSilent } from './silent-managers.ts'
 
 /** The settings of the agent. It has no functions and no port for programs, so a manager can start nothing on it. */
 export type RunAgentSettings = Omit<NodeSettings, 'handlers' | 'joined' | 'onGrants' | 'openPrograms' | 'signal'>
@@ -8,58 +11,80 @@ export type RunAgentSettings = Omit<NodeSettings, 'handlers' | 'joined' | 'onGra
 /** The agent of `leastwise run`. The disposal closes it. */
 export interface RunAgent extends AsyncDisposable {
   /** Resolves at the first session with a manager. It stays pending after a failure. */
-  readonly connected: Promise<{ readonly grants: GrantAccess; readonly identities: JoinedNode['identities'] }>
+  readonly connected: Promise<{ readonly openFiles: OpenGrantedFiles; readonly identities: JoinedNode['identities'] }>
 }
 
 /** A manager counts as absent after this many failed attempts. Other known managers are tried in between. */
 const ATTEMPTS_PER_MANAGER = 3
+/** A script may start many programs in a row. The manager then delays a session or a join, which is no failure. */
+const DELAY_CODES: readonly string[] = ['JOIN_DELAYED', 'REGISTRATION_LIMIT']
+
+const noManagerError = (cause: string): SwarmError =>
+  new SwarmError(
+    'MANAGER_UNREACHABLE',
+    `no manager serves this node (${cause}); see that one runs, or give --wait-for-manager`,
+  )
+
+/** Returns a function that takes each failed attempt at an address, and tells whether the start has to fail. */
+function createPatience(waitMs = 0): (address: string) => boolean {
+  const patientUntil = performance.now() + waitMs
+  const failures = new Map<string, number>()
+  return (address) => {
+    const count = (failures.get(address) ?? 0) + 1
+    failures.set(address, count)
+    return count >= ATTEMPTS_PER_MANAGER && performance.now() >= patientUntil
+  }
+}
 
 /** @param fail - Called if no manager answers at the start, and when the node is removed or stops. */
 export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown) => void): RunAgent {
-  const stop = new AbortController()
-  const patientUntil = performance.now() + (settings.waitForManagerMs ?? 0)
-  const failures = new Map<string, number>()
-  const parts: { grants?: GrantAccess; identities?: JoinedNode['identities'] } = {}
-  let resolveConnected: ((node: Awaited<RunAgent['connected']>) => void) | null = null
-  let isLost = false
+  const [stop, kill] = [new AbortController(), new AbortController()]
+  const starting = joinSignals(stop.signal)
+  const isOver = createPatience(settings.waitForManagerMs)
+  const seen: { identities?: JoinedNode['identities']; isConnected?: true; isLost?: boolean } = {}
+  let resolveConnected = (_node: Awaited<RunAgent['connected']>): void => undefined
   const connected: RunAgent['connected'] = new Promise((resolve) => {
     resolveConnected = resolve
   })
   const announce = (event: NodeAnnouncement): void => {
-    // A script may start many programs in a row. The manager then delays a session, which is no failure.
-    if (resolveConnected !== null && event.event === 'disconnected' && event.code === 'REGISTRATION_LIMIT') return
+    const { identities, isConnected = false } = seen
+    if (!isConnected && event.event === 'disconnected' && DELAY_CODES.includes(event.code)) return
     settings.announce(event)
-    const { grants, identities } = parts
-    if (resolveConnected === null) {
-      if (event.event === 'identity-lost' || event.event === 'joined') isLost = event.event === 'identity-lost'
-    } else if (event.event === 'session' && grants !== undefined && identities !== undefined) {
-      resolveConnected({ grants, identities })
-      resolveConnected = null
-    } else if (event.event === 'disconnected') {
-      const count = (failures.get(event.address) ?? 0) + 1
-      failures.set(event.address, count)
-      const message = `no manager serves this node (${event.code}); see that one runs, or give --wait-for-manager`
-      if (count >= ATTEMPTS_PER_MANAGER && performance.now() >= patientUntil)
-        fail(new SwarmError('MANAGER_UNREACHABLE', message))
+    if (event.event === 'identity-lost' || event.event === 'joined') seen.isLost = event.event === 'identity-lost'
+    if (isConnected || identities === undefined) return
+    if (event.event === 'session') {
+      seen.isConnected = true
+      starting.abort(null)
+      resolveConnected({ openFiles, identities })
+    } else if (event.event === 'disconnected' || event.event === 'join-failed') {
+      if (!DELAY_CODES.includes(event.code) && isOver(event.address)) fail(noManagerError(event.code))
     }
   }
-  const ended = runNode({
-    ...settings,
-    announce,
-    joined: ({ identities }) => void (parts.identities = identities),
-    onGrants: (grants) => void (parts.grants = grants),
-    leaves: () => stop.signal.aborted && settings.leaves?.() === true,
-    signal: stop.signal,
-  }).then(() => {
+  const leaves = (): boolean => settings.leaves?.() === true
+  const { openFiles, ended } = runNodeWithSharedFiles(
+    {
+      ...settings,
+      announce,
+      joined: ({ identities }) => void (seen.identities = identities),
+      leaves: () => stop.signal.aborted && leaves(),
+      signal: stop.signal,
+      kill: kill.signal,
+    },
+    { isAlone: leaves() },
+  )
+  const closed = ended.then(() => {
     if (stop.signal.aborted) return
     const lost = new ClusterError('IDENTITY_LOST', 'the cluster no longer knows this node; start it again')
-    fail(isLost ? lost : evictedError(settings))
+    fail(seen.isLost === true ? lost : evictedError(settings))
   }, fail)
+  void areManagersSilent(settings, starting.signal).then((isSo) => isSo && fail(noManagerError('none has answered')))
   return {
     connected,
     [Symbol.asyncDispose]: async () => {
       stop.abort(new ClusterError('NODE_CLOSED', 'the program has ended; start it again'))
-      await ended
+      // Without a session, a wait for a renewal would only delay the failure.
+      if (seen.isConnected !== true) kill.abort()
+      await closed
     },
   }
 }

@@ -1,19 +1,19 @@
 import {
   buildEnvironment,
   createDeletedFileWatcher,
-  type GrantAccess,
   type JoinedNode,
-  openGrantedFileValues,
   openTaskSecrets,
   rewriteSecretPaths,
   trackTask,
 } from '@leastwise/agent'
+import type { OpenGrantedFiles } from '@leastwise/agent/shared-files'
 import { awaitUnlessAborted, joinSignals } from '@leastwise/base'
 import { systemClock as clock } from '@leastwise/base/node'
 import type { AnnounceNodeEvent } from '@leastwise/contract'
 import { filesOf } from '@leastwise/secrets'
 import { type RunningProgram, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
+import { openBundleFile } from './bundle-file.ts'
 import type { RunDirectory } from './run-directory.ts'
 import type { RunPlan } from './run-plan.ts'
 import { openServiceFiles } from './service-files.ts'
@@ -27,7 +27,7 @@ export interface RunFiles extends AsyncDisposable {
 }
 
 interface RunFilesOptions {
-  readonly grants: GrantAccess
+  readonly openFiles: OpenGrantedFiles
   readonly identities: JoinedNode['identities']
   readonly directory: RunDirectory
   readonly announce: AnnounceNodeEvent
@@ -47,18 +47,20 @@ export async function openRunFiles(plan: RunPlan, options: RunFilesOptions): Pro
     ...(await openServiceFiles(await options.identities.identity(name), plan.identityFiles, clock)),
     openSocket: (await import('../identity/workload-socket.ts')).openWorkloadSocket,
   })
-  const [granted, service] = await Promise.all([
-    openGrantedFileValues(options.grants, plan.secretNames, signal),
+  const [granted, service, bundle] = await Promise.all([
+    options.openFiles(plan.secretNames, signal),
     plan.service === undefined ? null : awaitUnlessAborted(openService(plan.service), signal),
+    plan.bundleId === null ? null : awaitUnlessAborted(openBundleFile(options.identities, plan.bundleId), signal),
   ])
-  const sourceOf = (id: string) => (service !== null && plan.identityFiles.has(id) ? service : granted)
+  const sources = [granted, service, bundle].filter((source) => source !== null)
+  const sourceOf = (id: string) => sources.find((source) => source.versions().has(id)) ?? granted
   const secrets = await openTaskSecrets({
     mount,
     plan: files,
     templates,
     variables,
     reader: { read: async (id, given) => await sourceOf(id).reader.read(id, given) },
-    versions: () => new Map([...granted.versions(), ...(service?.versions() ?? [])]),
+    versions: () => new Map(sources.flatMap((source) => [...source.versions()])),
     signal,
   })
   // Only a path that the user has typed is rewritten, and never the value of a secret.
@@ -86,8 +88,8 @@ export async function openRunFiles(plan: RunPlan, options: RunFilesOptions): Pro
   const renewed = (): void => undefined
   const tracked = trackTask({ taskId, secrets, signal: plan.secretSignal, graceMs, renewed, reporter, announce, clock })
   signal.addEventListener('abort', tracked.end)
-  for (const source of [granted, service])
-    source?.follow(tracked.renew, signal).catch((error: unknown) => {
+  for (const source of sources)
+    source.follow(tracked.renew, signal).catch((error: unknown) => {
       if (!signal.aborted) onRevoked(error)
     })
   // A value may have changed while the files were written.

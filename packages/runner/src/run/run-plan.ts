@@ -26,6 +26,8 @@ import {
 /** What `leastwise run` starts and delivers. All of it comes from the command line, and nothing from a manager. */
 export interface RunRequest extends TaskDefinitionRequest {
   readonly service: string | undefined
+  /** The name of the file for the CA certificates. */
+  readonly bundle: string | undefined
   /** The directory in which the files appear. By default they get a new one. */
   readonly directory: string | undefined
   /** Whether values are sealed. A `.env` template then refuses a value that could set further variables. */
@@ -41,6 +43,8 @@ export interface RunPlan extends Pick<RunRequest, 'directory' | 'service'> {
   readonly secretNames: ReadonlyMap<string, string>
   /** The identity files, by their ids in `files`. */
   readonly identityFiles: ReadonlyMap<string, IdentityFile>
+  /** The id of the file with the CA certificates in `files`. */
+  readonly bundleId: string | null
   readonly identityAccess: FileOwner
   /** Whether other users may enter the directory. Each file is then protected by its own mode. */
   readonly isShared: boolean
@@ -54,19 +58,21 @@ const PRIVATE: FileOwner = { uid: null, gid: null, mode: DEFAULT_FILE_MODE }
 
 /** @throws the errors with which a manager refuses such a task, and ClusterError `USAGE`. */
 export async function planRun(request: RunRequest): Promise<RunPlan> {
-  const { command = [], directory, identity = {}, secretSignal, service } = request
+  const { bundle, command = [], directory, identity = {}, secretSignal, service } = request
   const references = (request.secrets ?? []).map(parseReference)
   if (references.some(({ version }) => version !== undefined))
     throw new ClusterError('USAGE', 'a grant gives the current value of a secret; leave version out')
   if (service !== undefined) parseService(service)
   const identityFiles = listIdentityFiles(identity)
   if (identityFiles.length > 0) parseTaskIdentity(identity)
+  if (bundle !== undefined) parseTaskIdentity({ ...identity, certificate: bundle })
+  const renewedNames = [...identityFiles.map(({ name }) => name), ...(bundle === undefined ? [] : [bundle])]
   const identityAccess = { ...PRIVATE, uid: identity.uid ?? null }
   const idOf = (name: string): string =>
     `secret-${references.findIndex(({ source }) => source.toLowerCase() === name.toLowerCase())}`
   const plain = [
     ...references.map(({ source, ...file }) => ({ ...file, secretId: idOf(source) })),
-    ...identityFiles.map(({ name }, at) => ({ ...identityAccess, target: name, secretId: identityFileIdAt(at) })),
+    ...renewedNames.map((target, at) => ({ ...identityAccess, target, secretId: identityFileIdAt(at) })),
   ]
   const targets = plain.map(({ target }) => target)
   const parsed = await parseTaskTemplates(request.templates, targets, command)
@@ -97,6 +103,7 @@ export async function planRun(request: RunRequest): Promise<RunPlan> {
     files: { ...files, directory: { ...PRIVATE, mode: isShared ? 0o555 : 0o500 } },
     secretNames: new Map(references.map(({ source }) => [idOf(source), source])),
     identityFiles: new Map(identityFiles.map((file, at) => [identityFileIdAt(at), file])),
+    bundleId: bundle === undefined ? null : identityFileIdAt(identityFiles.length),
     identityAccess,
     isShared,
     templates: request.isSealed ? templates : allowShellValues(templates, command),
