@@ -117,3 +117,23 @@ it('an agent that closes at once finishes a renewal that is due', async () => {
   await (await fleet.open('agent', { onEvent: (event) => events.push(event) }, machineClock())).close()
   expect(events).toContainEqual(expect.objectContaining({ event: 'renewed', reason: 'due' }))
 })
+
+it('a process takes a shared node of a rule over while its certificate has expired and no manager answers', async () => {
+  const place = { directory: tempDir(), listen: '127.0.0.1:0' }
+  const manager = await openManager(place)
+  const [{ cluster, audience }, listen] = [await manager.joinRules.create(BUILDS), manager.address]
+  const [clock, events] = [machineClock(), [] as NodeEvent[]]
+  const join = { cluster, rule: 'builds', jwt: () => signer.sign(jobClaims(ISSUER, audience, Date.now())) }
+  const options = { directory: tempDir(), managers: [listen], join, multiProcess: true }
+  const holder = await openAgentWithDependencies('openAgent', options, { clock })
+  const onEvent = (event: NodeEvent): number => events.push(event)
+  await using follower = await openAgentWithDependencies('openAgent', { ...options, onEvent }, { clock })
+  await manager.close()
+  clock.step(2 * HOUR_MS)
+  await holder.close()
+  await until('the wait for a manager', () => events.some(({ event }) => event === 'join-failed'))
+  clock.step(-2 * HOUR_MS)
+  await using again = await openManager({ ...place, listen })
+  await until('the new join', () => events.some(({ event }) => event === 'joined'))
+  await until('the session', () => again.nodes.list({ id: follower.id, state: 'ready' }).length === 1)
+})
