@@ -13,7 +13,12 @@ import { BASE, PACKAGES, ROLES, TOP } from './packages.mjs'
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
   identity: ['node/batch/issue-worker', 'x509/rsa-request'],
-  raftlog: ['node/tools/log-command', 'node/keepers/kms-client', 'node/journal/open-journal'],
+  raftlog: [
+    'node/tools/log-command',
+    'node/keepers/kms-client',
+    'node/journal/open-journal',
+    'node/journal/journal-in-store',
+  ],
   tokens: ['node/leak-command'],
 }
 

@@ -113,7 +113,7 @@ export type {
   ServiceTls,
 } from '@leastwise/peer'
 export type { NodeTrust } from '@leastwise/peer/node-trust'
-export type { DeciderJournal, Journal, JournalOptions } from '@leastwise/raftlog/node'
+export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node'
 export type { Node } from '@leastwise/runner/open-node'
 export { type RunWithSecretsOptions, runWithSecrets } from '@leastwise/runner/run-with-secrets'
 export type { TunnelOptions } from '@leastwise/swarm/node'

@@ -1,7 +1,12 @@
 import { isBytes } from '@leastwise/base'
 import { CLUSTER_ERROR_CODES, ClusterError, extractCredential } from '@leastwise/contract'
 import { RaftLogError } from '@leastwise/raftlog'
-import { type DeciderJournal, type JournalOptions, openJournal as openInRaftlog } from '@leastwise/raftlog/node'
+import {
+  type DeciderJournal,
+  type JournalOptions,
+  openJournal as openInRaftlog,
+  type StoreJournalOptions,
+} from '@leastwise/raftlog/node'
 import { parseUnlockKey } from '@leastwise/tokens'
 
 // The journal is a part of raftlog, which throws `RaftLogError`. Programs that import `openJournal` from `leastwise`
@@ -30,7 +35,7 @@ const unlockKeyOf = (options: unknown): unknown => Reflect.get(Object(options) a
 
 /** See `openJournal` in `opening.ts`. */
 export async function openJournal<State, Event, Command>(
-  options: JournalOptions<State, Event, Command>,
+  options: JournalOptions<State, Event, Command> | StoreJournalOptions<State, Event, Command>,
 ): Promise<DeciderJournal<State, Command, Event>> {
   for (const key of [unlockKeyOf(options)].flat()) checkUnlockKey(key)
   const journal = await openInRaftlog(options).catch((error: unknown) => {
@@ -53,6 +58,7 @@ export async function openJournal<State, Event, Command>(
       await journal.lock(next)
     },
     unlock: journal.unlock,
+    sync: async () => await journal.sync().catch(rethrow),
     close: journal.close,
     [Symbol.asyncDispose]: journal.close,
   }

@@ -9,15 +9,15 @@ import {
 import type { AnyDecider, Deciders, ManagerOptions } from '@leastwise/manager'
 import type { Manager } from '@leastwise/manager/open-manager'
 import type { Restored, RestoreOptions } from '@leastwise/manager/restore'
-import type { DeciderJournal, JournalOptions } from '@leastwise/raftlog/node'
+import type { DeciderJournal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node'
 import type { Node } from '@leastwise/runner/open-node'
 
 // Each function in this file imports its implementation on demand. So a program spends no start time or memory on the
 // functions that it does not call.
 
 /**
- * Opens the manager in a directory. The first call creates a new cluster. While the manager is open, you can send
- * commands to it with `leastwise --data DIRECTORY`.
+ * Opens the manager in a directory or a store. The first call creates a new cluster. While the manager is open, you can
+ * send commands to it with `leastwise --data DIRECTORY`.
  *
  * @throws RaftLogError `KEYS_LOCKED` if the manager is locked and no unlock key is given, `KEYS_WRONG` if the key is
  * wrong.
@@ -69,7 +69,7 @@ export async function openNode(options: NodeOptions): Promise<Node> {
 }
 
 /**
- * Opens the journal in a directory, and creates it the first time.
+ * Opens the journal in a directory or a store, and creates it the first time.
  *
  * @throws RaftLogError `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if the key is wrong,
  * `LOG_BUSY` if it is open already, `LOG_MISSING` if it has lost its log or its keys.
@@ -99,7 +99,7 @@ export async function openNode(options: NodeOptions): Promise<Node> {
  * ```
  */
 export async function openJournal<State, Event, Command = never>(
-  options: JournalOptions<State, Event, Command>,
+  options: JournalOptions<State, Event, Command> | StoreJournalOptions<State, Event, Command>,
 ): Promise<DeciderJournal<State, Command, Event>> {
   const journals = await import('./journal.ts')
   return await openWithRuntimeChecks('openJournal', options, async () => await journals.openJournal(options))
@@ -107,8 +107,8 @@ export async function openJournal<State, Event, Command = never>(
 
 /**
  * Verifies a whole backup, and then restores a manager from the backup. Afterwards, open the manager with the same
- * unlock key. With `log: postgresLog(…)`, the call fills an empty database. The source is then a backup or the
- * directory of a stopped manager.
+ * unlock key. With `store` or `log: postgresLog(…)`, the call fills an empty database. The source is then a backup or
+ * the directory of a stopped manager.
  *
  * @throws ClusterError `ALREADY_FOUNDED` if the directory holds a manager, `CLUSTER_EXISTS` if etcd or the database
  * holds a cluster.

@@ -150,6 +150,12 @@ export const RAFT_LOG_ERROR_CODES = [
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release made it. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
+  // A call of the journal's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
+  // has a fault. Remedy: Read `cause`. The change may have been stored, so call `sync` before you try again.
+  'STORE_FAILED',
+  // The `store` has lost records that this journal has read. Cause: The database was restored, or a replica has
+  // answered. Remedy: Open the journal again, and repeat the lost changes.
+  'STORE_ROLLED_BACK',
 ] as const
 
 /** The code of a {@link RaftLogError}. The union is complete, so the compiler can check a `switch` over it. */

@@ -1,4 +1,5 @@
 export { openBlockState } from './block/block-state.ts'
+export type { BlockStore } from './block/call-store.ts'
 export {
   BLOCK_OPTION_TYPES,
   type Block,
@@ -8,7 +9,7 @@ export {
   type WithStorage,
 } from './block/open-block.ts'
 export type { BlockState } from './block/state-types.ts'
-export { memoryStore, type Store } from './block/store.ts'
+export { memoryStore, type Store, type StoredRecord } from './block/store.ts'
 export { LONGEST_TIMER_MS, systemClock } from './clock.ts'
 export { systemDigest, systemRandom } from './crypto.ts'
 export { type DirectoryOwnerKind, resolveDataDirectory } from './directory/adopt-directory.ts'
@@ -47,7 +48,13 @@ export {
   type StateChange,
 } from './state/log-store.ts'
 export { AppState, MAX_STATE_BYTES } from './state/own-state.ts'
-export { createListWriter, decodePlainData, decodePlainDataListItems, encodePlainData } from './state/plain-data.ts'
+export {
+  copyPlainData,
+  createListWriter,
+  decodePlainData,
+  decodePlainDataListItems,
+  encodePlainData,
+} from './state/plain-data.ts'
 export {
   checkDecidedEvents,
   findOwnMembers,

@@ -16,7 +16,7 @@ import type { Block } from './open-block.ts'
 // - box | a random nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
 // - line end | LF. An incomplete last line is an interrupted write, and is ignored
 
-const NEWEST_VERSIONS = { ca: 2, identity: 1, tokens: 1 } as const
+const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, tokens: 1 } as const
 const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
 const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
 

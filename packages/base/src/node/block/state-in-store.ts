@@ -1,5 +1,4 @@
 import { createNotifier } from '../../async/notifier.ts'
-import { errorCodeOf } from '../../coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import { callStore } from './call-store.ts'
 import type { Block } from './open-block.ts'
@@ -25,7 +24,8 @@ export async function openStateInStore<State, Event>(
   rules: StateRules<State, Event>,
 ): Promise<BlockState<State, Event>> {
   const { name, clock, Refusal } = block
-  const store = callStore(block, given)
+  const calls = callStore(block, given)
+  const store = rules.adaptStore?.(calls) ?? calls
   const changed = createNotifier()
   let state = rules.initial
   let position: Position | null = null
@@ -119,7 +119,7 @@ export async function openStateInStore<State, Event>(
     const read = async (): Promise<void> => {
       const wasFailing = isFailing
       await block.inTurn(readToEnd).catch((error: unknown) => {
-        if (!wasFailing && errorCodeOf(error) !== 'ALREADY_CLOSED') process.emitWarning(error as Error)
+        if (!wasFailing && block.isOpen()) process.emitWarning(error as Error)
       })
       poll()
     }

@@ -1,4 +1,5 @@
 import type { KeyWrapper } from '../../ports.ts'
+import type { BlockStore } from './call-store.ts'
 
 /** The functions that compute a {@link BlockState} from its events. The events must be JSON values. */
 export interface StateRules<State, Event> {
@@ -11,6 +12,8 @@ export interface StateRules<State, Event> {
   readonly create: () => readonly Event[] | Promise<readonly Event[]>
   /** Whether a reader of version 1 would misread the state without this event. Its file then has version 2. */
   readonly needsVersion2?: (event: Event) => boolean
+  /** Changes how the records are kept in a store. */
+  readonly adaptStore?: (store: BlockStore) => BlockStore
 }
 
 /** A small state that is stored as encrypted events. It is for packages that must not depend on `raftlog`. */

@@ -59,7 +59,7 @@ export async function openManager(
   if (existsSync(places.movedLog))
     throw new ClusterError(
       'ENGINE_DIFFERS',
-      'this manager has moved into PostgreSQL; open it with postgresLog, without this directory',
+      'this manager has moved into a database; open it with the option store or log of that move, without this directory',
     )
   const file = await openKeyFile(places.keyFile)
   const used = wrapper ?? clearWrapper

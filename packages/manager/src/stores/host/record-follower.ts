@@ -1,8 +1,9 @@
 import { createNotifier, equalBytes, type Notifier } from '@leastwise/base'
+import type { StoredRecord } from '@leastwise/base/node'
 import { RaftLogError } from '@leastwise/raftlog'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 import { KeyTable, type RowChange } from './key-table.ts'
-import { decodeRecord, type RecordContent, type StoredRecord } from './record-format.ts'
+import { decodeRecord, type RecordContent } from './record-format.ts'
 import { type StoreCalls, storeFailed } from './store-calls.ts'
 
 /** How long former values stay readable in memory. */

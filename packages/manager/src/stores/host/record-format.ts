@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { Store } from '@leastwise/base/node'
+import type { StoredRecord } from '@leastwise/base/node'
 import { RaftLogError } from '@leastwise/raftlog'
 
 // Table (records of a manager in a store):
@@ -45,8 +45,6 @@ export type Step<Kinds extends StepKind = StepKind> = {
       : number
   } & (Kind extends 'part' | 'put' ? { readonly value: Uint8Array } : { readonly value?: never })
 }[Kinds]
-
-export type StoredRecord = Awaited<ReturnType<Store['read']>>[number]
 
 /** The content of a record. A record without steps only renews the leases of its writer. */
 export interface RecordContent {

@@ -1,8 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { awaitUnlessAborted, type Clock, createDeadline, isBytes } from '@leastwise/base'
-import type { Store } from '@leastwise/base/node'
+import type { Store, StoredRecord } from '@leastwise/base/node'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
-import type { StoredRecord } from './record-format.ts'
 
 const NAME = 'manager'
 // Limit (The log): time for an append or a poll of a manager's `store` | $ | `ETCD_UNREACHABLE`

@@ -1,11 +1,7 @@
-import type { Versioned } from '@leastwise/base/node'
+import type { AppStateRecord, StateHistory, Store, Versioned } from '@leastwise/base/node'
 
-/** Options of {@link openJournal}. */
-export interface JournalOptions<State, Event, Command = never> extends Versioned<NoInfer<State>, NoInfer<Event>> {
-  /** A directory that holds only this journal. It is created if it is missing. */
-  readonly directory: string
-  /** How long to wait while another process has the journal open, in milliseconds. The default is 0. */
-  readonly waitForDirectoryMs?: number
+/** The options of {@link openJournal} that do not depend on its storage. */
+interface JournalRules<State, Event, Command> extends Versioned<NoInfer<State>, NoInfer<Event>> {
   /** The state before the first event. */
   readonly initial: State
   /**
@@ -22,6 +18,43 @@ export interface JournalOptions<State, Event, Command = never> extends Versioned
    * locked with `next` only.
    */
   readonly unlockKey?: string | readonly string[]
+}
+
+/** Options of {@link openJournal}. */
+export interface JournalOptions<State, Event, Command = never> extends JournalRules<State, Event, Command> {
+  /** A directory that holds only this journal. It is created if it is missing. */
+  readonly directory: string
+  /** How long to wait while another process has the journal open, in milliseconds. The default is 0. */
+  readonly waitForDirectoryMs?: number
+}
+
+/** Options of {@link openJournal} for a journal that several processes share. */
+export interface StoreJournalOptions<State, Event, Command = never> extends JournalRules<State, Event, Command> {
+  /** Your own database. If another process has written first, `decide` and `evolve` run again on the newer state. */
+  readonly store: Store
+  /** Tells the journals of one store apart: up to 64 lower-case letters, digits and hyphens. One journal needs none. */
+  readonly name?: string
+}
+
+/** Converts between the history of a journal and the bytes that its storage keeps. */
+export interface JournalFormat {
+  readonly initial: StateHistory
+  /** @throws `ENTRY_TOO_LARGE` */
+  readonly encode: (records: readonly AppStateRecord[]) => Uint8Array
+  readonly replay: (history: StateHistory, entry: Uint8Array) => StateHistory
+  readonly snapshotOf: (history: StateHistory) => Uint8Array
+  readonly restore: (snapshot: Uint8Array) => StateHistory
+}
+
+/** Keeps the history of a journal, in a directory or a store. */
+export interface JournalStorage {
+  /** Returns the durable history. */
+  readonly state: () => StateHistory
+  /** Stores the records that `plan` returns for the newest history. In a store, `plan` may be called again. */
+  readonly commit: (plan: (history: StateHistory) => readonly AppStateRecord[]) => Promise<unknown>
+  readonly lock: (unlockKey: string) => Promise<void>
+  readonly unlock: () => Promise<void>
+  readonly close: () => Promise<void>
 }
 
 /**
@@ -43,15 +76,20 @@ export interface Journal<State, Event> extends AsyncDisposable {
    * cannot be opened without the key.
    */
   readonly lock: (options: { readonly unlockKey: string }) => Promise<void>
-  /** Removes the lock, so that the journal opens without an unlock key from now on. */
+  /** Removes the lock of a journal in a directory, so that it opens without an unlock key from now on. */
   readonly unlock: () => Promise<void>
+  /**
+   * Resolves when `state` shows every event that any process had stored before the call. Without this call, the events
+   * of other processes arrive within a second.
+   */
+  readonly sync: () => Promise<void>
   readonly close: () => Promise<void>
 }
 
 /** A journal with `commit`, which works if the journal was opened with `decide`. */
 export interface DeciderJournal<State, Command, Event> extends Journal<State, Event> {
   /**
-   * Decides a command at once, on the state after all earlier calls. Its events are stored together: after a crash, the
+   * Decides a command on the state after all earlier calls. Its events are stored together: after a crash, the
    * journal has all of them or none. Resolves with the state when they are durable. If `decide` or `evolve` throws, the
    * call rejects with the same error, and nothing has changed.
    */

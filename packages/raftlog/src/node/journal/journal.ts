@@ -1,18 +1,18 @@
-import type { DeciderJournal, JournalOptions } from './journal-types.ts'
+import type { DeciderJournal, JournalOptions, StoreJournalOptions } from './journal-types.ts'
 
 /**
- * Opens an encrypted journal of events in a directory, and creates it the first time. With `decide`, the journal also
- * takes commands.
+ * Opens an encrypted journal of events in a directory or a store, and creates it the first time. With `decide`, the
+ * journal also takes commands.
  *
  * @throws {@link RaftLogError} `KEYS_LOCKED` if the journal is locked and no key is given, `KEYS_WRONG` if the key is
  *   wrong, `NOT_LOCKED` if a key is given for a journal that is not locked, `LOG_BUSY` if it is open already,
  *   `LOG_MISSING` if it has lost its log or its keys, `STATE_TOO_NEW` if a higher `version` has written it,
  *   `STATE_UNREADABLE` if `evolve` fails on a stored event, `DATA_DIRECTORY_OPEN` and the like if the directory is not
- *   safe.
+ *   safe, `STORE_FAILED` if a call of the store fails.
  * @throws TypeError for an option that does not exist, and for a state that cannot be stored.
  */
 export async function openJournal<State, Event, Command = never>(
-  options: JournalOptions<State, Event, Command>,
+  options: JournalOptions<State, Event, Command> | StoreJournalOptions<State, Event, Command>,
 ): Promise<DeciderJournal<State, Command, Event>> {
   // The implementation is loaded on demand, because a user of `openLog` does not need it.
   return await (await import('./open-journal.ts')).openJournal(options)

@@ -1,26 +1,30 @@
 import { checkOptions, OPTION_TYPES } from '@leastwise/base'
 import {
   AppState,
-  type AppStateRecord,
   checkDecidedEvents,
   checkEntrySize,
+  copyPlainData,
   decodeState,
-  type LogStore,
   MAX_STATE_BYTES,
-  openLogStore,
   parseVersionedDeciders,
   StateHistory,
   type VersionedDeciders,
   versionFieldOf,
 } from '@leastwise/base/node'
-import { MAX_ENTRY_BYTES, type Snapshot } from '../../entry.ts'
+import { MAX_ENTRY_BYTES } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
-import { clearWrapper } from '../../keys/key-wrapper.ts'
-import type { SealedLog } from '../../sealed-log.ts'
-import { openLogInDirectory } from '../log-in-directory.ts'
-import { createUnlockKeyWrapper } from '../unlock-keys.ts'
+import { openJournalInDirectory } from './journal-in-directory.ts'
 import { applyEntry, decodeSnapshot, encodeEntry, encodeSnapshot } from './journal-records.ts'
-import type { DeciderJournal, JournalOptions } from './journal-types.ts'
+import type {
+  DeciderJournal,
+  JournalFormat,
+  JournalOptions,
+  JournalStorage,
+  StoreJournalOptions,
+} from './journal-types.ts'
+
+type AnyOptions<State, Event, Command> = JournalOptions<State, Event, Command> &
+  StoreJournalOptions<State, Event, Command>
 
 const JOURNAL_OPTION_TYPES = {
   directory: 'the path of a directory',
@@ -28,61 +32,70 @@ const JOURNAL_OPTION_TYPES = {
   evolve: 'a function',
   initial: 'anything',
   migrate: 'a function?',
+  name: 'a string?',
   previous: 'an object?',
   recover: 'a function?',
+  store: 'an object?',
   unlockKey: 'an unlock key or a pair of keys?',
   version: 'a whole number from 1 up?',
   waitForDirectoryMs: 'a whole number?',
 } as const
 
-/**
- * Opens the store of a journal. The store holds the history of events. The parameter `own` computes the application's
- * state from those events.
- */
-async function openJournalStore(
-  log: SealedLog,
+/** Opens the storage of a journal's events. The parameter `own` computes the application's state from those events. */
+async function openStorage(
+  options: Partial<Pick<AnyOptions<unknown, unknown, never>, 'name' | 'store'>> & { readonly directory: string },
   own: AppState,
   { current }: VersionedDeciders,
-): Promise<LogStore<StateHistory, AppStateRecord>> {
+): Promise<JournalStorage> {
   const first = {
     type: 'host-kept',
     state: decodeState(current.initial.text),
     ...versionFieldOf(current.version),
   } as const
-  return await openLogStore<StateHistory, AppStateRecord, AppStateRecord>(log, {
+  const format: JournalFormat = {
     initial: StateHistory.EMPTY,
-    decide: (_history, records) => records,
-    evolve: (history, record) => history.after(record),
     encode: (records) => checkEntrySize(encodeEntry(records), MAX_ENTRY_BYTES, RaftLogError),
     replay: applyEntry,
-    restore: decodeSnapshot,
-    snapshotOf: async (history, index, term): Promise<Snapshot> => {
+    snapshotOf: (history) => {
       own.fold(history)
-      return await Promise.resolve({
-        index,
-        term,
-        data: encodeSnapshot(history === StateHistory.EMPTY ? history.after(first) : history),
-      })
+      return encodeSnapshot(history === StateHistory.EMPTY ? history.after(first) : history)
     },
-    // The size is not tracked here: the size of the last snapshot decides when the next snapshot is due.
-    sizeOf: () => 0,
-    diskFullError: (cause) =>
-      new RaftLogError('DISK_FULL', 'the disk of the journal is full; make room and open the journal again', { cause }),
-  })
+    restore: decodeSnapshot,
+  }
+  const { store, name, directory } = options
+  if (store === undefined) {
+    if (name !== undefined) throw new TypeError('openJournal: name needs store; a directory holds one journal')
+    return await openJournalInDirectory(options, format)
+  }
+  if ((directory as unknown) !== undefined) throw new TypeError('openJournal: give directory or store, and not both')
+  return await (await import('./journal-in-store.ts')).openJournalInStore({ ...options, store }, format)
+}
+
+/** A store takes an event in a later turn, so the event is copied. An event without a copy is refused in that turn. */
+function copyIfPlain(event: unknown): unknown {
+  try {
+    return (copyPlainData({ event }) as { readonly event?: unknown }).event
+  } catch {
+    return event
+  }
 }
 
 /** Implements `openJournal` of `journal.ts`, which loads this file on demand. */
 export async function openJournal<State, Command, Event>(
-  options: JournalOptions<State, Event, Command>,
+  given: JournalOptions<State, Event, Command> | StoreJournalOptions<State, Event, Command>,
 ): Promise<DeciderJournal<State, Command, Event>> {
-  const { decide } = checkOptions('openJournal', options, JOURNAL_OPTION_TYPES, OPTION_TYPES)
+  const options = given as AnyOptions<State, Event, Command>
+  const isShared = (Object(given) as Partial<typeof options>).store !== undefined
+  const types = isShared
+    ? ({ ...JOURNAL_OPTION_TYPES, directory: 'the path of a directory?' } as const)
+    : JOURNAL_OPTION_TYPES
+  const { decide } = checkOptions('openJournal', options, types, OPTION_TYPES)
   const rules = parseVersionedDeciders('openJournal', options)
   const { flaw } = rules.current.initial
   if (flaw !== null) throw new TypeError(`openJournal: ${flaw}`)
-  const log = await openLogInDirectory('journal', options)
+  const own = new AppState({ rules, name: 'the state of the journal', Refusal: RaftLogError, isJournal: true })
+  const store = await openStorage(options, own, rules)
   try {
-    const own = new AppState({ rules, name: 'the state of the journal', Refusal: RaftLogError, isJournal: true })
-    const store = await openJournalStore(log, own, rules)
     // The state after the last durable event. It is used while the live state has events that are not durable yet.
     let settled = own.liveAt('openJournal', store.state())
     let pendingAppends = 0
@@ -92,7 +105,10 @@ export async function openJournal<State, Command, Event>(
       // `evolve` may itself append an event. That event is stored after the event that is being applied. When a stored
       // event is replayed, the journal already contains the appended event, so nothing is written.
       if (own.evolving === 'stored event') return settled
-      if (own.evolving === 'new event' || isDeciding) await Promise.resolve()
+      if (own.evolving === 'new event' || isDeciding) {
+        if (isShared) throw new TypeError(`${call}: in a store, decide and evolve may run again, so they cannot write`)
+        await Promise.resolve()
+      }
       let next: unknown
       pendingAppends += 1
       try {
@@ -114,9 +130,6 @@ export async function openJournal<State, Command, Event>(
       settled = own.liveAt('journal.state', durable)
       return settled
     }
-    const close = async (): Promise<void> => {
-      await log.close()
-    }
     return {
       get state() {
         return currentState() as State
@@ -126,7 +139,8 @@ export async function openJournal<State, Command, Event>(
           throw new TypeError(
             'journal.append: undefined cannot be kept; give strings, numbers, lists and plain objects',
           )
-        await write('journal.append', () => [event])
+        const copy = isShared ? copyIfPlain(event) : event
+        await write('journal.append', () => [copy])
       },
       commit: async (command) => {
         if (decide === undefined)
@@ -142,21 +156,18 @@ export async function openJournal<State, Command, Event>(
         }
         return (await write('journal.commit', eventsAt)) as State
       },
+      sync: async () => {
+        await store.commit(() => [])
+      },
       lock: async (next) => {
-        const wrapper = createUnlockKeyWrapper(
-          checkOptions('journal.lock', next, { unlockKey: 'a string or bytes' }, OPTION_TYPES).unlockKey,
-        )
-        wrapper.forget()
-        await log.lock(wrapper, { snapshot: store.snapshot })
+        await store.lock(checkOptions('journal.lock', next, { unlockKey: 'a string or bytes' }, OPTION_TYPES).unlockKey)
       },
-      unlock: async () => {
-        await log.rewrap(clearWrapper)
-      },
-      close,
-      [Symbol.asyncDispose]: close,
+      unlock: store.unlock,
+      close: store.close,
+      [Symbol.asyncDispose]: store.close,
     }
   } catch (error) {
-    await log.close()
+    await store.close()
     throw error
   }
 }

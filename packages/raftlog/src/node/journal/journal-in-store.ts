@@ -1,0 +1,160 @@
+import { checkOption, OPTION_TYPES } from '@leastwise/base'
+import {
+  type AppStateRecord,
+  type BlockState,
+  openBlock,
+  openBlockState,
+  type StateHistory,
+  type Store,
+} from '@leastwise/base/node'
+import { MAX_ENTRY_BYTES } from '../../entry.ts'
+import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
+import type { JournalFormat, JournalStorage, StoreJournalOptions } from './journal-types.ts'
+import { storeInParts } from './record-parts.ts'
+
+/** The codes of a block, as a journal in a directory gives them. */
+const CODES: Readonly<Record<string, RaftLogErrorCode>> = {
+  ALREADY_CLOSED: 'LOG_CLOSED',
+  KEY_FILE_LOCKED: 'KEYS_LOCKED',
+  KEY_FILE_WRONG_KEY: 'KEYS_WRONG',
+  STATE_FILE_DAMAGED: 'RECORD_NOT_AUTHENTIC',
+  STATE_FILE_UNSUPPORTED_VERSION: 'RECORD_UNSUPPORTED_VERSION',
+}
+
+class JournalError extends RaftLogError {
+  constructor(code: string, message: string, options?: ErrorOptions) {
+    super(CODES[code] ?? (code as RaftLogErrorCode), message, options)
+  }
+}
+
+/** The name is part of each snapshot, so that the records of another journal with the same key are refused. */
+type StoredEvent = { readonly entry: string } | { readonly name: string; readonly snapshot?: string }
+
+type Plan = Parameters<JournalStorage['commit']>[0]
+
+interface Waiting {
+  readonly plan: Plan
+  readonly resolve: (value: null) => void
+  readonly reject: (error: unknown) => void
+}
+
+const toBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
+
+/** Gives the records of the block `journal` another name in the store. */
+function renamed(store: Store, name: string): Store {
+  for (const method of ['read', 'append'] as const)
+    checkOption('openJournal', `store.${method}`, store[method], 'a function', OPTION_TYPES)
+  return {
+    read: async (_, from) => await store.read(name, from),
+    append: async (_, index, record) => await store.append(name, index, record),
+    trim: async (_, before) => await store.trim?.(name, before),
+  }
+}
+
+/** Commits that wait together share one record. `idle` resolves when none is waiting. */
+function createCommitQueue(
+  state: BlockState<StateHistory, StoredEvent>,
+  encode: JournalFormat['encode'],
+): Pick<JournalStorage, 'commit'> & { readonly idle: () => Promise<void> } {
+  const queue: Waiting[] = []
+  let working: Promise<void> | null = null
+  const writeBatch = async (): Promise<void> => {
+    const batch = queue.splice(0)
+    const refusals = new Map<Waiting, unknown>()
+    const decide = (before: StateHistory): readonly StoredEvent[] => {
+      const events: StoredEvent[] = []
+      let [history, bytes] = [before, 0]
+      refusals.clear()
+      for (const [at, waiting] of batch.entries()) {
+        if (bytes > MAX_ENTRY_BYTES) {
+          queue.unshift(...batch.splice(at))
+          break
+        }
+        try {
+          const records: readonly AppStateRecord[] = waiting.plan(history)
+          if (records.length === 0) continue
+          const entry = encode(records)
+          history = records.reduce((earlier, record) => earlier.after(record), history)
+          bytes += entry.length
+          events.push({ entry: toBase64(entry) })
+        } catch (refusal) {
+          refusals.set(waiting, refusal)
+        }
+      }
+      return events
+    }
+    await state.commit(decide).catch((error: unknown) => {
+      for (const waiting of batch) refusals.set(waiting, error)
+    })
+    for (const waiting of batch)
+      if (refusals.has(waiting)) waiting.reject(refusals.get(waiting))
+      else waiting.resolve(null)
+  }
+  const work = async (): Promise<void> => {
+    await Promise.resolve()
+    while (queue.length > 0) await writeBatch()
+    working = null
+  }
+  return {
+    commit: async (plan) =>
+      await new Promise<null>((resolve, reject) => {
+        queue.push({ plan, resolve, reject })
+        working ??= work()
+      }),
+    idle: async () => {
+      await working
+    },
+  }
+}
+
+/** Opens the history of a journal in a store that other processes may write too. */
+export async function openJournalInStore(
+  options: Pick<StoreJournalOptions<unknown, unknown>, 'name' | 'store' | 'unlockKey'>,
+  { initial, encode, replay, snapshotOf, restore }: JournalFormat,
+): Promise<JournalStorage> {
+  if (options.name !== undefined && !/^[a-z0-9][a-z0-9-]{0,63}$/.test(options.name))
+    throw new TypeError('openJournal: name must have 1 to 64 lower-case letters, digits or hyphens')
+  const name = options.name === undefined ? 'journal' : `journal.${options.name}`
+  const evolve = (history: StateHistory, event: StoredEvent): StateHistory => {
+    if ('entry' in event) return replay(history, Buffer.from(event.entry, 'base64'))
+    if (event.name !== name)
+      throw new RaftLogError(
+        'RECORD_NOT_AUTHENTIC',
+        `"${name}" in the store has the records of another journal; restore a backup`,
+      )
+    return event.snapshot === undefined ? history : restore(Buffer.from(event.snapshot, 'base64'))
+  }
+  const key = 'unlockKey' in options ? { unlockKey: options.unlockKey } : {}
+  return await openBlock('journal', { ...key, store: renamed(options.store, name) }, JournalError, async (block) => {
+    const state = await openBlockState<StateHistory, StoredEvent>(block, {
+      initial,
+      evolve,
+      snapshot: (history) => [{ name, snapshot: toBase64(snapshotOf(history)) }],
+      create: () => [{ name }],
+      adaptStore: storeInParts,
+    })
+    const [commits, methods] = [createCommitQueue(state, encode), block.methods(state.rewrap)]
+    let isClosing = false
+    return {
+      state: state.state,
+      commit: async (plan) => {
+        if (isClosing) throw new RaftLogError('LOG_CLOSED', 'the journal was closed; open it again')
+        return await commits.commit(plan)
+      },
+      lock: async (unlockKey) => {
+        // The calls before this one are stored first, so that the snapshot has no value that they remove.
+        await commits.commit(() => [])
+        await methods.lock({ unlockKey })
+      },
+      unlock: () =>
+        Promise.reject(
+          new TypeError('journal.unlock: a journal in a store cannot lose its lock; use lock to change the key'),
+        ),
+      close: async () => {
+        isClosing = true
+        await commits.idle()
+        await methods.close()
+      },
+    }
+  })
+}
