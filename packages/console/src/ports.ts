@@ -164,6 +164,7 @@ export interface JoinRule {
   readonly warnings?: readonly string[]
   readonly operator?: true
   readonly readOnly?: boolean
+  readonly publishOnly?: boolean
   readonly createdBy?: string
 }
 
@@ -174,6 +175,8 @@ export interface Operator {
   readonly notAfter: number | null
   readonly zone?: string
   readonly readOnly?: boolean
+  readonly ownZoneOnly?: boolean
+  readonly publishOnly?: boolean
   readonly rule?: string
   readonly issuedBy?: readonly string[]
 }

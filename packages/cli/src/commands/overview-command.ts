@@ -55,6 +55,8 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
       return 'Secrets and tasks will soon fill the log, and new ones are then refused. Remove some, or keep fewer ended tasks. See: leastwise cluster settings'
     case 'join-rules-open':
       return `${formatCountWithNoun(count, 'join rule')} also ${count === 1 ? 'admits' : 'admit'} GitHub jobs that a stranger can start, such as by pull_request_target: ${names}. To refuse those jobs, repeat: leastwise join-rule create. A rule that names a workflow or an environment also needs --claim event_name=EVENT`
+    case 'audit-overflowing':
+      return 'The audit trail is full, and drops records that are less than a day old. Collect them elsewhere. To see who writes so many: leastwise audit --last 50'
     case 'audit-paused':
       return `The audit trail records nothing while a manager or replica runs an older release: ${names}. Update it`
     case 'nodes-waiting':

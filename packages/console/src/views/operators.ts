@@ -7,9 +7,10 @@ import type { View, ViewContext } from '../view.ts'
 
 const ALL_RIGHTS = 'all rights'
 
-function formatRights({ readOnly, zone }: Operator): string {
+function formatRights({ ownZoneOnly, publishOnly, readOnly, zone }: Operator): string {
+  if (publishOnly === true) return 'publish-only'
   if (readOnly === true) return 'read-only'
-  return zone === undefined ? ALL_RIGHTS : `zone ${zone}`
+  return zone === undefined ? ALL_RIGHTS : `zone ${zone}${ownZoneOnly === true ? ', sees no other zone' : ''}`
 }
 
 const formatIssuer = ({ rule, issuedBy }: Operator): string | undefined =>

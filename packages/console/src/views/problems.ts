@@ -155,6 +155,10 @@ export function describeWarningKinds(context: ProblemContext, { count, some, at 
       'The keys for tasks were on a disk before autolock was on. A copy of that disk can log in as any task.',
       ['Replace the keys.', command`oidc rotate --all`],
     ],
+    'audit-overflowing': [
+      'The audit trail is full, and drops records that are less than a day old.',
+      ['Collect the records elsewhere, and find out who writes so many.', command`audit --last 50`],
+    ],
     'audit-paused': [
       html`The audit trail records nothing while a manager or replica runs an older release: ${nodes}`,
       'Update all managers and replicas.',

@@ -42,9 +42,9 @@ const renderJoinRules = (context: ViewContext, rules: readonly JoinRule[]): Mark
       Zone: ({ zone }) => zone ?? NOTHING,
       Labels: ({ labels }) => chips(formatLabels(labels)),
       // A full rule stays in the list, because it admits a machine again when one of its nodes leaves.
-      Nodes: ({ nodes, maxNodes, operator, readOnly }) =>
+      Nodes: ({ nodes, maxNodes, operator, publishOnly, readOnly }) =>
         operator
-          ? `none; it admits ${readOnly === true ? 'read-only ' : ''}operators`
+          ? `none; it admits ${readOnly === true ? `${publishOnly === true ? 'publish' : 'read'}-only ` : ''}operators`
           : [`${formatNumber(nodes)} of ${formatNumber(maxNodes)}`, nodes >= maxNodes && [' ', badge('full')]],
       'To remove it with its nodes': ({ name }) => command`join-rule rm ${name}`,
     },

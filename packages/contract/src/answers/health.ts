@@ -30,6 +30,7 @@ export interface ManagerStatus extends StatusAnswer {
 /** A problem that needs an operator's attention. */
 export interface Warning {
   readonly kind:
+    | 'audit-overflowing'
     | 'audit-paused'
     | 'backup-outdated'
     | 'certificates-ending'

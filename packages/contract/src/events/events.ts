@@ -246,6 +246,7 @@ export type ManagerAnnouncement =
       readonly operation: string
       readonly targets: readonly AuditTarget[]
       readonly omitted?: number
+      readonly zone?: string
     }
 
 /**

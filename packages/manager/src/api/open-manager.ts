@@ -20,7 +20,7 @@ import type { AnyDecider, Deciders } from '../state/own/any-decider.ts'
 import { type AcceptMethods, createAcceptMethods } from './accept-methods.ts'
 import { createOidcHandler, type OidcHandler } from './oidc-handler.ts'
 import { createAppStateMethods, type DecidersByName, validateDeciders } from './state-calls.ts'
-import { callerOfUser } from './user-caller.ts'
+import { callerOfUser, readEventsAs } from './user-caller.ts'
 
 type StateOf<Decider extends Deciders[string]> = ReturnType<Decider['evolve']>
 type CommandOf<Decider extends Deciders[string]> = Parameters<Decider['decide']>[1]
@@ -48,8 +48,8 @@ export interface Manager<States extends Deciders = Readonly<Record<never, AnyDec
    */
   readonly oidc: ManagerCalls['oidc'] & { readonly handler: OidcHandler }
   /**
-   * Returns the manager's calls for one user of your program. The audit trail has the user's name. With `zone` or
-   * `readOnly`, the user has the rights of such an operator, and other calls fail with `NOT_ALLOWED`. Your program has
+   * Returns the manager's calls for one user of your program. The audit trail has the user's name. With a limit
+   * such as `zone`, the user has the rights of such an operator, and other calls fail with `NOT_ALLOWED`. Your program has
    * to authenticate the user. The call stores nothing, so you can make it for each request.
    *
    * @example
@@ -148,8 +148,11 @@ export function toPublicManager<const States extends Deciders>(
     oidc: { ...calls.oidc, handler },
     ...createAcceptMethods({ accept, clock, events, http, peerOfChain, nodes: calls.nodes }, closed.signal),
     as: (user) => {
-      const caller = operations.caller(closed.signal, callerOfUser(user, store.state))
-      return { ...createManagerMethods(caller, { clock, closed: closed.signal }), events: events.read }
+      const caller = callerOfUser(user, store.state)
+      return {
+        ...createManagerMethods(operations.caller(closed.signal, caller), { clock, closed: closed.signal }),
+        events: (options) => readEventsAs(caller, events.read(options)),
+      }
     },
     closed: end,
     id: nodeId,

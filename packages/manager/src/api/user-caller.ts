@@ -1,6 +1,12 @@
-import { ClusterError, type OperatorRights, refuseUndefinedRights, validateOptions } from '@leastwise/contract'
+import {
+  ClusterError,
+  followEvents,
+  type OperatorRights,
+  refuseUndefinedRights,
+  validateOptions,
+} from '@leastwise/contract'
 import { MAX_OPERATOR_NAME_LENGTH } from '@leastwise/identity'
-import type { Caller } from '../operations/caller-check.ts'
+import { type Caller, showParts } from '../operations/caller-check.ts'
 import { limitCaller } from '../operations/rights/limit-caller.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { parseRights } from '../state/parts/identity/rights.ts'
@@ -22,3 +28,13 @@ export function callerOfUser(user: OperatorRights & { readonly name: string }, r
     )
   return limitCaller({ by: { kind: 'program', name } }, parseRights(user), readState)
 }
+
+/** Returns the events that a user may see. The rights are those of the operation `events`. */
+export const readEventsAs = <Event>(
+  caller: Caller,
+  events: AsyncGenerator<Event, void, void>,
+): AsyncGenerator<Event, void, void> =>
+  showParts(caller, followEvents, {}, () => {
+    caller.admit?.(followEvents, {})
+    return events
+  })

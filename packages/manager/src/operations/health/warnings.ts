@@ -8,7 +8,7 @@ import { listReportedRemovals } from '../../nodes/restore/learn-evictions.ts'
 import { hasRootRotatedSinceBackup } from '../../state/audit/last-backup.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { AUDIT_GENERATION } from '../../state/parts/audit-trail.ts'
+import { AUDIT_GENERATION, findStartOfShortenedTrail } from '../../state/parts/audit-trail.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { isSecretRotating } from '../../state/parts/secret-steps.ts'
 import { countActiveTasksOnNode, hasTaskEnded, hasTaskStarted, tasksOnNode } from '../../state/parts/task-list.ts'
@@ -171,6 +171,9 @@ export function listStateWarnings(
       'audit-paused',
       [...state.managers].flatMap(([id, { reads }]) => (reads < AUDIT_GENERATION ? id : [])),
     ),
+    ...((findStartOfShortenedTrail(state.audit) ?? 0) > now - DAY_MS
+      ? [{ kind: 'audit-overflowing', count: 1, some: [] } as const]
+      : []),
     ...createWarningIfAny('nodes-waiting', late ?? []),
     ...createWarningIfAny(
       'secrets-rotating',

@@ -3,6 +3,7 @@ import type { ManagerEvent, Warning } from '@leastwise/contract'
 // The series of the metrics that exist from a manager's start. A missing kind causes a compile error.
 
 export const NO_WARNINGS: Readonly<Record<Warning['kind'], 0>> = {
+  'audit-overflowing': 0,
   'audit-paused': 0,
   'backup-outdated': 0,
   'certificates-ending': 0,
