@@ -1,0 +1,261 @@
+import type { ManagerOptions } from '@leastwise/cluster'
+import type { AgentOptions } from '@leastwise/cluster/agent'
+import { createTestbed } from '@leastwise/cluster/testing'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { until } from '../../../support/until.ts'
+
+const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000]
+const place = { directory: 'manager', listen: '127.0.0.1:4242' }
+
+/** A cluster in a testbed, whose secret `db` is granted to the zone `api`. */
+async function openBed() {
+  const bed = createTestbed()
+  onTestFinished(bed.close)
+  const managerEvents: string[] = []
+  const open = async (options: Partial<ManagerOptions<Record<string, never>>> = {}) =>
+    await bed.openManager({ ...place, onEvent: ({ event }) => void managerEvents.push(event), ...options })
+  let manager = await open()
+  await manager.secrets.create({ name: 'db', value: 'amber', zone: 'api' })
+  await manager.secrets.grant('db', { zone: 'api' })
+  const soon = async (what: string, holds: () => boolean | Promise<boolean>): Promise<unknown> =>
+    await until(what, async () => (await holds()) || (await bed.advance(1000).then(() => false)))
+  const start = async (directory: string, options: Partial<AgentOptions> = {}) => {
+    const events: string[] = []
+    const onEvent = ({ event }: { readonly event: string }): void => void events.push(event)
+    const agent = await bed.openAgent({ directory, managers: [place.listen], onEvent, ...options })
+    const end = agent.closed.catch(({ code }: { readonly code: string }) => code)
+    const count = (name: string): number => events.filter((event) => event === name).length
+    return { agent, id: agent.id, events, count, end }
+  }
+  type Started = Awaited<ReturnType<typeof start>>
+  return {
+    bed,
+    managerEvents,
+    manager: () => manager,
+    soon,
+    start,
+    join: async (name: string, terms: object = { zone: 'api' }) => {
+      const { token } = await manager.tokens.create({ role: 'worker', labels: { name }, ...terms })
+      const node = await start(name, { token })
+      await until('the first list', () => node.count('evictions') > 0)
+      return node
+    },
+    renew: async ({ id, count }: Started) => {
+      const before = count('renewed')
+      await soon('the request', async () => await manager.nodes.renew(id).then(() => true))
+      await soon('the renewal', () => count('renewed') > before)
+    },
+    evict: async (id: string, witness: Started) => {
+      const before = witness.count('evictions')
+      await manager.nodes.evict(id)
+      await soon('the list', () => witness.count('evictions') > before)
+    },
+    /** Returns the function that restores the backup, and updates the secret. */
+    backUp: async () => {
+      await manager.close()
+      const restore = await bed.backUp('manager')
+      manager = await open()
+      await soon('all sessions', () => manager.nodes.list({ role: 'worker' }).every(({ state }) => state === 'ready'))
+      await bed.advance(2000)
+      return async (options = {}, meanwhile?: () => Promise<unknown>) => {
+        await manager.close()
+        await bed.advance(2000)
+        await restore()
+        await meanwhile?.()
+        manager = await open(options)
+        await manager.secrets.update('db', 'birch')
+      }
+    },
+    isReady: ({ id }: Started) => manager.nodes.list({ id, state: 'ready' }).length === 1,
+    isEvicted: (id: string) => manager.nodes.evictions().nodes.some((one) => one.id === id),
+    read: async ({ agent }: Started) => String(await agent.secrets.get('db')),
+  }
+}
+
+describe('a node that has renewed since a restored backup', () => {
+  it('returns by itself with its id and labels, and the audit trail records that', async () => {
+    const { manager, join, renew, backUp, soon, isReady, read, managerEvents } = await openBed()
+    const node = await join('one')
+    const restore = await backUp()
+    for (let count = 0; count < 3; count += 1) await renew(node)
+    await restore()
+    await soon('the return', () => isReady(node))
+    expect([await read(node), node.agent.id, manager().nodes.inspect(node.id).labels]).toEqual([
+      'birch',
+      node.id,
+      { name: 'one' },
+    ])
+    const records = []
+    for await (const record of manager().audit()) records.push(record)
+    expect(records.filter(({ operation }) => operation === 'node/return')).toMatchObject([{ by: { id: node.id } }])
+    expect([node.count('identity-lost'), managerEvents.includes('rollback-detected')]).toEqual([0, false])
+  })
+
+  it('returns again when the same backup is restored a second time, and uses no token', async () => {
+    const { manager, start, renew, backUp, soon, isReady } = await openBed()
+    const { token } = await manager().tokens.create({ role: 'worker', uses: 5 })
+    const node = await start('one', { token })
+    const restore = await backUp()
+    await renew(node)
+    for (let count = 0; count < 2; count += 1) {
+      await restore()
+      await soon('the return', () => isReady(node))
+    }
+    expect(manager().nodes.list({ role: 'worker' })).toHaveLength(1)
+  })
+
+  it('returns after its certificate has expired, within the grace period of its record', async () => {
+    const { bed, join, start, renew, backUp, soon, isReady } = await openBed()
+    const node = await join('one')
+    const restore = await backUp()
+    await renew(node)
+    await node.agent.close()
+    await restore({}, async () => await bed.advance(92 * DAY_MS))
+    const again = await start('one')
+    await soon('the return', () => isReady(again))
+    expect(again.id).toBe(node.id)
+  })
+
+  it('waits for an approval of its id after more than 16 renewals', async () => {
+    const { manager, join, renew, backUp, soon, isReady } = await openBed()
+    const node = await join('one')
+    const restore = await backUp()
+    for (let count = 0; count < 17; count += 1) await renew(node)
+    await restore()
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    expect(manager().nodes.waiting()).toMatchObject([{ id: node.id, reason: 'renewed', zone: 'api' }])
+    await manager().nodes.approve(node.id.slice(0, 8))
+    await soon('the return', () => isReady(node))
+    expect(manager().nodes.inspect(node.id).labels).toEqual({ name: 'one' })
+  })
+})
+
+describe('a node that has joined since a restored backup', () => {
+  it('keeps its secret while it waits, and is served after an approval for its zone', async () => {
+    const { manager, join, backUp, soon, isReady, read } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    await read(node)
+    await restore()
+    await soon('the request', () => node.count('recovery-waits') > 0)
+    expect(await read(node)).toBe('amber')
+    expect((await manager().status()).cluster?.warnings).toContainEqual({
+      kind: 'nodes-waiting',
+      count: 1,
+      some: [node.id],
+    })
+    for (const zone of ['billing', ''])
+      await expect(manager().nodes.approve(node.id, { zone })).rejects.toMatchObject({ code: 'NOT_FOUND' })
+    expect(await manager().nodes.approve(node.id, { zone: 'api' })).toEqual({ id: node.id, until: null })
+    await soon('the new value', async () => isReady(node) && (await read(node)) === 'birch')
+    expect([node.agent.id, manager().nodes.waiting()]).toEqual([node.id, []])
+  })
+
+  it('gets only work for its zone, because the operator of that zone may own it', async () => {
+    const { manager, join, backUp, soon, isReady } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    node.agent.run('job', () => ({ message: 'done' }))
+    await restore()
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    await Promise.all([node.id].map(manager().nodes.approve as (id: string) => Promise<unknown>))
+    await soon('the return', () => isReady(node))
+    await expect(manager().tasks.create({ handler: 'job' })).rejects.toMatchObject({ code: 'NO_NODE_READY' })
+    expect(await manager().tasks.create({ handler: 'job', zone: 'api' })).toMatchObject({ nodeId: node.id })
+  })
+
+  it('ends with IDENTITY_LOST after 15 minutes of refusals, and its next start takes a later approval', async () => {
+    const { bed, manager, join, start, backUp, soon, isReady } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    await restore()
+    const began = bed.now()
+    await until('the end', async () => node.count('identity-lost') > 0 || (await bed.advance(4000).then(() => false)))
+    expect([await node.end, bed.now() - began >= 15 * MINUTE_MS]).toEqual(['IDENTITY_LOST', true])
+    await manager().nodes.approve(node.id)
+    const again = await start('new')
+    await soon('the return', () => isReady(again))
+    expect(again.id).toBe(node.id)
+  })
+
+  it('is not listed if it is temporary, or after the operator has begun to replace the root', async () => {
+    const { manager, join, backUp, soon } = await openBed()
+    const restore = await backUp()
+    const [permanent, temporary] = [await join('new'), await join('job', { removeAfterMs: DAY_MS })]
+    await restore()
+    await soon('the requests', () => permanent.count('recovery-waits') > 1 && temporary.count('disconnected') > 3)
+    expect(manager().nodes.waiting()).toMatchObject([{ id: permanent.id }])
+    await manager().root.rotate()
+    expect(manager().nodes.waiting()).toEqual([])
+    await expect(manager().nodes.approve(permanent.id)).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  })
+
+  it('can be removed by its whole id, and stays removed for the lifetime of a certificate', async () => {
+    const { bed, manager, join, backUp } = await openBed()
+    await expect(manager().nodes.evict('1'.repeat(25))).rejects.toMatchObject({ code: 'NOT_FOUND' })
+    const restore = await backUp()
+    const node = await join('new')
+    await restore()
+    await expect(manager().nodes.evict(node.id.slice(0, 24))).rejects.toMatchObject({ code: 'NOT_FOUND' })
+    const limited = manager().as({ name: 'team', zone: 'api' })
+    await expect(limited.nodes.evict(node.id)).rejects.toMatchObject({ code: 'NOT_ALLOWED' })
+    await manager().nodes.evict(node.id)
+    expect(manager().nodes.evictions().nodes[0]?.until).toBeGreaterThan(bed.now() + 90 * DAY_MS)
+    await bed.advance(MINUTE_MS)
+    expect(await node.end).toBe('evicted')
+  })
+})
+
+describe('an eviction since a restored backup', () => {
+  it.each(['member', 'waiting node'])('is reported by a %s, and can be repeated by the operator', async (kind) => {
+    const { manager, join, start, renew, evict, backUp, soon, isEvicted } = await openBed()
+    const [member, stolen] = [await join('member'), await join('stolen')]
+    const restore = await backUp()
+    const [newcomer, missing] = [await join('new'), await join('missing')]
+    const [witness, other] = kind === 'member' ? [member, newcomer] : [newcomer, member]
+    await renew(stolen)
+    for (const { agent } of [other, stolen, missing]) await agent.close()
+    for (const { id } of [stolen, missing]) await evict(id, witness)
+    await restore()
+    await soon('the report', () => isEvicted(stolen.id) && isEvicted(missing.id))
+    expect([await (await start('stolen')).end, await (await start('missing')).end]).toEqual(['evicted', 'evicted'])
+    await manager().nodes.evict(stolen.id)
+    expect(isEvicted(other.id)).toBe(false)
+  })
+
+  it('is only named by status if the manager has signed it with a certificate that the backup lacks', async () => {
+    const { manager, join, start, renew, evict, backUp, soon, isEvicted, isReady } = await openBed()
+    const [member, stolen] = [await join('member'), await join('stolen')]
+    const restore = await backUp()
+    await renew(stolen)
+    await stolen.agent.close()
+    await manager().nodes.renew(manager().id)
+    await evict(stolen.id, member)
+    await restore()
+    const reported = async () =>
+      (await manager().status()).cluster?.warnings.find(({ kind }) => kind === 'removals-reported')
+    await soon('the report', async () => (await reported()) !== undefined)
+    expect([await reported(), isEvicted(stolen.id)]).toMatchObject([{ some: [stolen.id] }, false])
+    const thief = await start('stolen')
+    await soon('several refusals', () => thief.count('disconnected') > 5)
+    expect([isReady(thief), manager().nodes.waiting()]).toEqual([false, []])
+    await manager().nodes.evict(stolen.id)
+    expect(await reported()).toBeUndefined()
+  })
+})
+
+it('with learnFromNodes: false, a restored manager takes no renewal, join or eviction from its nodes', async () => {
+  const { manager, join, renew, evict, backUp, soon, isEvicted, isReady } = await openBed()
+  const [member, renewed, victim] = [await join('member'), await join('renewed'), await join('victim')]
+  const restore = await backUp()
+  const newcomer = await join('new')
+  await renew(renewed)
+  await victim.agent.close()
+  await evict(victim.id, member)
+  await restore({ learnFromNodes: false })
+  await soon(
+    'several refusals',
+    () => isReady(member) && [renewed, newcomer].every(({ count }) => count('disconnected') > 8),
+  )
+  expect([isReady(renewed), isEvicted(victim.id), manager().nodes.waiting()]).toEqual([false, false, []])
+})

@@ -1,0 +1,39 @@
+import { execFile } from 'node:child_process'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { delimiter, join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, it, onTestFinished } from 'vitest'
+import { blocks } from '../docs/blocks.ts'
+import { tempDir } from '../support/temp-dir.ts'
+import { describePeer, needs } from './support/needs.ts'
+import { startPostgres } from './support/postgres.ts'
+
+const ROOT = resolve(import.meta.dirname, '../..')
+const [program, shown] = blocks(readFileSync(join(ROOT, 'docs/operations/restore-drill.md'), 'utf8'))
+const timeout = 400_000
+
+/** Runs the page's program, and compares its output with the page. */
+async function runDrill(variables: Readonly<Record<string, string>>): Promise<void> {
+  const cwd = tempDir()
+  mkdirSync(join(cwd, 'node_modules'))
+  symlinkSync(join(ROOT, 'packages/cluster'), join(cwd, 'node_modules/leastwise'))
+  writeFileSync(join(cwd, 'drill.mjs'), program!.text)
+  const PATH = `${join(ROOT, 'node_modules/.bin')}${delimiter}${process.env['PATH']}`
+  const env = { ...process.env, ...variables, PATH }
+  const { stdout } = await promisify(execFile)(process.execPath, ['drill.mjs'], { cwd, env, timeout })
+  expect(`$ node drill.mjs\n${stdout.replace(/after \d+ s/, 'after … s').trim()}`).toBe(shown!.text)
+}
+
+it('200 agents heal after the restore of a directory, with one command', { timeout }, async () => {
+  await runDrill({})
+})
+
+describePeer('200 agents after a restore into PostgreSQL', needs('initdb'), () => {
+  it('heal with one command', { timeout }, async () => {
+    const postgres = await startPostgres()
+    onTestFinished(postgres.close)
+    const { url, query } = await postgres.createDatabase()
+    await query('CREATE SCHEMA before; CREATE SCHEMA after')
+    await runDrill({ LEASTWISE_POSTGRES_URL: url })
+  })
+})
