@@ -80,7 +80,11 @@ function restart(fleet: Fleet, member: Member): void {
 const snapshotOf = ({ machine }: Member): string => `${machine.directory}.snapshot`
 const needsBackup = ({ shape }: Fleet, { role }: Member): boolean => role === 'manager' && shape.kind === 'cluster'
 
+/** The ids of the nodes in each manager's backup. */
+const idsInBackup = new WeakMap<Member, readonly string[]>()
+
 export async function takeSnapshot(fleet: Fleet, member: Member): Promise<void> {
+  idsInBackup.set(member, [...fleet.ids])
   fleet.world.note(member.machine.name, 'gets a snapshot')
   if (needsBackup(fleet, member)) await fleet.world.call(member.machine, 'manager.backup', snapshotOf(member))
   else copyDirectory(member.machine.directory, snapshotOf(member))
@@ -168,7 +172,12 @@ export const FAULTS = {
     const { machine } = manager
     fleet.world.kill(machine)
     fleet.world.note(machine.name, 'is restored from its backup')
-    for (const member of fleet.members) member.mayLoseIdentity = member !== manager
+    // A manager that knows too little is no removal. Only a node that can get a token takes a new id by itself.
+    for (const node of fleet.nodes) {
+      const takesToken =
+        node.options['asksForTokens'] === true && idsInBackup.get(manager)?.includes(node.nodeId) !== true
+      node.mayLoseIdentity ||= fleet.shape.kind === 'blocks' || takesToken
+    }
     Object.assign(manager, { hasLostFiles: true, mustRefuse: new Set() })
     fleet.evicted.clear()
     if (needsBackup(fleet, manager)) rmSync(machine.directory, { recursive: true, force: true })

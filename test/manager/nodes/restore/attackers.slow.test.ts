@@ -2,7 +2,7 @@ import { cpSync, lstatSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
-import { loadCredentials } from '@leastwise/contract'
+import { errorCodeOf, loadCredentials } from '@leastwise/contract'
 import {
   addKeyLink,
   createCsr,
@@ -96,7 +96,7 @@ async function openRolledBackCluster() {
       const request = { credentials, key: await createPendingKey(), newer: { waits: true, evictionLists } }
       return await recoverIdentity(wrap(link), { ...request, clock, random, signal }).then(
         ({ nodeId }) => nodeId,
-        ({ code }: { readonly code: string }) => code,
+        errorCodeOf,
       )
     },
     /** Issues a certificate with the cluster's root, or with another one. */

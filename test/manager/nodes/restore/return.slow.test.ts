@@ -1,6 +1,7 @@
 import type { ManagerOptions } from '@leastwise/cluster'
 import type { AgentOptions } from '@leastwise/cluster/agent'
 import { createTestbed } from '@leastwise/cluster/testing'
+import { errorCodeOf } from '@leastwise/contract'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { until } from '../../../support/until.ts'
 
@@ -23,7 +24,7 @@ async function openBed() {
     const events: string[] = []
     const onEvent = ({ event }: { readonly event: string }): void => void events.push(event)
     const agent = await bed.openAgent({ directory, managers: [place.listen], onEvent, ...options })
-    const end = agent.closed.catch(({ code }: { readonly code: string }) => code)
+    const end = agent.closed.catch(errorCodeOf)
     const count = (name: string): number => events.filter((event) => event === name).length
     return { agent, id: agent.id, events, count, end }
   }

@@ -14,7 +14,7 @@ import {
   parseZone,
 } from '@leastwise/identity'
 import { systemDigest } from '@leastwise/identity/node'
-import { hashPublicKey } from '@leastwise/tokens'
+import { hashPublicKey, listTokens } from '@leastwise/tokens'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { WaitingRequest } from '../../state/fleet-reports.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
@@ -59,11 +59,21 @@ function isOlderRecord({ certificate, certificates }: NodeRecord, { leaf }: Newe
   return recorded !== undefined && !isListed && issueTimeOf(recorded) <= issueTimeOf(leaf)
 }
 
+/**
+ * Only its lifetime shows that a certificate belongs to a permanent node. If all certificates of the cluster are that
+ * short, a node counts as permanent unless the cluster has ways in for temporary nodes.
+ */
+function isOfPermanentNode({ state, now }: WaitingView, { leaf }: NewerCertificate): boolean {
+  if (leaf.notAfter - issueTimeOf(leaf) > TEMPORARY_CERTIFICATE_LIFETIME_MS) return true
+  if (requireFoundedAuthority(state).lifetimeMs > TEMPORARY_CERTIFICATE_LIFETIME_MS) return false
+  const hasTemporaryToken = listTokens(state.tokens, now).some(({ removeAfterMs }) => removeAfterMs !== undefined)
+  return state.joinRules.rules.size === 0 && !hasTemporaryToken
+}
+
 /** Returns the request of a node that may wait for approval, or null. */
 export function toWaitingRequest(view: WaitingView, shown: NewerCertificate, csr: string): WaitingRequest | null {
   const { leaf, issuers, peer } = shown
-  // Only its lifetime shows that a certificate belongs to a permanent node.
-  if (peer?.role !== 'worker' || leaf.notAfter - issueTimeOf(leaf) <= TEMPORARY_CERTIFICATE_LIFETIME_MS) return null
+  if (peer?.role !== 'worker' || !isOfPermanentNode(view, shown)) return null
   const node = nodeOf(view.state.membership, peer.nodeId)
   if (node !== null && !isOlderRecord(node, shown)) return null
   const request = {

@@ -76,7 +76,7 @@ export async function returnToManager(options: ReturnOptions): Promise<NodeCrede
     const evictionLists = isHeard || afterRestore === undefined ? [] : await readOfferedLists(afterRestore.signedLists)
     try {
       using link = open()
-      const newer = { waits, evictionLists }
+      const newer = { waits: waits && current().temporary !== true, evictionLists }
       return await recoverIdentity(link, { ...options, credentials: current(), reopen: open, newer })
     } catch (error) {
       const code = errorCodeOf(error) ?? ''
