@@ -12,8 +12,8 @@ import { promisify } from 'node:util'
 // - Jest | managers, nodes, journals, the testbed | once with Jest 29 and 30; a test imitates its realm
 // - Yarn Plug'n'Play | managers, nodes, journals | once with Yarn 4
 // - TypeScript, `moduleResolution: node` | each entry point | a test
-// - Bun | nodes and journals; `openManager` is refused | once with Bun 1.5
-// - Deno | managers and journals; `openNode` is refused | once with Deno 2.9
+// - Bun 1.5 and newer | managers, nodes and journals; `tls.dispatcher` is refused | a test with Bun 1.5.0; journals once
+// - Deno 2.9 and newer | managers, nodes and journals | a test with Deno 2.9.10; journals once
 // - `node --permission` | refused if it forbids `fsync` | once with Node 20, 22 and 26
 
 /**

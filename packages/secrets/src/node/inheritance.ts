@@ -42,16 +42,20 @@ export function withoutInheritedFiles<Result>(given: StdioOptions, start: (stdio
   const inherited = openToChildren()
   if (inherited.length === 0) return start(given)
   const streams = typeof given === 'string' ? [given, given, given] : [...given]
-  const nothing = openSync('/dev/null', 'r+')
+  // Deno cannot pass one descriptor in two places.
+  const opened: number[] = []
   try {
     for (const descriptor of inherited) {
       while (streams.length <= descriptor) streams.push('ignore')
       const wanted = streams[descriptor]
-      if (wanted === 'ignore' || wanted === null || wanted === undefined) streams[descriptor] = nothing
+      if (wanted !== 'ignore' && wanted !== null && wanted !== undefined) continue
+      const nothing = openSync('/dev/null', 'r+')
+      opened.push(nothing)
+      streams[descriptor] = nothing
     }
     return start(streams)
   } finally {
-    closeSync(nothing)
+    for (const nothing of opened) closeSync(nothing)
   }
 }
 

@@ -26,6 +26,21 @@ export type UndiciAgents = <Dispatcher extends ClosableDispatcher>(
 
 type SharedDispatcher = ClosableDispatcher & { readonly closed?: boolean; readonly destroyed?: boolean }
 
+let hasWarned = false
+
+/** The global `fetch` of Bun and Deno ignores a dispatcher, and would send the request to any server. */
+function checkRuntime(call: string, { Agent }: UndiciModule<unknown>): void {
+  if (!('bun' in process.versions || 'deno' in process.versions)) return
+  if (!('dispatch' in (Agent.prototype as object)))
+    throw new TypeError(`${call}: Bun's own undici ignores a dispatcher, and would check no server; use node:https`)
+  if (!hasWarned)
+    process.emitWarning(
+      `The global fetch of this runtime ignores ${call}, and then checks no server; use undici.fetch or node:https.`,
+      { code: 'LEASTWISE_DISPATCHER' },
+    )
+  hasWarned = true
+}
+
 /**
  * Creates a source of `undici` agents that always use the current identity of `hot`.
  *
@@ -66,6 +81,7 @@ export function createUndiciAgents(
   }
 
   return (undici, options) => {
+    checkRuntime(call, undici)
     if (options !== undefined) {
       checkClientSettings(call, 'options', options)
       return create(undici, options)

@@ -205,7 +205,7 @@ function createDialer(address: string, tunnel: TunnelOptions | undefined): (opti
     return (options) => connect({ ...options, socket: openTunnel(url, 'nodes', tunnel) })
   }
   const where = parseManagerAddress(address)
-  // An IP address is no server name, and Deno refuses an empty one.
+  // An IP address is no server name, and under Deno this connection fails with an empty one.
   const servername = isIP(where.host) === 0 ? where.host : 'swarm-ca'
   return (options) => enableKeepAlive(connect({ servername, ...options, ...where }))
 }
