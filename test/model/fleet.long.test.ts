@@ -1,5 +1,6 @@
 // A longer search: FLEET_SEED=100 FLEET_RUNS=200 npx vitest run test/model/fleet
 import { describe, expect, it } from 'vitest'
+import { FAULTS } from './fleet/faults.ts'
 import { LIBFAKETIME } from './fleet/machine.ts'
 import { type Round, randomRound, simulate } from './fleet/simulate.ts'
 
@@ -24,6 +25,14 @@ const managerAhead =
     if (restarts) await fleet.start(manager)
   }
 
+/** The worker renews, and the last agent is replaced by a new node. The manager's backup has neither change. */
+const outdateBackup: Round = async (fleet) => {
+  const [manager, worker, agent] = [fleet.managers[0]!, fleet.nodes[0]!, fleet.nodes[2]!]
+  await fleet.world.call(manager.machine, 'manager.nodes.renew', worker.nodeId)
+  agent.mayLoseIdentity = true
+  await fleet.evict(agent.nodeId)
+}
+
 describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [needs the Debian package faketime]', () => {
   it.each(seeds)(
     'never serve an evicted node, and work again when the faults stop: seed %i',
@@ -41,6 +50,18 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
       const rounds = [managerAhead(600_000), managerAhead(7_200_000), managerAhead(7_200_000, { restarts: true })]
       const history = await simulate(1000, rounds)
       expect(history.filter((line) => /manager1 .*"event":"renewed"/.test(line)).length).toBeGreaterThanOrEqual(4)
+    },
+  )
+
+  it.runIf(FLEET_RUNS === undefined)(
+    'keep their identities through a restore of the manager',
+    { timeout },
+    async () => {
+      const history = await simulate(1004, [outdateBackup, FAULTS.restoreManager])
+      const afterRestore = history.slice(history.findIndex((line) => line.endsWith('is restored from its backup')))
+      expect(afterRestore.filter((line) => /approves \w+: done|is the node|join again/.test(line))).toEqual([
+        expect.stringContaining('approves'),
+      ])
     },
   )
 
