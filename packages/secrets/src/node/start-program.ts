@@ -46,6 +46,15 @@ function ifPermitted<Result>(act: () => Result): Result | null {
   }
 }
 
+/** Whether a process group has a member. This is much cheaper than to read the state of each process. */
+function hasMembers(groupId: number): boolean {
+  try {
+    return process.kill(-groupId, 0)
+  } catch (error) {
+    return systemCode(error) !== 'ESRCH'
+  }
+}
+
 const groupOf = (pid: number) => parseProcessGroup(ifPermitted(() => systemProcesses.read(pid, 'stat')) ?? '')
 
 function send(pids: readonly number[], name: NodeJS.Signals): void {
@@ -94,7 +103,7 @@ export async function startProgram(
     for (const one of pids) known.set(one, startOf(systemProcesses, one))
   }
   const remaining = (): readonly number[] => {
-    remember(systemProcesses.list().filter((one) => groupOf(one).groupId === pid))
+    if (hasMembers(pid)) remember(systemProcesses.list().filter((one) => groupOf(one).groupId === pid))
     return [...known].flatMap(([one, at]) => (at !== null && at === startOf(systemProcesses, one) ? [one] : []))
   }
   let isOver = false
