@@ -2,6 +2,7 @@
 // manager each contain what they need of the lower packages and of the libraries.
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
+import { decodedDescriptors } from './bundle-descriptors.mjs'
 import { allPackagesBut, build, inlineInternal, TRANSFORM } from './bundle-files.mjs'
 import { IN_DIST, librariesIn, licencesIn, withOneLoader, withPlainBuiltins } from './bundle-text.mjs'
 
@@ -74,7 +75,7 @@ async function buildWithDependencies(dir, entries, { folder, groups, plugins = [
     entries,
     {
       platform: 'node', // it leaves the imports of built-in modules outside
-      plugins: [...plugins, inlineInternal(dir), requiredBuiltins],
+      plugins: [...plugins, inlineInternal(dir), requiredBuiltins, decodedDescriptors],
       // A group may have a module that is also imported on demand.
       checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
       transform: {
@@ -92,6 +93,7 @@ async function buildWithDependencies(dir, entries, { folder, groups, plugins = [
         for (const library of librariesIn(chunk)) libraries?.add(library)
         return licencesIn(chunk)
       },
+      topLevelVar: true, // V8 checks each use of a `const` from a function for its initialization
       sourcemap: false, // not all of its sources are in the package
     },
   )

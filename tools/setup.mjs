@@ -185,7 +185,8 @@ function digest(paths) {
 function* inputFiles() {
   for (const name of ['package-lock.json', 'tsconfig.json', 'tsconfig.base.json']) yield join(root, name)
   yield bundler
-  for (const name of ['bundle-files', 'bundle-text', 'bundle-top', 'packages']) yield join(root, 'tools', `${name}.mjs`)
+  for (const name of ['bundle-descriptors', 'bundle-files', 'bundle-text', 'bundle-top', 'packages'])
+    yield join(root, 'tools', `${name}.mjs`)
   for (const top of ['packages', 'types', 'examples', 'bench', 'test']) {
     for (const path of walk(join(root, top), isForeign)) if (isInput(path)) yield path
   }
