@@ -5,7 +5,7 @@
 //   node tools/check-alone.mjs [NAME...]
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -93,6 +93,16 @@ function install(name, project) {
   execFileSync('npm', ['install', ...flags, join(root, 'tarballs', tarball)], { cwd: project, stdio: 'inherit' })
 }
 
+/** Each link in the pages of the installed package leads to one of its files. */
+function checkLinks(home) {
+  for (const page of readdirSync(home, { recursive: true })) {
+    if (!page.endsWith('.md') || page.includes('node_modules') || page === 'THIRD-PARTY.md') continue
+    const prose = read(home, page).replaceAll(/^```[\s\S]*?^```/gm, '')
+    for (const [, path] of prose.matchAll(/\]\((?!\w+:|#)([\w./-]+)[)#]/g))
+      assert.ok(existsSync(join(home, page, '..', path)), `${page} links to ${path}, which is not in the package`)
+  }
+}
+
 function checkFirstProgram(name, project) {
   for (const other of SINGLE_PACKAGES) if (other !== name) install(other, project)
   const [, program] = /^```js.*\n([\s\S]+?)^```/m.exec(read(root, 'README.md'))
@@ -111,6 +121,7 @@ function check(name, project) {
   writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }')
   install(name, project)
   if (isSingle) checkSingle(name, project)
+  checkLinks(join(project, 'node_modules/@leastwise', name))
   const { exports, bin = {} } = JSON.parse(
     readFileSync(join(project, 'node_modules/@leastwise', name, 'package.json'), 'utf8'),
   )

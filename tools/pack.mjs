@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { ownPages } from './own-pages.mjs'
 import { PACKAGES } from './packages.mjs'
 import { SINGLE_PACKAGES, singlePackage } from './single-package.mjs'
 
@@ -22,12 +23,13 @@ function expand(entry) {
   return rest === undefined ? [entry] : PACKAGES.map((name) => join(folder, name, rest))
 }
 
-/** Packs the `files` of a manifest from the repository, and further files from `texts`. */
+/** Packs `texts`, and from the repository those `files` of the manifest that have no text. */
 function pack(manifest, texts, destination) {
   const stage = mkdtempSync(join(tmpdir(), 'leastwise-'))
   try {
     for (const part of ['LICENSE', ...(manifest.files ?? []).flatMap(expand)])
-      cpSync(join(root, part), join(stage, part), { recursive: true })
+      if (!Object.keys(texts).some((path) => path.startsWith(`${part}/`)))
+        cpSync(join(root, part), join(stage, part), { recursive: true })
     for (const [path, text] of Object.entries(texts)) {
       mkdirSync(dirname(join(stage, path)), { recursive: true })
       writeFileSync(join(stage, path), text)
@@ -56,26 +58,17 @@ function manifestAlone(name) {
     typesVersions: { '*': { 'dist/*': ['./dist/*'], '*': [`./dist/${name}/*/index.d.ts`] } },
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
     bin: Object.fromEntries(Object.entries(whole.bin).filter(([, path]) => isOwn(path))),
-    files: [`dist/${name}`, 'dist/base', 'docs', 'packages/README.md', 'packages/*/README.md', 'CHANGELOG.md'],
+    files: [`dist/${name}`, 'dist/base', 'docs'],
     dependencies: without(own.dependencies, '@leastwise/base'),
   }
 }
-
-/** The README of a package, with the imports and the links that fit its tarball. */
-const readmeAlone = (name) =>
-  readFileSync(join(root, 'packages', name, 'README.md'), 'utf8')
-    .replace(/^# leastwise\//, '# @leastwise/')
-    .replaceAll("from 'leastwise/", "from '@leastwise/")
-    .replaceAll('](../../README.md#install)', '](docs/blocks/one-package.md)')
-    .replaceAll('](../../', '](')
-    .replaceAll('](../', '](packages/')
 
 // The README installs `leastwise-*.tgz`. So the root holds only one version, and the single packages lie in a folder.
 const tarballs = join(root, 'tarballs')
 for (const name of readdirSync(root)) if (/^leastwise-\d.*\.tgz$/.test(name)) rmSync(join(root, name))
 rmSync(tarballs, { recursive: true, force: true })
 mkdirSync(tarballs)
-for (const name of ALONE) pack(manifestAlone(name), { 'README.md': readmeAlone(name) }, tarballs)
+for (const name of ALONE) pack(manifestAlone(name), ownPages(root, name), tarballs)
 for (const name of SINGLE_PACKAGES) {
   const { manifest, texts } = await singlePackage(root, name)
   pack(manifest, texts, tarballs)
