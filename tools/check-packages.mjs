@@ -377,7 +377,8 @@ const WITHOUT_TYPES = './identity/x509'
 function checkWhole(dir) {
   const user = join(dir, 'user')
   mkdirSync(join(dir, 'tools'))
-  for (const file of ['whole.mjs', 'packages.mjs']) cpSync(join(root, 'tools', file), join(dir, 'tools', file))
+  for (const file of ['whole.mjs', 'packages.mjs', 'eager-functions.mjs', 'start-functions.txt'])
+    cpSync(join(root, 'tools', file), join(dir, 'tools', file))
   if (!node('leastwise', [join(dir, 'tools', 'whole.mjs')]).ok) return
   mkdirSync(join(user, 'node_modules'), { recursive: true })
   symlinkSync(dir, join(user, 'node_modules', 'leastwise'))

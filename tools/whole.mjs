@@ -5,6 +5,7 @@
 //   node tools/whole.mjs --check  fail if the manifest does not offer every entry point and dependency of the packages
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
+import { withEagerFunctions } from './eager-functions.mjs'
 import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
@@ -81,7 +82,7 @@ function write() {
       mkdirSync(dirname(join(dist, file)), { recursive: true })
       // Maps lead to sources, which are not in this package.
       const text = readFileSync(join(from, path), 'utf8').replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n')
-      writeFileSync(join(dist, file), linked(text, file))
+      writeFileSync(join(dist, file), withEagerFunctions(linked(text, file), path))
     }
     const { bin = {} } = readJson('packages', name, 'package.json')
     for (const path of Object.values(bin)) {
