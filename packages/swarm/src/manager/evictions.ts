@@ -23,11 +23,11 @@ const encodeEvictionList = (list: Uint8Array): readonly { readonly list: Uint8Ar
 export function evictionsService(evictions: EvictionsPort): ServiceImpl<typeof Evictions> {
   const streams = new OneStreamPerNode('evictions')
   return {
-    follow: ({ known, evictionLists }, context) =>
+    follow: ({ known, kept }, context) =>
       new ServerStream(context, (stream) => {
         const number = toSafeNumber(known, 'caller', 'number of the last list')
         stream.replace(streams, requireCaller(context).nodeId)
-        if (evictionLists.length > 0) evictions.learn?.(validateOfferedLists(evictionLists))
+        if (kept !== undefined) evictions.learn?.(validateOfferedLists(kept.lists))
         return { values: evictions.lists(number, waitingOf(stream)), encode: encodeEvictionList }
       }),
   }

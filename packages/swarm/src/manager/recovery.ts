@@ -36,12 +36,7 @@ export function validateOfferedLists(lists: readonly Uint8Array[]): readonly Uin
   )
 }
 
-function readNewer({
-  certificate,
-  keyLinks,
-  waits = false,
-  evictionLists,
-}: WireRequest): Pick<RecoverRequest, 'newer'> {
+function readNewer({ certificate, keyLinks, waits = false, kept }: WireRequest): Pick<RecoverRequest, 'newer'> {
   if (certificate === undefined) return {}
   const read = (bytes: Uint8Array, what: string): Uint8Array =>
     validateBytesField(bytes, MAX_RECOVERY_EVIDENCE_BYTES, what)
@@ -50,7 +45,7 @@ function readNewer({
       certificate: read(certificate, 'certificate'),
       keyLinks: keyLinks === undefined ? new Uint8Array() : read(keyLinks, 'key links'),
       waits,
-      evictionLists: validateOfferedLists(evictionLists),
+      evictionLists: validateOfferedLists(kept?.lists ?? []),
     },
   }
 }

@@ -43,7 +43,8 @@ export async function recoverIdentity(link: ManagerLink, options: RecoverOptions
   const { nodeId, clusterId, trustBundle, certificateChain, keyLinks } = credentials
   const serial = parseCertificateChain(certificateChain)[0]?.serial ?? ''
   const evidence = newer && {
-    ...newer,
+    waits: newer.waits,
+    kept: { lists: newer.evictionLists },
     certificate: new TextEncoder().encode(certificateChain),
     ...(keyLinks === undefined ? {} : { keyLinks }),
   }

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file leastwise/v1/evictions.proto.
  */
 export const file_leastwise_v1_evictions: GenFile = /*@__PURE__*/
-  fileDesc("ChxsZWFzdHdpc2UvdjEvZXZpY3Rpb25zLnByb3RvEgxsZWFzdHdpc2UudjEiNgoNRm9sbG93UmVxdWVzdBINCgVrbm93bhgBIAEoBBIWCg5ldmljdGlvbl9saXN0cxgCIAMoDCIeCg5Gb2xsb3dSZXNwb25zZRIMCgRsaXN0GAEgASgMMlIKCUV2aWN0aW9ucxJFCgZGb2xsb3cSGy5sZWFzdHdpc2UudjEuRm9sbG93UmVxdWVzdBocLmxlYXN0d2lzZS52MS5Gb2xsb3dSZXNwb25zZTABYgZwcm90bzM");
+  fileDesc("ChxsZWFzdHdpc2UvdjEvZXZpY3Rpb25zLnByb3RvEgxsZWFzdHdpc2UudjEiRQoNRm9sbG93UmVxdWVzdBINCgVrbm93bhgBIAEoBBIlCgRrZXB0GAIgASgLMhcubGVhc3R3aXNlLnYxLktlcHRMaXN0cyIaCglLZXB0TGlzdHMSDQoFbGlzdHMYASADKAwiHgoORm9sbG93UmVzcG9uc2USDAoEbGlzdBgBIAEoDDJSCglFdmljdGlvbnMSRQoGRm9sbG93EhsubGVhc3R3aXNlLnYxLkZvbGxvd1JlcXVlc3QaHC5sZWFzdHdpc2UudjEuRm9sbG93UmVzcG9uc2UwAWIGcHJvdG8z");
 
 /**
  * @generated from message leastwise.v1.FollowRequest
@@ -27,11 +27,11 @@ export type FollowRequest = Message<"leastwise.v1.FollowRequest"> & {
   known: bigint;
 
   /**
-   * Signed lists that the node has kept, the newest first. It sends them after the number has jumped, which shows a restore.
+   * The node sends these after the number has jumped, which shows a restore.
    *
-   * @generated from field: repeated bytes eviction_lists = 2;
+   * @generated from field: leastwise.v1.KeptLists kept = 2;
    */
-  evictionLists: Uint8Array[];
+  kept?: KeptLists | undefined;
 };
 
 /**
@@ -40,6 +40,25 @@ export type FollowRequest = Message<"leastwise.v1.FollowRequest"> & {
  */
 export const FollowRequestSchema: GenMessage<FollowRequest> = /*@__PURE__*/
   messageDesc(file_leastwise_v1_evictions, 0);
+
+/**
+ * Signed lists that a node has kept, the newest first.
+ *
+ * @generated from message leastwise.v1.KeptLists
+ */
+export type KeptLists = Message<"leastwise.v1.KeptLists"> & {
+  /**
+   * @generated from field: repeated bytes lists = 1;
+   */
+  lists: Uint8Array[];
+};
+
+/**
+ * Describes the message leastwise.v1.KeptLists.
+ * Use `create(KeptListsSchema)` to create a new message.
+ */
+export const KeptListsSchema: GenMessage<KeptLists> = /*@__PURE__*/
+  messageDesc(file_leastwise_v1_evictions, 1);
 
 /**
  * @generated from message leastwise.v1.FollowResponse
@@ -59,7 +78,7 @@ export type FollowResponse = Message<"leastwise.v1.FollowResponse"> & {
  * Use `create(FollowResponseSchema)` to create a new message.
  */
 export const FollowResponseSchema: GenMessage<FollowResponse> = /*@__PURE__*/
-  messageDesc(file_leastwise_v1_evictions, 1);
+  messageDesc(file_leastwise_v1_evictions, 2);
 
 /**
  * Open to every node of the cluster.

@@ -7,13 +7,15 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { KeptLists } from "./evictions_pb.ts";
+import { file_leastwise_v1_evictions } from "./evictions_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file leastwise/v1/recovery.proto.
  */
 export const file_leastwise_v1_recovery: GenFile = /*@__PURE__*/
-  fileDesc("ChtsZWFzdHdpc2UvdjEvcmVjb3ZlcnkucHJvdG8SDGxlYXN0d2lzZS52MSISChBDaGFsbGVuZ2VSZXF1ZXN0IiYKEUNoYWxsZW5nZVJlc3BvbnNlEhEKCWNoYWxsZW5nZRgBIAEoDCLqAQoOUmVjb3ZlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIOCgZzZXJpYWwYAiABKAkSCwoDY3NyGAMgASgMEhEKCWNoYWxsZW5nZRgEIAEoDBIRCglzaWduYXR1cmUYBSABKAwSGAoLY2VydGlmaWNhdGUYBiABKAxIAIgBARIWCglrZXlfbGlua3MYByABKAxIAYgBARISCgV3YWl0cxgIIAEoCEgCiAEBEhYKDmV2aWN0aW9uX2xpc3RzGAkgAygMQg4KDF9jZXJ0aWZpY2F0ZUIMCgpfa2V5X2xpbmtzQggKBl93YWl0cyIiCg9SZWNvdmVyUmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCTKgAQoIUmVjb3ZlcnkSTAoJQ2hhbGxlbmdlEh4ubGVhc3R3aXNlLnYxLkNoYWxsZW5nZVJlcXVlc3QaHy5sZWFzdHdpc2UudjEuQ2hhbGxlbmdlUmVzcG9uc2USRgoHUmVjb3ZlchIcLmxlYXN0d2lzZS52MS5SZWNvdmVyUmVxdWVzdBodLmxlYXN0d2lzZS52MS5SZWNvdmVyUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("ChtsZWFzdHdpc2UvdjEvcmVjb3ZlcnkucHJvdG8SDGxlYXN0d2lzZS52MSISChBDaGFsbGVuZ2VSZXF1ZXN0IiYKEUNoYWxsZW5nZVJlc3BvbnNlEhEKCWNoYWxsZW5nZRgBIAEoDCL5AQoOUmVjb3ZlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIOCgZzZXJpYWwYAiABKAkSCwoDY3NyGAMgASgMEhEKCWNoYWxsZW5nZRgEIAEoDBIRCglzaWduYXR1cmUYBSABKAwSGAoLY2VydGlmaWNhdGUYBiABKAxIAIgBARIWCglrZXlfbGlua3MYByABKAxIAYgBARISCgV3YWl0cxgIIAEoCEgCiAEBEiUKBGtlcHQYCSABKAsyFy5sZWFzdHdpc2UudjEuS2VwdExpc3RzQg4KDF9jZXJ0aWZpY2F0ZUIMCgpfa2V5X2xpbmtzQggKBl93YWl0cyIiCg9SZWNvdmVyUmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCTKgAQoIUmVjb3ZlcnkSTAoJQ2hhbGxlbmdlEh4ubGVhc3R3aXNlLnYxLkNoYWxsZW5nZVJlcXVlc3QaHy5sZWFzdHdpc2UudjEuQ2hhbGxlbmdlUmVzcG9uc2USRgoHUmVjb3ZlchIcLmxlYXN0d2lzZS52MS5SZWNvdmVyUmVxdWVzdBodLmxlYXN0d2lzZS52MS5SZWNvdmVyUmVzcG9uc2ViBnByb3RvMw", [file_leastwise_v1_evictions]);
 
 /**
  * @generated from message leastwise.v1.ChallengeRequest
@@ -102,11 +104,9 @@ export type RecoverRequest = Message<"leastwise.v1.RecoverRequest"> & {
   waits?: boolean | undefined;
 
   /**
-   * As in `FollowRequest`.
-   *
-   * @generated from field: repeated bytes eviction_lists = 9;
+   * @generated from field: leastwise.v1.KeptLists kept = 9;
    */
-  evictionLists: Uint8Array[];
+  kept?: KeptLists | undefined;
 };
 
 /**

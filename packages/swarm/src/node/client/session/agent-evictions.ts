@@ -27,14 +27,15 @@ async function readEvictionStream({
   signal,
 }: FollowEvictionsOptions): Promise<void> {
   const known = BigInt(evictions.view.sequence)
-  const evictionLists = offers?.owed() ?? []
-  const messages = runStreamingCall(signal, (options) => calls().evictions.follow({ known, evictionLists }, options))
+  const lists = offers?.owed() ?? []
+  const request = lists.length === 0 ? { known } : { known, kept: { lists } }
+  const messages = runStreamingCall(signal, (options) => calls().evictions.follow(request, options))
   const intake = evictions.intake()
   let isInParts = false
   for await (const { list } of messages) {
     const { roots } = parseTrustBundle(trustBundle())
     const [before, now] = [evictions.view, clock.now()]
-    if (evictionLists.length > 0) offers?.delivered()
+    if (lists.length > 0) offers?.delivered()
     // A list that could not be saved applies all the same.
     const taking = intake.take(list, { roots, now })
     const view = await taking.catch(() => evictions.view)
