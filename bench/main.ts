@@ -30,6 +30,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   push: async () => (await import('./scale/push.ts')).push,
   proofs: async () => (await import('./proofs/proofs.ts')).proofs,
   postgres: async () => (await import('./postgres/postgres.ts')).postgres,
+  store: async () => (await import('./store/store.ts')).store,
   release: async () => (await import('./release/release.ts')).release,
   services: async () => (await import('./services/services.ts')).services,
   tasks: async () => (await import('./tasks/tasks.ts')).tasks,

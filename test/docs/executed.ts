@@ -35,6 +35,7 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/operations/backup.md',
     'docs/operations/console.md',
     'docs/operations/operator-rights.md',
+    'docs/operations/own-store.md',
     'docs/reference/services.md',
     ...packages,
   ],

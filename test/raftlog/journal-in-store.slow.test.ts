@@ -160,7 +160,10 @@ describe('a journal in a store', () => {
     const changed = await open({ unlockKey: [next, former] })
     await running.append(['b', ''])
     await changed.sync()
-    expect([namesOf(changed), before.some((record) => bytes().includes(record))]).toEqual([['a', 'b'], false])
+    expect([namesOf(changed), before.some((record) => bytes().includes(Buffer.from(record)))]).toEqual([
+      ['a', 'b'],
+      false,
+    ])
     await expect(open()).rejects.toThrowCode('KEYS_WRONG')
     await expect(openJournal({ store, ...LIST })).rejects.toThrowCode('KEYS_LOCKED')
     await expect(changed.unlock()).rejects.toThrow(TypeError)

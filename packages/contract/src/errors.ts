@@ -193,7 +193,7 @@ export const CLUSTER_ERROR_CODES = [
   // The export is authentic, but begins after the end of the earlier one. Cause: The manager has dropped the audit
   // records or receipts between them. Remedy: Find out what has written so many. Keep the new hash, and export more often.
   'RECORDS_DROPPED',
-  // Replicas on PostgreSQL do not have this feature. Cause: The feature needs a key file or an additional manager.
+  // Replicas without a disk do not have this feature. Cause: The feature needs a key file or an additional manager.
   // Remedy: Do not use the feature, or run the manager in a directory.
   'REPLICAS_UNSUPPORTED',
   // A running replica would stop if the old unlock key were retired. Cause: The new key is not the replica's first key,

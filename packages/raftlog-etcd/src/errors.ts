@@ -1,12 +1,12 @@
 import { recognizeCopiesOf } from '@leastwise/base'
 
-// Note: These codes belong to a log that several managers share, in etcd or in PostgreSQL. "The store" is the one that
-// you use. Some codes begin with `ETCD_` because etcd was the first store, and codes are never renamed.
+// Note: These codes belong to a log that several managers share, in etcd, PostgreSQL or your own `store`. "The store"
+// is the one that you use. Some codes begin with `ETCD_` because etcd was the first store, and codes are never renamed.
 /** All error codes of this package. `docs/reference/errors.md` explains each code. */
 export const ETCD_LOG_ERROR_CODES = [
   // The store did not answer. Nothing was changed. Cause: The store or the network is down, or etcd has no majority.
   // Remedy: **etcd:** check that most members run. **PostgreSQL:** check the address, and that the primary and its
-  // synchronous standby run. Then try again.
+  // synchronous standby run. **Your own store:** the message names the method, and `cause` has its error. Then try again.
   'ETCD_UNREACHABLE',
   // The login to the store failed. Cause: A wrong password, root certificate or name, or an expired certificate. If the
   // certificates of etcd name another host, `--etcd-name` is missing. Remedy: **etcd:** check the roots, names and
@@ -25,7 +25,7 @@ export const ETCD_LOG_ERROR_CODES = [
   'ETCD_COMPACTED',
   // An answer of the store has an unknown form, or more than 16 MiB. Cause: Another version of the store, or another
   // service at this address. Remedy: **etcd:** check the address and the version. **PostgreSQL:** check that nobody
-  // has changed the tables or functions `leastwise_*`.
+  // has changed the tables or functions `leastwise_*`. **Your own store:** let `trim` delete the records.
   'ETCD_ANSWER_INVALID',
   // Another manager wrote first. Nothing was changed. Cause: Two managers decided at the same time. Remedy: Read the
   // new entries, and decide again.
@@ -37,7 +37,7 @@ export const ETCD_LOG_ERROR_CODES = [
   // The log is older than one that this manager has seen. Cause: The store was restored from a backup, failed over to
   // a standby that was behind, or was rolled back by an attacker. Remedy: Restore the newest state, or accept the loss.
   // **etcd:** start each manager with `--accept-rolled-back-log`; for a log of your own, leave out `remembered`.
-  // **PostgreSQL:** give `acceptRollback` the number in the message.
+  // **PostgreSQL and your own store:** give `acceptRollback` the number in the message.
   'LOG_ROLLED_BACK',
   // No other manager confirms the new data key of the log. Cause: A manager was removed or locked while this one was
   // away. Remedy: Start a manager that was running at that time. Without one, start this one with

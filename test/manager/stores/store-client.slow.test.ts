@@ -71,7 +71,7 @@ describe('the keys of a manager in a Store', () => {
   it('leave no deleted value, former roster or abandoned upload behind, and copy only older values', async () => {
     const { store, bytes, written } = testStore()
     const client = connect(store)
-    await run(client, put('/kept', 'heron'), put('/roster', 'former-members'), put('/frame', 'quince'))
+    await run(client, put('/kept', 'heron'), put('/roster', 'former-members'), put('/frame', 'quince'.repeat(240_000)))
     const dying = connect({
       ...store,
       append: vi.fn(store.append).mockImplementationOnce(store.append).mockResolvedValueOnce(false),

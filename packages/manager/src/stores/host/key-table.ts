@@ -76,11 +76,12 @@ export class KeyTable {
    * value, or if the records have outgrown the state.
    */
   wantedBase(): number {
-    const stateBytes = [...this.rows()].reduce((sum, row) => sum + sizeOfRow(row), 0)
-    if (this.#recordSizes.reduce((sum, size) => sum + size, 0) > 2 * stateBytes + SPARE_BYTES) return this.index + 1
-    if (this.#erasedIndex < this.base) return this.base
     // An abandoned upload may be a snapshot with the deleted value.
-    return Math.max(this.#erasedIndex, ...[...this.uploads.values()].map(({ lastIndex }) => lastIndex)) + 1
+    const uploaded = [...this.uploads.values()].map(({ lastIndex }) => lastIndex)
+    const base = this.#erasedIndex < this.base ? this.base : Math.max(this.#erasedIndex, ...uploaded) + 1
+    const stateBytes = [...this.rows()].reduce((sum, row) => sum + sizeOfRow(row), 0)
+    const recordBytes = this.#recordSizes.slice(base - this.base).reduce((sum, size) => sum + size, 0)
+    return recordBytes > 2 * stateBytes + SPARE_BYTES ? this.index + 1 : base
   }
 
   /** Applies the next record, which has `size` bytes. */

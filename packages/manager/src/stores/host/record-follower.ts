@@ -48,6 +48,7 @@ export class RecordFollower {
   readonly #now: () => number
   #last: Uint8Array | null = null
   #rollback: Error | null = null
+  #failures = 0
 
   constructor(calls: StoreCalls, now: () => number) {
     this.#calls = calls
@@ -59,16 +60,19 @@ export class RecordFollower {
     const beganAt = this.#now()
     try {
       if (this.#rollback !== null) throw this.#rollback
+      // Most reads give up early, because a lost answer blocks all calls. A process that is far behind needs longer.
+      const mayBeLong = this.lastRead === null || this.#failures % 3 === 2
       // The last known record is read again, because it proves that the store has not gone back.
-      const mayBeLong = this.lastRead === null || this.failure !== null
       const records = await this.#calls.read(Math.max(this.table.index, 0), mayBeLong)
       this.#take(records)
       this.lastRead = { beganAt, endedAt: this.#now() }
       this.failure = null
+      this.#failures = 0
       this.forget(this.history.findLast(({ appliedAt }) => appliedAt < beganAt - HISTORY_MS)?.revision ?? 0)
       return records
     } catch (error) {
       this.failure = error as Error
+      this.#failures += 1
       this.changed.notify()
       throw error
     }

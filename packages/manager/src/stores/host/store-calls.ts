@@ -6,7 +6,7 @@ import { EtcdLogError } from '@leastwise/raftlog-etcd'
 const NAME = 'manager'
 // Limit (The log): time for an append or a poll of a manager's `store` | $ | `ETCD_UNREACHABLE`
 const SHORT_CALL_MS = 10_000
-// Limit (The log): time for a `trim` of a manager's `store`, and for the first read after a start or a failure | $ | `ETCD_UNREACHABLE`
+// Limit (The log): time for a `trim` of a manager's `store`, for its first read, and for each third read during a failure | $ | `ETCD_UNREACHABLE`
 const LONG_CALL_MS = 30_000
 /** The message of a driver may quote a whole statement. */
 const MAX_REASON_CHARS = 200
