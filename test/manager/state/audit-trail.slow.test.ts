@@ -79,6 +79,14 @@ describe('the stored audit trail', () => {
     expect([listNumberedAuditRecords(audit, {}).next().value?.number, newestAuditNumberOf(audit)]).toEqual([1501, 2001])
   })
 
+  it('reads the stored sample of a trail with two restores', () => {
+    const file = new URL('../../vectors/cluster/audit-restored.json', import.meta.url)
+    const { snapshot, entry } = JSON.parse(readFileSync(file, 'utf8')) as Record<'entry' | 'snapshot', string>
+    const { audit } = applyEntry(decodeClusterSnapshot(Buffer.from(snapshot)), Buffer.from(entry)).state
+    const numbers = [...listNumberedAuditRecords(audit, {})].map(({ number }) => number)
+    expect([...numbers.slice(0, 3), ...numbers.slice(-2)]).toEqual([1, 2, 1.8e12, 1.8e12 + 498, 1.9e12])
+  })
+
   it('limits the number of targets and the length of their details', () => {
     const targets = Array.from({ length: 10_000 }, (_, at) => ({
       kind: 'node',
