@@ -46,7 +46,7 @@ describe('the status of a manager', { timeout: 90_000 }, () => {
     await using manager = await openManager({ directory: join(tempDir(), 'empty'), listen: address, origin })
     if (way === 'proofs') expect(await manager.http.peerOf(new Request(origin, { headers }))).toBeNull()
     const warning = await until('the warning', async () => await warningOf(manager, 'other-cluster'))
-    expect(warning.some).toEqual([lost.clusterId])
+    expect(warning.some).toEqual([way === 'proofs' ? lost.clusterId : 'unknown'])
 
     const own = await manager.tokens.create({ role: 'worker' })
     await using _ = await openAgent({

@@ -9,22 +9,29 @@ const MAX_CLUSTERS = 3
 export interface OtherClusters {
   /** Takes the certificate of a caller. `read` may throw. */
   readonly note: (read: () => Certificate | undefined) => void
-  /** Returns the ids of the clusters whose nodes have called lately. */
+  /** Notes a node that has refused this manager, and so has shown no certificate. */
+  readonly noteUnknown: () => void
+  /** Returns the ids of the clusters whose nodes have called lately, or only `unknown`. */
   readonly list: () => readonly string[]
 }
 
 /** Nothing verifies these certificates. So they count only while no node has joined this cluster. */
 export function createOtherClusters(own: ClusterId, state: () => ClusterState, now: () => number): OtherClusters {
   const calledAt = new Map<string, number>()
+  let unknownAt = -Infinity
   let isInUse = false
   const checkInUse = (): boolean =>
     (isInUse ||= state().evictions.sequence > 0 || listNodes(state().membership).length > 1)
   const list = (): readonly string[] => {
     for (const [id, at] of calledAt) if (Math.abs(now() - at) > REMEMBERED_MS) calledAt.delete(id)
-    return checkInUse() ? [] : [...calledAt.keys()]
+    if (checkInUse()) return []
+    return calledAt.size === 0 && Math.abs(now() - unknownAt) <= REMEMBERED_MS ? ['unknown'] : [...calledAt.keys()]
   }
   return {
     list,
+    noteUnknown: () => {
+      unknownAt = now()
+    },
     note: (read) => {
       if (checkInUse()) return
       try {

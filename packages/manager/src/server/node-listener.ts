@@ -22,14 +22,23 @@ export interface NodeListener
 /** Opens a manager's listener for nodes: {@link openNodeListener}, or one that stays inside this process. */
 export type OpenNodeListener = (
   where: Address | null,
-  options: SwarmServerOptions & { readonly tls: HotTls; readonly tunnels: TunnelServer | null },
+  options: SwarmServerOptions & {
+    readonly tls: HotTls
+    readonly tunnels: TunnelServer | null
+    /** Called when a node that has an identity gives up its handshake. It does so if it does not trust this manager. */
+    readonly onDistrusted?: () => void
+  },
 ) => Promise<NodeListener>
 
 /** Serves nodes on a port, at the manager's URL, and on accepted streams. The connection limits apply to the total. */
-export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, ...options }) => {
+export const openNodeListener: OpenNodeListener = async (where, { tls, tunnels, onDistrusted, ...options }) => {
   const swarm = createSwarmServer(options)
   const tlsServer = (): Server => {
     const server = createServer({ ...tls.serverOptions(), ...swarm.serverOptions })
+    // A node that joins asks for another name.
+    server.on('tlsClientError', (_error, { servername }) => {
+      if (servername === 'swarm-manager') onDistrusted?.()
+    })
     tls.serve(server)
     swarm.attach(server)
     return server

@@ -164,6 +164,7 @@ export async function listenForNodes(
   const swarm = await (ports.openListener ?? openNodeListener)(where, {
     tls,
     tunnels: ports.tunnels,
+    onDistrusted: parts.otherClusters.noteUnknown,
     ...(settings[dangerouslyExposeManagerToTheInternet] === true
       ? { [dangerouslyExposeManagerToTheInternet]: true }
       : {}),
