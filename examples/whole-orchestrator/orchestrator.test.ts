@@ -1,8 +1,10 @@
-// These tests use no disk, no database and no network. Days pass in a moment.
+// These tests use no disk, no database and no network. Secrets go to a tmpfs. Days pass in a moment.
 import assert from 'node:assert/strict'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Identity, memoryStore } from 'leastwise/identity/node'
+import { createManualClock } from 'leastwise/testing'
 import { generateUnlockKey } from 'leastwise/tokens/node'
 import { openManager } from './manager.js'
 import { type Call, rootName, type Sender } from './protocol.js'
@@ -11,29 +13,9 @@ import { openWorker } from './worker.js'
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 
-/** A clock that stands still until the test moves it. */
-function movedClock() {
-  let now = Date.UTC(2040, 0, 1)
-  const sleepers = new Map<() => void, number>()
-  return {
-    now: () => now,
-    sleep: (ms: number, { signal }: { signal: AbortSignal }) =>
-      new Promise<void>((resolve, reject) => {
-        signal.throwIfAborted()
-        const abort = () => reject(signal.reason)
-        signal.addEventListener('abort', abort, { once: true })
-        sleepers.set(() => resolve(signal.removeEventListener('abort', abort)), now + ms)
-      }),
-    advance(ms: number): void {
-      now += ms
-      for (const [wake, at] of sleepers) if (at <= now && sleepers.delete(wake)) wake()
-    },
-  }
-}
-
 /** Opens two managers on one store. */
 async function setUp(t: TestContext) {
-  const [clock, store, key] = [movedClock(), memoryStore(), generateUnlockKey()]
+  const [clock, store, key] = [createManualClock(), memoryStore(), generateUnlockKey()]
   const startManager = async (unlockKey = [key], home = { store: memoryStore() }) => {
     const manager = await openManager({ store, home, unlockKey, clock, lifetimeMs: DAY_MS })
     t.after(manager.close)
@@ -46,16 +28,23 @@ async function setUp(t: TestContext) {
     let me: Identity | undefined
     const sender: Sender = () => ({ nodeId: me!.nodeId, role: me!.role })
     const call: Call = async (_, method, message) => await manager.handlers[method](message, sender)
-    const worker = await openWorker({ home: { store: memoryStore() }, call, invitation, clock, log: () => {} })
+    /** The directory of each running task. */
+    const tasks = new Map<string, string>()
+    const startTask = (id: string, directory: string) => {
+      tasks.set(id, directory)
+      return () => void tasks.delete(id)
+    }
+    const home = { store: memoryStore() }
+    const worker = await openWorker({ home, call, invitation, clock, startTask, log: () => {} })
     me = worker.me
-    t.after(me.close)
-    return worker
+    t.after(worker.close)
+    return { ...worker, tasks }
   }
   /** Repeats the check while seconds pass, because renewals run in the background. */
   const until = async (isDone: () => boolean | Promise<boolean>): Promise<void> => {
     for (const end = Date.now() + 60_000; !(await isDone()); await pause(20)) {
       assert.ok(Date.now() < end, `this did not happen: ${isDone}`)
-      clock.advance(1000)
+      await clock.advance(1000)
     }
   }
   return { clock, key, one, two, startManager, startWorker, until }
@@ -68,10 +57,31 @@ test('an invitation of one manager works once, also at the other manager', async
   await assert.rejects(startWorker(one, invitation), { code: 'TOKEN_EXHAUSTED' })
 })
 
+test('a secret of one manager reaches only its task through the other manager, and follows each change', async (t) => {
+  const { one, two, startWorker } = await setUp(t)
+  const [worker, other] = [
+    await startWorker(two, await one.ask('invite')),
+    await startWorker(two, await one.ask('invite')),
+  ]
+  for (const command of ['secret db correct  horse', 'secret mail 1234']) await one.ask(command)
+  for (const command of [`run shop ${worker.me.nodeId} db`, `run post ${worker.me.nodeId} mail`]) await one.ask(command)
+  for (const each of [worker, other]) await each.poll()
+  const directory = worker.tasks.get('shop')!
+  assert.deepEqual([readdirSync(directory), other.tasks.size], [['db'], 0])
+  assert.equal(readFileSync(`${directory}/db`, 'utf8'), 'correct  horse')
+
+  await one.ask('secret db battery staple')
+  await worker.poll()
+  assert.equal(readFileSync(`${directory}/db`, 'utf8'), 'battery staple')
+  await one.ask('stop shop')
+  await worker.poll()
+  assert.deepEqual([[...worker.tasks.keys()], existsSync(directory)], [['post'], false])
+})
+
 test('an invitation expires after an hour', async (t) => {
   const { clock, one, startWorker } = await setUp(t)
   const invitation = await one.ask('invite')
-  clock.advance(HOUR_MS + 1)
+  await clock.advance(HOUR_MS + 1)
   await assert.rejects(startWorker(one, invitation), { code: 'TOKEN_EXPIRED' })
 })
 
@@ -79,7 +89,7 @@ test('managers and a worker renew their certificates for a week', async (t) => {
   const { clock, one, two, startWorker, until } = await setUp(t)
   const worker = await startWorker(two, await one.ask('invite'))
   for (const end = clock.now() + 7 * DAY_MS; clock.now() < end; ) {
-    clock.advance(22 * HOUR_MS)
+    await clock.advance(22 * HOUR_MS)
     await until(() => [one, two, worker].every(({ me }) => me.expiresAt > clock.now() + 23 * HOUR_MS))
     await worker.poll()
   }

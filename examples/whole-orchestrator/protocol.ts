@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import type { Role } from 'leastwise/identity'
 import type { IdentityClients, Store } from 'leastwise/identity/node'
 
-export type Method = 'Join' | 'Renew' | 'List' | 'Operate'
+export type Method = 'Join' | 'Renew' | 'List' | 'Tasks' | 'Operate'
 export type Message = Readonly<Partial<Record<'token' | 'csr' | 'command', string>>>
 
 /** Returns the verified sender of a call. It throws if the sender is no member, or lacks the role. */

@@ -13,7 +13,7 @@ describe('examples/whole-orchestrator', () => {
     const options = { cwd, env: { TMPDIR: cwd }, encoding: 'utf8', timeout: 100_000 } as const
     const { stdout, status } = spawnSync(process.execPath, args, options)
     expect(status, stdout).toBe(0)
-    expect(stdout).toMatch(/^# pass 7$/m)
+    expect(stdout).toMatch(/^# pass 8$/m)
     expect(readdirSync(cwd)).toEqual([])
   })
 })

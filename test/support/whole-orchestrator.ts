@@ -17,7 +17,12 @@ export function buildExample(): string {
   mkdirSync(join(ROOT, '.leastwise/tests'), { recursive: true })
   const built = mkdtempSync(join(ROOT, '.leastwise/tests/whole-orchestrator-'))
   for (const [name, text] of EXAMPLE_FILES)
-    writeFileSync(join(built, name), text.replaceAll("'leastwise/", "'@leastwise/"))
+    writeFileSync(
+      join(built, name),
+      text.replace("'leastwise/testing'", "'@leastwise/cluster/testing'").replaceAll("'leastwise/", "'@leastwise/"),
+    )
+  // The workspace's declarations of `leastwise/testing` need this type of the DOM. The published ones do not.
+  writeFileSync(join(built, 'dom.d.ts'), 'type HeadersInit = ConstructorParameters<typeof Headers>[0]\n')
   const tsc = join(ROOT, 'node_modules/typescript-native/bin/tsc')
   const { stdout, status } = spawnSync(process.execPath, [tsc, '-p', built], { encoding: 'utf8' })
   expect([stdout, status]).toEqual(['', 0])
