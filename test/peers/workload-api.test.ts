@@ -1,13 +1,15 @@
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { createServer } from 'node:https'
+import type { IncomingMessage } from 'node:http'
+import { createServer, get } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
 import { TLSSocket } from 'node:tls'
 import { openAgent } from '@leastwise/cluster/agent'
 import { assert, expect, it, onTestFinished } from 'vitest'
-import { openRunCluster, sh, spiffeIdOf } from '../cluster/support/run-support.ts'
+import { memoryDir, openRunCluster, sh, spiffeIdOf } from '../cluster/support/run-support.ts'
 import { until } from '../support/until.ts'
 import { freePort } from './support/free-port.ts'
 import { describePeer, needs, program } from './support/needs.ts'
@@ -66,5 +68,43 @@ describePeer('Traefik under leastwise run', needs('traefik'), () => {
     await rotated
     traefik.child.kill('SIGTERM')
     expect((await traefik.ended).code).toBe(0)
+  })
+})
+
+describePeer('nginx under leastwise run', needs('nginx'), () => {
+  it('accepts a service after two rotations of the keys, with the file of --bundle', async () => {
+    const { root, manager, token, run } = await openRunCluster()
+    for (const service of ['proxy', 'shop']) await manager.identities.grant({ service, zone: 'api' })
+    await using agent = await openAgent({ directory: join(root, 'shop'), managers: [manager.address], token })
+    const [shop, port, files] = [await agent.identity('shop'), await freePort(), memoryDir()]
+    const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
+    writeFileSync(
+      join(root, 'nginx.conf'),
+      `daemon off; pid nginx.pid; events {}
+      http {
+        access_log off; ${temporary.join(' ')}
+        server {
+          listen 127.0.0.1:${port} ssl;
+          ssl_certificate "${files}/svid.pem"; ssl_certificate_key "${files}/svid.pem";
+          ssl_client_certificate "${files}/ca.pem"; ssl_verify_client on;
+          location / { return 200 $ssl_client_i_dn; }
+        }
+      }`,
+    )
+    const nginx = run(
+      ...['--service', 'proxy', '--certificate', 'svid.pem', '--bundle', 'ca.pem', '--secrets', files],
+      ...['--secret-signal', 'HUP', '--', program('nginx'), '-p', root, '-c', 'nginx.conf', '-e', 'stderr'],
+    )
+    const call = async (): Promise<string> => {
+      const options = shop.tls({ ca: shop.bundle.ca, checkServerIdentity: () => undefined, agent: false })
+      const [response] = (await once(get(`https://127.0.0.1:${port}`, options), 'response')) as [IncomingMessage]
+      return `${response.statusCode} ${await text(response)}`
+    }
+    const untilAccepted = async (keyId: string): Promise<unknown> =>
+      await until(`the CA ${keyId}`, async () => new RegExp(`^200 .*${keyId}`).test(await call().catch(String)))
+    await untilAccepted('')
+    for (let round = 0; round < 2; round += 1) await untilAccepted((await manager.oidc.rotate({ force: true })).current)
+    nginx.child.kill('SIGQUIT')
+    expect((await nginx.ended).code).toBe(0)
   })
 })
