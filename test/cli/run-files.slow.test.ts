@@ -144,7 +144,10 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     await restoreManager({ file: backup, digest, unlockKey, directory })
     await using restored = await openManager({ directory, unlockKey, listen })
     const { id } = await until('the new node', () => restored.nodes.list({ role: 'worker', state: 'ready' })[0] ?? null)
-    const { rotation } = await restored.secrets.rotate('db', { value: 'birch', change: () => undefined })
+    const { rotation } = await restored.secrets.rotate('db', {
+      value: 'birch',
+      change: async () => await Promise.resolve(),
+    })
     expect([id === former, rotation]).toEqual([false, { value: 'new', unconfirmed: [] }])
     await printed(/has birch/)
     await restored.identities.revoke({ service: 'shop', zone: 'api' })
@@ -165,7 +168,7 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     expect(await ended).toMatchObject({ code: 125, stderr: expect.stringContaining('IDENTITY_LOST') as string })
   })
 
-  it('can be sealed', async () => {
+  it('can be sealed, and are then shared only with a process that has the reader key', async () => {
     const { run, manager, root } = await openRunCluster()
     const [trust, data] = [join(root, 'trust'), ['--data', join(root, 'manager')]]
     expect(await operate(['trust', 'init', trust, '--zone', 'api', ...data])).toMatchObject({ code: 0 })
@@ -179,6 +182,10 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
       stdout: 'heron',
       stderr: '',
     })
+    await run(...flags, ...sh(RELOADING)).printed(/ready/)
+    const show = sh('cat "$LEASTWISE_SECRETS_DIR/pay"')
+    expect(await run(...flags, ...show).ended).toMatchObject({ code: 0, stdout: 'heron' })
+    expect(await run('--secret', 'pay', ...show).ended).toEqual(failure(125, 'ALREADY_RUNNING'))
   })
 
   it('must all be there, or no program starts and a code says why', async () => {

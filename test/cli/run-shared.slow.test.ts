@@ -35,7 +35,7 @@ describe('several processes of leastwise run with one directory', { timeout: 90_
     const job = run('--secret', 'db', '--secret', 'key', '--env', 'DB={{ db }}', ...sh('echo "$DB"; read -r line'))
     await job.printed(/amber/)
     const rotate = async (name: string) =>
-      await manager.secrets.rotate(name, { value: 'cedar', change: () => undefined })
+      await manager.secrets.rotate(name, { value: 'cedar', change: async () => await Promise.resolve() })
     const rotation = rotate('db')
     await service.printed(/has cedar/)
     expect(await Promise.race([rotation, pause(1500, 'waits')])).toBe('waits')
