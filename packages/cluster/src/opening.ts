@@ -134,8 +134,9 @@ export async function restoreManager(options: RestoreOptions): Promise<Restored>
  * Verifies the receipts that `secrets.signedReceipts` returned. The check needs no manager.
  *
  * @param options - `trustBundle` is the cluster's root certificate in PEM. `after` is the `hash` that an earlier call
- * of this function returned. The hash chain of the receipts must contain that hash.
- * @throws ClusterError `RECEIPTS_ALTERED`
+ * of this function returned. The hash chain of the receipts must contain that hash. With `LAST:HASH` of that call, a
+ * gap between the two files gives `RECORDS_DROPPED`.
+ * @throws ClusterError `RECEIPTS_ALTERED`, `RECORDS_DROPPED`
  */
 export async function verifyReceipts(
   receipts: string,
@@ -148,7 +149,7 @@ export async function verifyReceipts(
  * Verifies the audit trail that `signedAudit` returned. The check needs no manager.
  *
  * @param options - As for {@link verifyReceipts}.
- * @throws ClusterError `AUDIT_ALTERED`
+ * @throws ClusterError `AUDIT_ALTERED`, `RECORDS_DROPPED`
  */
 export async function verifyAudit(
   audit: string,
