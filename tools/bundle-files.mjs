@@ -9,17 +9,19 @@ export const manifestIn = (dir) => JSON.parse(readFileSync(join(dir, 'package.js
 const OF_INTERNAL = `@leastwise/(${INTERNAL.join('|')})`
 
 /** Resolves an import of an internal package to its source, beside the package in `dir`. */
-export const inlineInternal = (dir) => ({
-  name: 'inline-internal',
-  resolveId: {
-    filter: { id: new RegExp(`^${OF_INTERNAL}(/|$)`) },
-    handler: (id) => {
-      const [, name, ...subpath] = id.split('/')
-      const target = manifestIn(join(dir, '..', name)).exports[['.', ...subpath].join('/')]
-      return { id: join(dir, '..', name, target['@leastwise/source']), moduleSideEffects: false }
-    },
-  },
-})
+export function inlineInternal(dir) {
+  const sources = new Map()
+  const sourceOf = (id) => {
+    const [, name, ...subpath] = id.split('/')
+    const target = manifestIn(join(dir, '..', name)).exports[['.', ...subpath].join('/')]
+    return join(dir, '..', name, target['@leastwise/source'])
+  }
+  const handler = (id) => {
+    if (!sources.has(id)) sources.set(id, sourceOf(id))
+    return { id: sources.get(id), moduleSideEffects: false }
+  }
+  return { name: 'inline-internal', resolveId: { filter: { id: new RegExp(`^${OF_INTERNAL}(/|$)`) }, handler } }
+}
 
 /**
  * Matches the imports that stay imports: all packages but the internal ones and those of these patterns. `using` is
