@@ -1,3 +1,4 @@
+import { systemRandom } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { emptyCluster, snapshotEventsOf } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
@@ -28,7 +29,8 @@ it('stored grants of identities can be read from the log and from a snapshot', (
 it('a restore asks the operator to check the grants of identities', () => {
   const cluster = decodeClusterSnapshot(encode(stored.snapshot))
   const { restore } = identityGrantsStatePart.incidents
-  const measures = typeof restore === 'function' ? [...restore(cluster.identityGrants, { cluster, now: 0 })] : []
+  const measures =
+    typeof restore === 'function' ? [...restore(cluster.identityGrants, { cluster, now: 0, random: systemRandom })] : []
   expect(measures).toMatchObject([{ step: { command: ['identity', 'ls'] } }])
 })
 
