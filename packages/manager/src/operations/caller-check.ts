@@ -21,7 +21,7 @@ export interface Caller {
   /** Set if other zones are hidden from the caller. Says whether an item, such as a `secret`, is the caller's. */
   readonly sees?: (kind: string, id: string) => boolean
   /** Returns what the caller gets of an answer, or of a part of a stream. Returns undefined for a hidden part. */
-  readonly show?: (operation: AnyOperation, answer: unknown) => unknown
+  readonly show?: (operation: AnyOperation, answer: unknown, input?: object) => unknown
   readonly showError?: (operation: AnyOperation, input: object, error: unknown) => unknown
 }
 

@@ -33,7 +33,7 @@ const PROGRAM: Caller = { by: { kind: 'program' } }
 
 function show(caller: Caller, operation: AnyOperation, input: object, answer: unknown): unknown {
   if (caller.show === undefined) return answer
-  if (!isStreamedAnswer(answer)) return caller.show(operation, answer)
+  if (!isStreamedAnswer(answer)) return caller.show(operation, answer, input)
   return (signal: AbortSignal) => showParts(caller, operation, input, () => answer(signal))
 }
 

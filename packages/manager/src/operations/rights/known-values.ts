@@ -9,7 +9,7 @@ import {
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.
 // Limit (Secrets and tasks): a value that is masked for an operator with fewer rights | at least $ characters | it is shown
-const MIN_MASKED_CHARS = 8
+export const MIN_MASKED_CHARS = 8
 /** A longer form is recognized by its start, its length, and this many characters that are spread over it. */
 const SAMPLED_CHARS = 64
 /** A text that needs more comparisons is masked whole. Values with the same start could otherwise stall the manager. */

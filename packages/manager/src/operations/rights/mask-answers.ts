@@ -4,7 +4,7 @@ import { granteesOf } from '../../state/parts/grant-book.ts'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 import { ownsNode, ownsService, type ZoneView } from '../../state/zone-contents.ts'
-import { createValueIndex } from './known-values.ts'
+import { createValueIndex, MIN_MASKED_CHARS } from './known-values.ts'
 
 type Item = Readonly<Record<string, unknown>>
 
@@ -46,13 +46,13 @@ function isWrittenInZone(view: ZoneView, { id, name, nodeId, service, taskId, zo
  * another zone's value.
  *
  * @param zone - The caller's zone.
- * @param isOwn - Set if the whole answer is about that zone.
+ * @param own - Set if the whole answer is about that zone. A text that the caller has just `given` needs no mask.
  */
 export function maskAnswer(
   readState: () => ClusterState,
   zone: string | undefined,
   answer: unknown,
-  isOwn: boolean,
+  own?: { readonly given: string },
 ): unknown {
   const state = readState()
   const index = indexes.get(readState) ?? createValueIndex()
@@ -60,8 +60,11 @@ export function maskAnswer(
   const view = zone === undefined ? null : { state, zone }
   const around: Item[] = []
   const isChosen = (secretId: string): boolean =>
-    view === null || !(isOwn || around.some((item) => isWrittenInZone(view, item))) || reachesZone(view, secretId)
-  const maskText = (text: string): string => index(state.secrets)(text, isChosen)
+    view === null ||
+    !(own !== undefined || around.some((item) => isWrittenInZone(view, item))) ||
+    reachesZone(view, secretId)
+  const maskText = (text: string): string =>
+    text.length < MIN_MASKED_CHARS || own?.given.includes(text) === true ? text : index(state.secrets)(text, isChosen)
 
   const visit = (value: unknown, isFree: boolean): unknown => {
     if (typeof value !== 'object' || value === null) {

@@ -22,7 +22,7 @@ const UNMASKED: ReadonlySet<unknown> = new Set([readMetrics, signAudit, signRece
 
 /** Returns the texts of a request, without the values of secrets. */
 const listGivenWords = (input: object): string =>
-  JSON.stringify(Object.values(input).filter((value) => typeof value === 'string' || Array.isArray(value)))
+  JSON.stringify(Object.values(input).filter((value) => !(value instanceof Uint8Array)))
 
 /** Returns the functions through which a limited caller gets each answer and each error. */
 export function createAnswerFilter(
@@ -48,9 +48,11 @@ export function createAnswerFilter(
   }
   return {
     ...(hidesOthers && { sees: (kind, id) => sees({ state: readState(), zone }, kind, id) }),
-    show: (operation, answer) => {
+    show: (operation, answer, input) => {
       const shown = narrow(operation, answer)
-      return UNMASKED.has(operation) ? shown : maskAnswer(readState, zone, shown, operation.needs === 'zone')
+      if (UNMASKED.has(operation)) return shown
+      if (operation.needs !== 'zone') return maskAnswer(readState, zone, shown)
+      return maskAnswer(readState, zone, shown, { given: listGivenWords(input ?? {}) })
     },
     showError: (operation, input, error) => {
       const code = errorCodeOf(error)
@@ -58,7 +60,7 @@ export function createAnswerFilter(
       let { message } = error
       // Only this error quotes a task.
       if (operation === awaitService && code === 'SERVICE_UPDATE_STOPPED')
-        ({ message } = maskAnswer(readState, zone, { ...input, message }, false) as Error)
+        ({ message } = maskAnswer(readState, zone, { ...input, message }) as Error)
       if (hidesOthers) message = hideOtherZones({ state: readState(), zone }, message, listGivenWords(input))
       return message === error.message ? error : (Reflect.construct(error.constructor, [code, message]) as Error)
     },
