@@ -21,8 +21,7 @@ describePeer('an operator with ownZoneOnly on PostgreSQL', needs('initdb', 'pgbo
   it('waits at one replica for a task that another replica has just created', async () => {
     const { open, joinWorker } = await replicasOn(postgres)
     const [first, second] = [await open(), await open()]
-    const inZone = { create: async () => await first.tokens.create({ role: 'worker', zone: 'api' }) }
-    const node = await joinWorker({ ...first, tokens: { ...first.tokens, ...inZone } })
+    const node = await joinWorker(first, { zone: 'api' })
     node.run('work', () => undefined)
     const { id } = await first.tasks.create({ handler: 'work', zone: 'api' }, { readyWithinMs: 20_000 })
     const tenant = second.as({ name: 'tenant', zone: 'api', ownZoneOnly: true })

@@ -68,6 +68,7 @@ const LISTING: Call = {
 const bindContext = (shared: SharedContext, call: Call): OperationContext => ({
   ...shared,
   store: bindStore(shared.store, call, shared.now),
+  sees: call.caller.sees,
   recordCall: async (target) => {
     await shared.recordCall(call, target)
   },

@@ -6,6 +6,7 @@ import type { ExternalCaSettings } from '../ports/root-signer.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'
 import type { ServiceReconciler } from '../services/service-reconciler.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
+import type { Caller } from './caller-check.ts'
 import type { CallerStore } from './caller-store.ts'
 import type { RecordCall } from './record-calls.ts'
 
@@ -45,5 +46,7 @@ export interface SharedContext extends Omit<ManagerComponents, 'announce' | 'pre
 /** What the handler of one call has. Its store and its records are bound to the caller. */
 export interface OperationContext extends Omit<SharedContext, 'recordCall' | 'store'> {
   readonly store: CallerStore
+  /** Set if other zones are hidden from the caller. */
+  readonly sees?: Caller['sees']
   readonly recordCall: (target: AuditTarget) => Promise<void>
 }

@@ -107,7 +107,7 @@ export function listStateWarnings(
   now: number,
 ): readonly Warning[] {
   const state = context.store.state()
-  const { sees = () => true } = context.store.caller
+  const { sees = () => true } = context
   const nodes = members.filter(({ nodeId }) => sees('node', nodeId))
   const { lifetimeMs } = requireFoundedAuthority(state)
   const root = currentRootCertificate(state)
