@@ -194,7 +194,7 @@ module.exports = {
     doNotFollow: { path: 'node_modules' },
     // The programs run where the whole is installed.
     exclude: {
-      path: '^((packages/[^/]+|examples|bench|test)/dist/|examples/(programs|own-orchestrator|whole-orchestrator|postgresql|mariadb|web-app|deploy)/|test/docs/[^/]+\\.mjs$)',
+      path: '^((packages/[^/]+|examples|bench|test)/dist/|examples/(programs|own-orchestrator|whole-orchestrator|postgresql|mariadb|web-app|deploy)/|test/(docs/[^/]+|peers/support/(in-runtime|ordinary-work))\\.mjs$)',
     },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {
