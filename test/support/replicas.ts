@@ -34,8 +34,8 @@ export function replicasIn<Database extends ReplicaStorage>(database: Database) 
     opened.push(manager)
     return manager
   }
-  const joinWorker = async (manager: Manager): Promise<Node> => {
-    const { token } = await manager.tokens.create({ role: 'worker' })
+  const joinWorker = async (manager: Manager, limit: { readonly zone?: string } = {}): Promise<Node> => {
+    const { token } = await manager.tokens.create({ role: 'worker', ...limit })
     const node = await openNode({ directory: join(directory, `n${opened.length}`), managers: [manager.address], token })
     opened.push(node)
     await untilReady(manager, node)
