@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { ManagerOptions } from '@leastwise/cluster'
 import type { AgentOptions } from '@leastwise/cluster/agent'
 import { createTestbed } from '@leastwise/cluster/testing'
@@ -163,6 +164,29 @@ describe('a node that has joined since a restored backup', () => {
     await soon('the return', () => isReady(node))
     await expect(manager().tasks.create({ handler: 'job' })).rejects.toMatchObject({ code: 'NO_NODE_READY' })
     expect(await manager().tasks.create({ handler: 'job', zone: 'api' })).toMatchObject({ nodeId: node.id })
+  })
+
+  it('keeps its copy of a service that the backup lacks after its approval', async () => {
+    const { bed, manager, join, backUp, soon, isReady } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    const copies: AbortSignal[] = []
+    node.agent.run('db', async (_task, { signal }) => {
+      copies.push(signal)
+      await once(signal, 'abort')
+    })
+    await manager().services.apply({ name: 'db', replicas: 1, zone: 'api', handler: 'db' })
+    await soon('the copy', () => copies.length > 0)
+    await restore()
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    await manager().nodes.approve(node.id)
+    await soon('the return', () => isReady(node))
+    await bed.advance(5000)
+    expect(copies.map(({ aborted }) => aborted)).toEqual([false])
+    expect(manager().tasks.list()).toMatchObject([{ nodeId: node.id, service: 'db', state: 'running' }])
+    await manager().services.apply({ name: 'db', replicas: 1, zone: 'api', handler: 'db' })
+    await soon('the replacement', () => copies.length > 1)
+    expect(copies.map(({ aborted }) => aborted)).toEqual([true, false])
   })
 
   it('ends with IDENTITY_LOST after 15 minutes of refusals, and its next start takes a later approval', async () => {

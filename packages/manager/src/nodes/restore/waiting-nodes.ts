@@ -18,6 +18,7 @@ import { hashPublicKey, listTokens } from '@leastwise/tokens'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { WaitingRequest } from '../../state/fleet-reports.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { lastRestoreTimeOf } from '../../state/last-restore.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
 import { issueTimeOf, type NewerCertificate } from './newer-certificate.ts'
 
@@ -132,7 +133,9 @@ export function buildReadmissionCommands(
       { part: 'membership', command: { type: 'renew', ...key } },
       { part: 'recoveries', command: { type: 'forget-recovery', nodeId: id } },
     ]
-  const admit = { type: 'admit', ...key, role: 'worker', now: view.now } as const
+  // The node has joined before the restore. Only such a node may keep its copies of services at its first session.
+  const joinedBy = Math.min(lastRestoreTimeOf(view.state) || Infinity, view.now)
+  const admit = { type: 'admit', ...key, role: 'worker', now: joinedBy } as const
   if (waiting.zone === '') return [{ part: 'membership', command: admit }]
   const zone = parseZone(waiting.zone)
   return [
