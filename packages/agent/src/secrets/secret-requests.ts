@@ -8,9 +8,11 @@ export const FIRST_READ_TIMEOUT_MS = 30_000
 export const RETRY_PAUSE_MS = 1_000
 
 export const managerUnreachableError = (cause?: unknown): SwarmError =>
-  new SwarmError('MANAGER_UNREACHABLE', 'no manager has sent the secret in time; see that one runs, and try again', {
-    cause,
-  })
+  new SwarmError(
+    'MANAGER_UNREACHABLE',
+    'no manager has sent the secret in time; see that one runs and that this node waits for no approval, and try again',
+    { cause },
+  )
 
 /** The error does not repeat the name, because a secret value may have been passed as the name by mistake. */
 export const notGrantedError = (): SecretsError =>

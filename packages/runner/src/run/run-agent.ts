@@ -25,6 +25,12 @@ const noManagerError = (cause: string): SwarmError =>
     `no manager serves this node (${cause}); see that one runs, or give --wait-for-manager`,
   )
 
+const notApprovedError = (): SwarmError =>
+  new SwarmError(
+    'MANAGER_UNREACHABLE',
+    'this node waits for an approval; on a manager, run leastwise node waiting, and then node approve',
+  )
+
 /** Returns a function that takes each failed attempt at an address, and tells whether the start has to fail. */
 function createPatience(waitMs = 0): (address: string) => boolean {
   const patientUntil = performance.now() + waitMs
@@ -41,7 +47,7 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
   const [stop, kill] = [new AbortController(), new AbortController()]
   const starting = joinSignals(stop.signal)
   const isOver = createPatience(settings.waitForManagerMs)
-  const seen: { identities?: JoinedNode['identities']; isConnected?: true; isLost?: boolean } = {}
+  const seen: { identities?: JoinedNode['identities']; isConnected?: true; isLost?: boolean; waits?: true } = {}
   let resolveConnected = (_node: Awaited<RunAgent['connected']>): void => undefined
   const connected: RunAgent['connected'] = new Promise((resolve) => {
     resolveConnected = resolve
@@ -51,13 +57,15 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
     if (!isConnected && event.event === 'disconnected' && DELAY_CODES.includes(event.code)) return
     settings.announce(event)
     if (event.event === 'identity-lost' || event.event === 'joined') seen.isLost = event.event === 'identity-lost'
+    if (event.event === 'recovery-waits') seen.waits = true
     if (isConnected || identities === undefined) return
     if (event.event === 'session') {
       seen.isConnected = true
       starting.abort(null)
       resolveConnected({ openFiles, identities })
     } else if (event.event === 'disconnected' || event.event === 'join-failed') {
-      if (!DELAY_CODES.includes(event.code) && isOver(event.address)) fail(noManagerError(event.code))
+      if (!DELAY_CODES.includes(event.code) && isOver(event.address))
+        fail(seen.waits === true ? notApprovedError() : noManagerError(event.code))
     }
   }
   const leaves = (): boolean => settings.leaves?.() === true
