@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { openManager } from '@leastwise/cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { runJwtCommand } from '../../packages/cli/src/flags/jwt-command.ts'
 import { createJwtSigner, jobClaims } from '../cluster/support/jwt-issuer.ts'
 import { openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
 import { until } from '../support/until.ts'
@@ -73,7 +74,7 @@ describe('several processes of leastwise run with one directory', { timeout: 90_
     await first.printed(/ready/)
     expect(await run('--leave-on-stop', '--', 'true').ended).toEqual(failure('ALREADY_RUNNING'))
     const second = run('--wait-for-directory', '1m', '--', 'true')
-    expect(await run('--wait-for-directory', '3s', '--', 'true').ended).toMatchObject({ code: 0 })
+    expect(await run('--wait-for-directory', '3s', '--', 'true').ended).toEqual(failure('ALREADY_RUNNING'))
     expect(second.child.exitCode).toBeNull()
     first.child.stdin.end('\n')
     expect(await second.ended).toMatchObject({ code: 0 })
@@ -109,6 +110,27 @@ describe('the start of leastwise run', { timeout: 90_000 }, () => {
     expect(await waiting.ended).toMatchObject({ code: 0, stdout: 'amber' })
   })
 })
+
+describe('--jwt-command', () => {
+  it('gives its output although a process that it has left behind keeps the pipe open', async () => {
+    const pid = Number(await runJwtCommand('sleep 60 2>/dev/null & echo $!', 'audience'))
+    expect(process.kill(pid)).toBe(true)
+  }, 40_000)
+
+  it('is named in the error if it prints nothing', async () => {
+    await expect(runJwtCommand('echo', 'audience')).rejects.toThrow('--jwt-command has printed nothing')
+  })
+})
+
+it('leastwise run prints nothing at a renewal of its node', async () => {
+  const { run, manager } = await openRunCluster()
+  const { printed, child, ended } = run(...sh('echo ready; read -r line'))
+  await printed(/ready/)
+  await manager.root.rotate()
+  await manager.root.rotated()
+  child.stdin.end('\n')
+  expect(await ended).toEqual({ code: 0, stdout: 'ready\n', stderr: '' })
+}, 90_000)
 
 it('--bundle of leastwise run needs no service, and follows each rotation of the keys', async () => {
   const { run, manager } = await openRunCluster()

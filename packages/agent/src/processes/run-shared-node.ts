@@ -59,10 +59,10 @@ interface FollowOptions extends Pick<NodeSettings, 'announce' | 'signal'> {
   readonly checkIdentity: (credentials: NodeCredentials, holderRule?: string | null) => Promise<void>
 }
 
-const sessionHolderTimeoutError = (directory: string): ClusterError =>
+const sessionHolderTimeoutError = (directory: string, isRun: boolean): ClusterError =>
   new ClusterError(
     'ALREADY_RUNNING',
-    `the process that holds the node in ${directory} does not answer; end that process, or raise waitForDirectoryMs`,
+    `the process that holds the node in ${directory} does not answer; end that process, or ${isRun ? 'resume it if it is suspended' : 'raise waitForDirectoryMs'}`,
   )
 
 /** Compares the identity of a running node with the options of this process, as a start in its directory does. */
@@ -148,9 +148,11 @@ async function holdOrFollowSession(
   sharing?: FileSharing,
 ): Promise<'evicted' | 'stopped'> {
   const { announce, clock = systemClock } = settings
-  // `leastwise run` waits this long to have the directory to itself. After that it shares the node.
-  const aloneUntil = sharing === undefined ? -Infinity : clock.now() + (settings.waitForDirectoryMs ?? -Infinity)
-  const waitForDirectoryMs = sharing === undefined ? (settings.waitForDirectoryMs ?? 0) : 0
+  const isRun = sharing !== undefined
+  // With `--wait-for-directory`, `leastwise run` starts only when it has the directory to itself.
+  const aloneUntil =
+    isRun && settings.waitForDirectoryMs !== undefined ? clock.now() + settings.waitForDirectoryMs : null
+  const waitForDirectoryMs = isRun ? 0 : (settings.waitForDirectoryMs ?? 0)
   // The program may change its working directory before this process takes over.
   const directory = resolve(resolveDataDirectory(settings.directory))
   const protocol = await protocolOf(settings)
@@ -174,7 +176,7 @@ async function holdOrFollowSession(
     // If the node is already open in this process, its services keep running. This process then waits without a time
     // limit for a process that holds the session.
     const timeoutMs = mirror.nodeId() === null ? leftMs : null
-    const mayFollow = mirror.nodeId() !== null || clock.now() >= aloneUntil
+    const mayFollow = mirror.nodeId() !== null || aloneUntil === null
     if (!mayFollow) silentSince = clock.now()
     const outcome = !mayFollow
       ? 'absent'
@@ -188,23 +190,24 @@ async function holdOrFollowSession(
         })
     if (settings.signal.aborted || mirror.evicted.aborted) break
     if (outcome === 'ended') silentSince = clock.now()
-    if (outcome === 'silent') throw sessionHolderTimeoutError(directory)
+    if (outcome === 'silent') throw sessionHolderTimeoutError(directory, isRun)
     const count = outcome === 'refused' ? refusals.count + 1 : 0
     refusals = { count, since: count > 1 ? refusals.since : clock.now() }
     if (count >= MAX_REFUSED_CONNECTION_ATTEMPTS && clock.now() - refusals.since >= waitForDirectoryMs)
       throw new ClusterError(
         'ALREADY_RUNNING',
-        `another worker runs in ${directory} and does not share its node; ${sharing === undefined ? SHARING_REMEDY : RUN_SHARING_REMEDY}, or stop it first`,
+        `another worker runs in ${directory} and does not share its node; ${isRun ? RUN_SHARING_REMEDY : SHARING_REMEDY}, or stop it first`,
       )
     if (outcome === 'absent')
       try {
         return await runAsSessionHolder({ ...settings, directory }, mirror, protocol, sharing)
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
-        if (errorCodeOf(error) !== 'ALREADY_RUNNING') throw error
+        if (errorCodeOf(error) !== 'ALREADY_RUNNING' || (!mayFollow && clock.now() >= aloneUntil)) throw error
         // The timeout also applies when no process seems to listen. A suspended process that holds the session gives
         // the same result once the backlog of its socket is full.
-        if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs) throw sessionHolderTimeoutError(directory)
+        if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs)
+          throw sessionHolderTimeoutError(directory, isRun)
       }
     await clock.sleep(RETRY_PAUSE_MS, { signal }).catch(() => undefined)
   }

@@ -6,6 +6,8 @@ import { ClusterError, decodeText, errorCodeOf } from '@leastwise/contract'
 // Limit (Join rules): time of `--jwt-command` | $ | `JOIN_JWT_UNUSABLE`
 const COMMAND_TIMEOUT_MS = 25_000
 const MAX_OUTPUT_BYTES = 65_536
+/** A process that the command has left behind may keep the pipe open. So the output ends this long after the command. */
+const LAST_OUTPUT_MS = 500
 
 const commandError = (problem: string): ClusterError =>
   new ClusterError('JOIN_JWT_UNUSABLE', `--jwt-command ${problem}; give a command that prints a JWT`)
@@ -33,6 +35,11 @@ export async function runJwtCommand(line: string, audience: string): Promise<str
     if (found.output.length > MAX_OUTPUT_BYTES) giveUp('has printed too much')
   })
   const timer = setTimeout(giveUp, COMMAND_TIMEOUT_MS, `has not ended in ${COMMAND_TIMEOUT_MS / 1000} seconds`)
+  child.once('exit', () => {
+    clearTimeout(timer)
+    // Timers run before pending input is read, and immediates after it.
+    setTimeout(() => setImmediate(() => child.stdout.destroy()), LAST_OUTPUT_MS).unref()
+  })
   process.once('exit', killGroup)
   try {
     await once(child, 'close')
@@ -44,5 +51,7 @@ export async function runJwtCommand(line: string, audience: string): Promise<str
   }
   if (found.problem !== undefined) throw commandError(found.problem)
   if (child.exitCode !== 0) throw commandError(`has ended with ${child.signalCode ?? `the code ${child.exitCode}`}`)
-  return decodeText(found.output)
+  const text = decodeText(found.output)
+  if (text.trim() === '') throw commandError('has printed nothing')
+  return text
 }

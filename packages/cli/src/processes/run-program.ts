@@ -25,7 +25,9 @@ export const runOptions = toParserOptions(runFlags)
 const [FAILED, NOT_EXECUTABLE, NOT_FOUND] = [125, 126, 127]
 
 const isProblem = (event: NodeAnnouncement): boolean =>
-  'code' in event || ['clock-skew', 'identity-lost', 'secret-refused', 'signal-unhandled'].includes(event.event)
+  event.event === 'clock-skew'
+    ? event.skewed
+    : 'code' in event || ['identity-lost', 'secret-refused', 'signal-unhandled'].includes(event.event)
 
 /** Returns what is wrong with the combination of the flags, or null. */
 function findUsageProblem(given: ParsedArguments): string | null {
