@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, symlinkSync } from 'node:fs'
 import Module from 'node:module'
 import { join } from 'node:path'
@@ -72,6 +72,15 @@ describe.skipIf(!('enableCompileCache' in Module))("the command's compile cache"
     await expectNoCache(createHome(), { NODE_DISABLE_COMPILE_CACHE: '1' })
     const parent = tempDir()
     await expectNoCache(parent, { HOME: join(parent, 'none') })
+  })
+
+  it.skipIf(spawnSync('unshare', ['--mount', 'true']).status !== 0)('leaves no files on a full disk', async () => {
+    const script = `mount -t tmpfs -o size=4k,mode=700 none "$HOME" && echo > "$HOME/all" && "$@" && find "$HOME/.cache" -type f`
+    const args = ['--mount', 'sh', '-c', script, 'sh', process.execPath, COMMAND, 'version']
+    const { stdout } = await promisify(execFile)('unshare', args, {
+      env: { HOME: tempDir(), PATH: process.env['PATH'] },
+    })
+    expect(stdout).toMatch(/^\d+\.\d+\.\d+\n$/)
   })
 
   it('is not switched on by the library', async () => {

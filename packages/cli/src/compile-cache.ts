@@ -1,4 +1,4 @@
-import { lstatSync, mkdirSync, realpathSync } from 'node:fs'
+import { lstatSync, mkdirSync, realpathSync, statfsSync } from 'node:fs'
 import Module from 'node:module'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 
@@ -6,6 +6,8 @@ const WRITABLE_BY_OTHERS = 0o022
 const OPEN_TO_OTHERS = 0o077
 /** In a directory with this bit, only the owner of an entry can rename or remove it. */
 const STICKY = 0o1000
+/** On a full disk, Node leaves an empty temporary file behind for each module, at each start. */
+const MIN_FREE_BYTES = 32 * 1024 * 1024
 
 /** Whether only this user and root can replace this directory or one above it. The path must have no links. */
 function isProtected(path: string, user: number): boolean {
@@ -50,7 +52,9 @@ export function enableCompileCache(): void {
   if (enable === undefined || user === undefined || own !== '' || disabled !== undefined) return
   try {
     const directory = findCacheDirectory(user)
-    if (directory !== null) enable(directory)
+    if (directory === null) return
+    const { bavail, bsize } = statfsSync(directory)
+    if (bavail * bsize >= MIN_FREE_BYTES) enable(directory)
   } catch {
     // A missing or read-only home directory only makes the start slower.
   }
