@@ -65,7 +65,7 @@ it('the cluster overview shows warnings first, and counts workers by zone and st
   }
   const overview = (): OverviewAnswer =>
     buildOverview({
-      ...{ nodeId, store, presence, now: () => now, rootSigner: null },
+      ...{ nodeId, store, presence, now: () => now, rootSigner: null, engine: {} },
       issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }) },
     } as unknown as OperationContext)
 
@@ -167,7 +167,7 @@ it('the cluster overview warns when secrets and tasks take four fifths of their 
   await store.commit(() => orders)
   const overview = (fraction: number): OverviewAnswer =>
     buildOverview({
-      ...{ nodeId, presence: createPresenceTracker(), now: Date.now, rootSigner: null },
+      ...{ nodeId, presence: createPresenceTracker(), now: Date.now, rootSigner: null, engine: {} },
       store: { ...store, state: () => ({ ...store.state(), storedBytes: MAX_STORED_BYTES * fraction }) },
       issuing: { load: () => ({ issueLatencyMs: 1, queueDepth: 0 }) },
     } as unknown as OperationContext)

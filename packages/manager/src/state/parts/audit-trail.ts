@@ -83,6 +83,9 @@ const findLastOffset = (lines: readonly string[]): number | undefined =>
     .flatMap((line) => (JSON.parse(line) as StoredRecord).offset ?? [])
     .at(-1)
 
+/** The loose lines of trails in which none of them sets an offset. Each commit would otherwise search all of them. */
+const linesWithoutOffset = new WeakSet<readonly string[]>()
+
 const lastOffsetByPage = new WeakMap<AuditPage, number | undefined>()
 
 /** Returns the offset before the page with this index. The index after the last page stands for the loose lines. */
@@ -143,7 +146,8 @@ export function* listNumberedAuditRecords(
     end += page?.count ?? lines.length
     if (end <= afterPosition || (page !== undefined && end + offsetBefore(pages, index + 1) <= afterNumber)) continue
     const [all, skipped] = [page === undefined ? lines : readPage(page), Math.max(0, afterPosition - start)]
-    let offset = findLastOffset(all.slice(0, skipped)) ?? offsetBefore(pages, index)
+    const skippedOffset = linesWithoutOffset.has(all) ? undefined : findLastOffset(all.slice(0, skipped))
+    let offset = skippedOffset ?? offsetBefore(pages, index)
     for (const line of all.slice(skipped)) {
       const { offset: own, ...record } = JSON.parse(line) as StoredRecord
       offset = own ?? offset
@@ -184,6 +188,8 @@ export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
   evolve(trail, event) {
     if (event.type === 'audit-kept') return event.trail
     const lines = [...trail.lines, JSON.stringify({ number: trail.next, ...event.record })]
+    if (event.record.offset === undefined && (trail.lines.length === 0 || linesWithoutOffset.has(trail.lines)))
+      linesWithoutOffset.add(lines)
     const longer = { ...trail, next: trail.next + 1, lines }
     const hasRoom =
       lines.length < RECORDS_PER_PAGE && lines.reduce((sum, line) => sum + line.length, 0) < CHARS_PER_PAGE
