@@ -35,7 +35,7 @@ interface MachineState {
   reconnect: (() => void) | null
 }
 
-const LISTEN = '127.0.0.1:4242'
+export const LISTEN = '127.0.0.1:4242'
 /** A law gets this long in real time to come true. Only a failing run waits for it. */
 const PATIENCE_MS = 20_000
 const STEP_MS = 500

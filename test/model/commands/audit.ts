@@ -8,7 +8,7 @@ import { type Command, command } from './command.ts'
 
 /**
  * The law of the audit trail: a replay of its records gives exactly the secrets, services and workers that exist. Nothing
- * is made twice, or removed without having been made.
+ * is made twice, or removed without having been made. Only a restore can lose the join of a node that is removed later.
  */
 export async function checkAuditTrail({ openManager: manager }: System): Promise<void> {
   if (manager === null) return
@@ -24,13 +24,18 @@ export async function checkAuditTrail({ openManager: manager }: System): Promise
   )
   expect(JSON.stringify(records), 'audit records').not.toContain(MARK)
   const replayed = new Set<string>()
-  for (const { operation, targets } of records)
+  const removed = new Set<string>()
+  const restoredFrom = records.find(({ operation }) => operation === 'restore')?.number ?? Infinity
+  for (const { number, operation, targets } of records)
     for (const { kind, id, name } of targets.filter((one) => operation.startsWith(`${one.kind}/`))) {
       const item = `${kind} ${id ?? name}`
-      if (/^(secret\/create|node\/join)$/.test(operation)) expect(replayed, 'a repeated record').not.toContain(item)
-      if (/^(secret\/(create|import)|node\/join|service\/apply)$/.test(operation)) replayed.add(item)
-      if (/^(secret|node|service)\/(rm|leave)$/.test(operation))
-        expect(replayed.delete(item), `the record that made ${item}`).toBe(true)
+      if (/^(secret\/create|node\/(join|approve))$/.test(operation))
+        expect(replayed, 'a repeated record').not.toContain(item)
+      if (/^(secret\/(create|import)|node\/(join|approve)|service\/apply)$/.test(operation)) replayed.add(item)
+      if (!/^(secret|node|service)\/(rm|leave)$/.test(operation)) continue
+      const mayBeLost = operation === 'node/rm' && number > restoredFrom && !removed.has(item)
+      expect(replayed.delete(item) || mayBeLost, `the record that made ${item}`).toBe(true)
+      removed.add(item)
     }
   const existing = [
     ...manager.secrets.list().map(({ id }) => `secret ${id}`),

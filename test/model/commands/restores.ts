@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect } from 'vitest'
 import { settle } from '../laws.ts'
 import { MACHINES, type Model, type ModelBackup } from '../model.ts'
-import type { System } from '../system.ts'
+import { LISTEN, type System } from '../system.ts'
 import { type Command, command } from './command.ts'
 import { update } from './secrets.ts'
 import { definitionOf } from './services.ts'
@@ -120,6 +120,30 @@ const loseVersions = command(
   },
 )
 
+/** The law: a node that a restore has lost is served only after its approval, and its removal by id ends it. */
+const loseJoin = (isApproved: boolean): Command =>
+  command(`back up, let a node join, restore, and ${isApproved ? 'approve' : 'remove'} it`, async (model, system) => {
+    await backUp(model, system)
+    const { token } = await (await system.manager()).tokens.create({ role: 'worker', zone: 'late' })
+    const late = await system.drive(
+      system.testbed.openAgent({ directory: `late-${++model.counter}`, managers: [LISTEN], token }),
+    )
+    await restore.run(model, system)
+    const { nodes } = await system.manager()
+    await system.until(() => {
+      expect(nodes.waiting()).toMatchObject([{ id: late.id, zone: 'late' }])
+    })
+    expect(nodes.list({ zone: 'late' }), 'nodes before the approval').toEqual([])
+    if (isApproved) {
+      await system.drive(nodes.approve(late.id, { zone: 'late' }))
+      await system.until(() => {
+        expect(nodes.list({ zone: 'late' })).toMatchObject([{ id: late.id, state: 'ready' }])
+      })
+    }
+    await system.drive(nodes.evict(late.id))
+    expect([await system.drive(late.closed), nodes.waiting()]).toEqual(['evicted', []])
+  })
+
 export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   fc.constant(
     command('back up the manager', async (model, system) => {
@@ -129,4 +153,5 @@ export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   fc.constant(restore),
   fc.constant(loseUpdates),
   fc.constant(loseVersions),
+  fc.boolean().map(loseJoin),
 ]
