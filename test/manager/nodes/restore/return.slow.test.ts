@@ -198,9 +198,11 @@ describe('a node that has joined since a restored backup', () => {
     await until('the end', async () => node.count('identity-lost') > 0 || (await bed.advance(4000).then(() => false)))
     expect([await node.end, bed.now() - began >= 15 * MINUTE_MS]).toEqual(['IDENTITY_LOST', true])
     await manager().nodes.approve(node.id)
+    await bed.advance(DAY_MS)
     const again = await start('new')
     await soon('the return', () => isReady(again))
     expect(again.id).toBe(node.id)
+    expect(again.events, 'the age of the certificate is no difference of clocks').not.toContain('clock-skew')
   })
 
   it('is not listed if it is temporary, or after the operator has begun to replace the root', async () => {

@@ -224,6 +224,8 @@ export function createCertificateRenewer(
   /** True if the certificate for the pending key has to be fetched, because the current one is not accepted. */
   let isGranted = false
   let isBehind = false
+  /** True if the certificate may date from an earlier approval or request. It then does not show the manager's time. */
+  let mayBeOld = false
   const isReturning = (): boolean => isBehind
   const watch = createIdentityWatch({
     ...options,
@@ -263,11 +265,12 @@ export function createCertificateRenewer(
     requested = false
     activity.set(true)
     if (expired()) wokenAt = readMonotonic(clock)
-    const [wasExpired, wasAsked] = [expired(), asked]
+    const [wasExpired, wasAsked, wasGranted] = [expired(), asked, isGranted]
     try {
       const next = await identity.adopt(await obtain(wasExpired, nextKey, signal))
       const reason = wasExpired || isReturning() ? 'recovered' : wasAsked ? 'asked' : 'due'
       asked = false
+      mayBeOld = wasGranted || isBehind
       if (isBehind) pauses.end()
       expiryEnded.request()
       certified.request()
@@ -307,7 +310,7 @@ export function createCertificateRenewer(
       if (nextRenewalAt === null) return
       isFailing = lastError !== null
       isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
-      if (measured !== null && measured !== clockSkew) {
+      if (measured !== null && measured !== clockSkew && !mayBeOld) {
         clockSkew = measured
         emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
       }
