@@ -5,9 +5,9 @@ import { systemClock as clock } from '@leastwise/base/node'
 import { errorCodeOf, formatAddress } from '@leastwise/contract'
 import { openManagerLink } from '@leastwise/swarm/node'
 
-// Limit (Secrets and tasks): wait of `leastwise run` for a manager that is silent | $, or `--wait-for-manager`, but at least 5 s | `MANAGER_UNREACHABLE`
-const DEFAULT_WAIT_MS = 10_000
+// Limit (Secrets and tasks): wait of `leastwise run` for a manager that is silent | `--wait-for-manager`, but at least $; without that flag about a minute | `MANAGER_UNREACHABLE`
 const MIN_WAIT_MS = 5000
+const LONGEST_PROBE_MS = 10_000
 /** Most starts are over by this time, and so make no further connection. */
 const FIRST_PROBE_MS = 2000
 const PROBE_PAUSE_MS = 500
@@ -35,12 +35,13 @@ async function awaitAnswer(
 
 /**
  * Whether no manager has answered by the end of the wait. A node tries its managers in turn, with growing time limits.
- * So this function asks all of them at once. Resolves to false if the signal aborts.
+ * So this function asks all of them at once. Resolves to false if the signal aborts, or no wait is given.
  */
 export async function areManagersSilent(settings: Settings, signal: AbortSignal): Promise<boolean> {
   const { directory, managers, waitForDirectoryMs = 0, waitForManagerMs = 0 } = settings
-  const waitMs = waitForDirectoryMs + Math.max(waitForManagerMs || DEFAULT_WAIT_MS, MIN_WAIT_MS)
-  const quietMs = Math.max(FIRST_PROBE_MS, waitMs - DEFAULT_WAIT_MS)
+  if (waitForManagerMs === 0) return false
+  const waitMs = waitForDirectoryMs + Math.max(waitForManagerMs, MIN_WAIT_MS)
+  const quietMs = Math.max(FIRST_PROBE_MS, waitMs - LONGEST_PROBE_MS)
   try {
     await clock.sleep(quietMs, { signal })
     using deadline = createDeadline(signal, waitMs - quietMs, clock)
