@@ -1,4 +1,64 @@
 import type * as Contract from '@leastwise/contract'
+import {
+  applyService,
+  awaitService,
+  awaitTask,
+  createSecret,
+  createService,
+  createToken,
+  drainNode,
+  evictNode,
+  explainSecret,
+  findBlastRadius,
+  followEvents,
+  followSecretRotation,
+  forgetServiceVolume,
+  grantIdentity,
+  grantSecret,
+  importSecrets,
+  inspectNode,
+  inspectSecret,
+  inspectService,
+  inspectTask,
+  listIdentityGrants,
+  listJoinRules,
+  listNodes,
+  listOperators as listOperatorsOperation,
+  listReceipts,
+  listSecrets,
+  listServices,
+  listTasks,
+  listTokens,
+  listWaitingNodes,
+  offerSecretValue,
+  readAudit,
+  readBundle,
+  readCa,
+  readOidcDocuments,
+  readOverview,
+  readSecretVersions,
+  readServiceOutput,
+  readSettings,
+  readStatus,
+  readTaskCa,
+  readTaskOutput,
+  removeSecret,
+  removeService,
+  removeTask,
+  restartService,
+  retireSecretVersion,
+  revokeIdentity,
+  revokeSecret,
+  revokeToken,
+  rollBackSecret,
+  rollBackService,
+  runTask,
+  runTaskToCompletion,
+  switchSecretValue,
+  undrainNode,
+  updateSecret,
+  updateService,
+} from '@leastwise/contract'
 import { listOperators } from '@leastwise/identity'
 import type { SecretVersion } from '@leastwise/secrets'
 import { rightsOf } from '../../state/parts/identity/rights.ts'
@@ -151,23 +211,25 @@ const isReceiptSeen = ({ secretId, zone }: Contract.Receipt, view: ZoneView): bo
 const TOKEN = 'id role state createdAt createdBy expiresAt uses lastUsedAt maxUses zone labels removeAfterMs'
 const GRANT = ofZone<Item>(named('service zone audiences lifetimeMs createdAt spiffeId revoked'))
 
-const forPaths = (paths: string, shape: Shape<never>): Readonly<Record<string, Shape<never>>> =>
-  Object.fromEntries(paths.split(' ').map((path) => [path, shape]))
+const forAll = (
+  operations: readonly Contract.AnyOperation[],
+  shape: Shape<never>,
+): Readonly<Record<string, Shape<never>>> => Object.fromEntries(operations.map(({ path }) => [path, shape]))
 
 /**
  * For each operation that a caller with `ownZoneOnly` may call: what the caller sees of the answer, of an item of a
  * list, or of a part of a stream. Any other operation is refused.
  */
 export const OWN_ZONE_ANSWERS: Readonly<Partial<Record<string, Shape<never>>>> = {
-  status: STATUS,
-  'cluster/overview': OVERVIEW,
-  events: EVENT,
-  'audit/ls': RECORD,
-  'cluster/settings': (settings: Item, view) => ({
+  [readStatus.path]: STATUS,
+  [readOverview.path]: OVERVIEW,
+  [followEvents.path]: EVENT,
+  [readAudit.path]: RECORD,
+  [readSettings.path]: (settings: Item, view) => ({
     ...(named('nodeCertificateLifetimeMs recoveryGraceMs taskHistory')(settings, view) as Item),
     overlong: 0,
   }),
-  'ca/info': fields<Contract.CaAnswer>(
+  [readCa.path]: fields<Contract.CaAnswer>(
     [
       'clusterId',
       'subject',
@@ -183,25 +245,34 @@ export const OWN_ZONE_ANSWERS: Readonly<Partial<Record<string, Shape<never>>>> =
     ],
     { externalCa: () => null },
   ),
-  'ca/bundle': named('trustDomain sequence bundle'),
-  'ca/tasks': named('former current next pem'),
-  'oidc/documents': whole,
+  [readBundle.path]: named('trustDomain sequence bundle'),
+  [readTaskCa.path]: named('former current next pem'),
+  [readOidcDocuments.path]: whole,
 
-  ...forPaths(
-    'secret/create secret/update secret/rollback secret/retire secret/grant secret/revoke secret/inspect secret/ls',
+  ...forAll(
+    [
+      createSecret,
+      updateSecret,
+      rollBackSecret,
+      retireSecretVersion,
+      grantSecret,
+      revokeSecret,
+      inspectSecret,
+      listSecrets,
+    ],
     SECRET,
   ),
-  'secret/import': named('created updated unchanged skipped warnings'),
-  'secret/versions': each(fields<SecretVersion>(VERSION)),
-  'secret/explain': fields<Contract.SecretExplained>(['name', 'sealed'], {
+  [importSecrets.path]: named('created updated unchanged skipped warnings'),
+  [readSecretVersions.path]: each(fields<SecretVersion>(VERSION)),
+  [explainSecret.path]: fields<Contract.SecretExplained>(['name', 'sealed'], {
     readers: each(
       only(isReaderSeen, fields<Contract.SecretReader>(['kind', 'id', 'nodeId', 'zone', 'count'], { why: sentence })),
     ),
   }),
-  'secret/rotation': (rotation: Item | null, view) =>
+  [followSecretRotation.path]: (rotation: Item | null, view) =>
     rotation && named('step version former isBack waitsFor')(rotation, view),
-  ...forPaths('secret/offer secret/switch', named('version')),
-  'receipt/ls': only(
+  ...forAll([offerSecretValue, switchSecretValue], named('version')),
+  [listReceipts.path]: only(
     isReceiptSeen,
     fields([
       'number',
@@ -219,41 +290,52 @@ export const OWN_ZONE_ANSWERS: Readonly<Partial<Record<string, Shape<never>>>> =
     ]),
   ),
 
-  ...forPaths('task/run task/inspect task/ls', TASK),
+  ...forAll([runTask, inspectTask, listTasks], TASK),
   // The task was checked when the call began, and the history may have dropped it since.
-  'task/wait': TASK_FIELDS,
-  'task/run-to-its-end': fields<Contract.TaskLine & Contract.TaskProgress>([...LINE, 'hasEnded', 'isBack'], {
+  [awaitTask.path]: TASK_FIELDS,
+  [runTaskToCompletion.path]: fields<Contract.TaskLine & Contract.TaskProgress>([...LINE, 'hasEnded', 'isBack'], {
     task: TASK_FIELDS as Shape<Contract.TaskWithNodeState>,
   }),
-  'task/logs': fields<Contract.TaskLine>(LINE),
+  [readTaskOutput.path]: fields<Contract.TaskLine>(LINE),
 
-  ...forPaths(
-    'service/apply service/create service/update service/restart service/rollback service/inspect service/wait service/ls',
+  ...forAll(
+    [
+      applyService,
+      createService,
+      updateService,
+      restartService,
+      rollBackService,
+      inspectService,
+      awaitService,
+      listServices,
+    ],
     SERVICE,
   ),
-  'service/logs': only<Contract.TaskLine & { readonly taskId: string }>(
+  [readServiceOutput.path]: only<Contract.TaskLine & { readonly taskId: string }>(
     ({ taskId }, view) => SEES.task(view, taskId),
     fields([...LINE, 'taskId']),
   ),
 
-  ...forPaths('node/ls node/inspect node/drain node/undrain', NODE),
-  'node/rm': fields<Contract.NodeLossAnswer>(['id', 'cutSessions'], { steps: STEPS }),
-  'node/waiting': only<Contract.WaitingNodeAnswer>(
+  ...forAll([listNodes, inspectNode, drainNode, undrainNode], NODE),
+  [evictNode.path]: fields<Contract.NodeLossAnswer>(['id', 'cutSessions'], { steps: STEPS }),
+  [listWaitingNodes.path]: only<Contract.WaitingNodeAnswer>(
     ({ id }, view) => SEES.node(view, id),
     fields(['id', 'role', 'notAfter', 'askedAt', 'approvedUntil', 'zone', 'reason']),
   ),
-  'node/blast-radius': fields<{ readonly id: string; readonly steps: readonly Contract.RadiusStep[] }>(['id'], {
+  [findBlastRadius.path]: fields<{ readonly id: string; readonly steps: readonly Contract.RadiusStep[] }>(['id'], {
     steps: STEPS,
   }),
 
-  ...forPaths('identity/grant identity/revoke identity/ls', GRANT),
-  'token/create': named(`${TOKEN} token managers`),
-  'token/ls': ofZone<Item>(named(TOKEN)),
-  'join-rule/ls': ofZone<Item>(
+  ...forAll([grantIdentity, revokeIdentity, listIdentityGrants], GRANT),
+  [createToken.path]: named(`${TOKEN} token managers`),
+  [listTokens.path]: ofZone<Item>(named(TOKEN)),
+  [listJoinRules.path]: ofZone<Item>(
     named(
       'name issuer claims zone labels maxNodes reusableJwts nodes hasKeys caFile tokenFile createdAt createdBy operator ownZoneOnly audience cluster warnings',
     ),
   ),
-  'operator/ls': ofZone<Item>(named('id name admittedAt state notAfter zone ownZoneOnly rule issuedBy')),
-  ...forPaths('secret/rm task/rm service/rm service/forget-volume token/revoke', named('id')),
+  [listOperatorsOperation.path]: ofZone<Item>(
+    named('id name admittedAt state notAfter zone ownZoneOnly rule issuedBy'),
+  ),
+  ...forAll([removeSecret, removeTask, removeService, forgetServiceVolume, revokeToken], named('id')),
 }
