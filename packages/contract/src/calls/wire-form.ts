@@ -1,4 +1,5 @@
 import { ClusterError } from '../errors.ts'
+import { importSecrets } from '../operations/secrets.ts'
 import { hasExpectedType } from '../system/options.ts'
 import { type FieldKindRules, RULES_BY_FIELD_KIND } from './field-kinds.ts'
 import {
@@ -16,7 +17,8 @@ export const MAX_BODY_BYTES: number = 1024 * 1024
 export const MAX_ENV_FILE_BYTES: number = 32 * 1024 * 1024
 
 /** Returns the size limit for the body of an operation's request. */
-export const maxBodyBytesOf = (path: string): number => (path === 'secret/import' ? MAX_ENV_FILE_BYTES : MAX_BODY_BYTES)
+export const maxBodyBytesOf = (path: string): number =>
+  path === importSecrets.path ? MAX_ENV_FILE_BYTES : MAX_BODY_BYTES
 
 /** One request to a manager. */
 export interface OperatorCall {
