@@ -44,7 +44,8 @@ export interface GrantedSecretStore {
   /** Finds a value by `NAME`, `NAME.next` or `NAME.previous`, in lower case. */
   readonly find: (name: string) => GrantedValue | null
   readonly hasVersion: (id: string, version: number) => boolean
-  readonly names: () => readonly string[]
+  /** Returns the secrets that are in memory, with the ids that they have at the manager. */
+  readonly held: () => readonly Pick<GrantedSecret, 'id' | 'name'>[]
   readonly list: () => Iterable<NamedValue>
   /** Wipes all values, and accepts no more. */
   readonly close: () => void
@@ -221,7 +222,7 @@ export function createGrantedSecretStore({
     *list() {
       for (const { name, values } of byId.values()) for (const { value } of values.values()) yield { value, name }
     },
-    names: () => [...byName.keys()],
+    held: () => [...byName.values()].map(({ id, name }) => ({ id: id.slice(readerId.length + 1), name })),
     find: (name) => {
       const base = stripRotationSuffix(name)
       return findIn(name, '') ?? findIn(base, name.slice(base.length))

@@ -41,8 +41,7 @@ export interface NodeSecretReader {
   readonly grants: GrantAccess
   /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
-  /** Returns the names of the secrets that are in memory. */
-  readonly names: GrantedSecretStore['names']
+  readonly held: GrantedSecretStore['held']
   /** Returns the values that are in memory. */
   readonly values: GrantedSecretStore['list']
   /**
@@ -196,10 +195,10 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
   /** Drops the values and the reports of the former identity, and requests the same secrets. */
   const requestAgain = (): void => {
     isIdentityNew = false
-    const names = values.names()
+    const held = values.held()
     reporter.reset()
     values.apply({ kind: 'complete', appliesTo: '', resultsIn: '', changes: [] })
-    for (const name of names) request(name, closed.signal).catch(() => undefined)
+    for (const { name } of held) request(name, closed.signal).catch(() => undefined)
   }
 
   const refuseAbsentOtherValue = createOtherValueCheck(values, clock)
@@ -241,7 +240,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     },
     grants,
     labels: { [NODE_READER_LABEL]: readerId },
-    names: values.names,
+    held: values.held,
     values: values.list,
     wrap: (worker) => {
       reports = worker.secretReports

@@ -13,11 +13,13 @@ export interface ReportedCopy {
   readonly fingerprint: string
 }
 
-/** What a node runs and holds when it connects. A manager reads it after a restore. */
+/** What a node runs and holds when it connects. A manager needs it after a restore. */
 export interface WorkReport {
   readonly copies: readonly ReportedCopy[]
   /** The names of the secrets that the node's own program reads. */
   readonly secrets: readonly string[]
+  /** The ids of those secrets. Nodes before release 0.6 omit them. */
+  readonly secretIds: readonly string[]
 }
 
 // Limit (Secrets and tasks): copies and names of secrets that a node reports after a restore | $ characters, or about 70 copies | the others return to the backup
@@ -33,12 +35,16 @@ export function fingerprintOfWork({ container: { image, command, env, labels, se
   return createHash('sha256').update(JSON.stringify(work)).digest('hex').slice(0, FINGERPRINT_CHARS)
 }
 
-/** Formats a report as words: `SERVICE:SLOT:TASK:FINGERPRINT` for a copy, and `=NAME` for a secret. */
-export function formatWorkReport(copies: readonly Task[], secrets: readonly string[]): string {
+/** Formats a report as words: `SERVICE:SLOT:TASK:FINGERPRINT` for a copy, and `=NAME` and `@ID` for a secret. */
+export function formatWorkReport(
+  copies: readonly Task[],
+  secrets: readonly { readonly id: string; readonly name: string }[],
+): string {
   let chars = 0
   return [
     ...copies.map((task) => [task.serviceName, task.slot, task.id, fingerprintOfWork(task)].join(':')),
-    ...secrets.map((name) => `=${name}`),
+    ...secrets.map(({ name }) => `=${name}`),
+    ...secrets.map(({ id }) => `@${id}`),
   ]
     .filter((word) => (chars += word.length + 1) <= MAX_REPORT_CHARS)
     .join(' ')
@@ -53,5 +59,6 @@ export function parseWorkReport(text: string): WorkReport {
       return service === undefined ? [] : { service, slot: Number(slot), taskId, fingerprint }
     }),
     secrets: words.flatMap((word) => (word.startsWith('=') ? word.slice(1) : [])),
+    secretIds: words.flatMap((word) => (word.startsWith('@') ? word.slice(1) : [])),
   }
 }

@@ -7,7 +7,7 @@ import {
   WORK_REPORT_LABEL,
 } from '@leastwise/contract'
 import { nodeOf } from '@leastwise/identity'
-import { listSecrets, secretVersions } from '@leastwise/secrets'
+import { inspectSecret, listSecrets, secretVersions } from '@leastwise/secrets'
 import type { NodeDescription } from '@leastwise/swarm'
 import type { ManagerComponents } from '../ports/components.ts'
 import { answerSecretRequest } from '../secrets/node-readers.ts'
@@ -19,6 +19,7 @@ import { buildUseVolumeCommands } from '../services/volume-details.ts'
 import { decideCluster } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { lastRestoreTimeOf } from '../state/last-restore.ts'
+import { findNodeReader } from '../state/parts/grant-book.ts'
 import { isCheckedSince } from '../state/parts/restore-checks.ts'
 import { findService, findServiceCopy, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
@@ -148,8 +149,31 @@ const isOlderThanRestore = (state: ClusterState, nodeId: string): boolean =>
   (nodeOf(state.membership, nodeId)?.admittedAt ?? Infinity) <= lastRestoreTimeOf(state)
 
 /**
- * Returns a function that compares a node's report with a restored log; null unless this is the node's first session
- * after a restore. Call the function before the node gets its assignments, which would stop all unknown work.
+ * Returns a function that subscribes a node again to the secrets that it holds without a record in the log; null if
+ * there are none. The log is then an old copy that nobody has announced. Without the subscription, the node would wipe
+ * its value and read an older one. The ids tell this case from a secret that was removed and created again.
+ */
+function prepareLostReaders(
+  parts: AdoptionDependencies,
+  nodeId: string,
+  readerId: string,
+  secretIds: readonly string[],
+): (() => Promise<void>) | null {
+  const { grants, secrets } = parts.store.state()
+  const names = secretIds
+    .filter((id) => findNodeReader(grants, id, nodeId)?.readerId !== readerId)
+    .flatMap((id) => inspectSecret(secrets, id)?.name ?? [])
+  if (names.length === 0) return null
+  return async () => {
+    const request = { ...parts.presence.abilitiesOf(nodeId), readerId, names }
+    // A failure is ignored, because a manager that cannot write still serves sessions.
+    await answerSecretRequest(parts, nodeId, request).catch(() => undefined)
+  }
+}
+
+/**
+ * Returns a function that compares a node's report with a restored log; null if the log lacks nothing that the report
+ * could give. Call the function before the node gets its assignments, which would stop all unknown work.
  */
 export function prepareAdoption(
   parts: AdoptionDependencies,
@@ -162,8 +186,10 @@ export function prepareAdoption(
   const isDue = (state: ClusterState): boolean =>
     buildRestoreCheckCommands(state, subject, now()).length > 0 &&
     !isCheckedSince(state.restoreChecks, subject, lastRestoreTimeOf(state))
-  if (report === undefined || !isOlderThanRestore(store.state(), nodeId) || !isDue(store.state())) return null
-  const { copies, secrets } = parseWorkReport(report)
+  if (report === undefined) return null
+  const { copies, secrets, secretIds } = parseWorkReport(report)
+  if (!isOlderThanRestore(store.state(), nodeId) || !isDue(store.state()))
+    return prepareLostReaders(parts, nodeId, readerId, secretIds)
   return async () => {
     // Each failure is ignored, because a manager that cannot write still serves sessions.
     const ignore = (): undefined => undefined

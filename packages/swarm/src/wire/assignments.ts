@@ -32,7 +32,7 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 // - copies | A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
 //   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.
 // - work | A node lists its running copies and the secrets of its own program in its label `leastwise.work`. A manager
-//   reads it at the node's first session after a restore.
+//   reads it at the node's first session after a restore. It also reads the ids of the secrets at each other session.
 // - ids | `SECRET.TASK` is a value for one task. While a secret is rotated, `SECRET.next` is the other valid value, and
 //   after the switch `SECRET.previous`.
 
