@@ -48,6 +48,10 @@ const JOBS = {
     const log = node.postgresLog({ connectionString: 'postgres:///none?host=' + process.cwd() })
     await assert.rejects(node.openManager({ log, unlockKey, listen: '127.0.0.1:0' }), /npm install pg/)
     assert.equal(typeof node.etcdLog, 'function')
+    const store = node.memoryStore()
+    await node.checkStore(store)
+    await node.restoreManager({ file, digest, unlockKey, store })
+    await (await node.openManager({ store, unlockKey, clusterId: manager.clusterId, listen: '127.0.0.1:0' })).close()
     for (const load of Object.values(await import('./node_modules/@leastwise/manager/dist/on-demand.js'))) await load()`,
   identity: `const ca = await node.openCa({ directory: 'ca' })
     const join = (csr) => ca.sign(csr, { role: 'worker', nodeId: 'n'.repeat(25) })
