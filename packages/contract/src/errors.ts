@@ -60,8 +60,8 @@ export const CLUSTER_ERROR_CODES = [
   // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added.
   // Remedy: Start the manager with the options of its first start.
   'ENGINE_DIFFERS',
-  // The secret or its value is removed, but the log still holds the value. Cause: The disk is full, or etcd cannot be
-  // reached. Remedy: Free disk space, or make etcd reachable. The manager tries again by itself.
+  // The secret or its value is removed, but the log still holds the value. Cause: The disk is full, or the database
+  // has failed. Remedy: Free disk space, or repair the database. The manager tries again by itself.
   'ERASING_DELAYED',
   // The external CA does not belong to this cluster. Cause: The cluster holds its root key itself, or has a different
   // root. Remedy: Leave the option out, or name the CA that holds the key of the cluster's root.

@@ -67,12 +67,25 @@ describe('a manager on a store', () => {
     const ciphertexts = written
       .filter(({ length }) => length > 20_000)
       .map((record) => Buffer.from(record.subarray(9000, 9032)))
-    await expect(manager.secrets.remove('a')).rejects.toThrowCode('ERASING_DELAYED')
+    const removal = manager.secrets.remove('a')
+    await expect(removal).rejects.toThrowCode('ERASING_DELAYED')
+    await expect(removal).rejects.toThrow('(store.trim has failed (no right)); the manager tries again')
     expect(ciphertexts.map((each) => bytes().includes(each))).toEqual([true, true])
     isBroken = false
     await other.secrets.remove('b')
     expect([ciphertexts.map((each) => bytes().includes(each)), bytes().length < 20_000]).toEqual([[false, false], true])
     expect(secretNames(await open())).toEqual(['kept'])
+  })
+
+  it('fails a call that waits for a read with MANAGER_NOT_RUNNING when the manager stops', async () => {
+    const { open, store } = setUp()
+    let isHeld = false
+    const read: Store['read'] = async (...given) =>
+      isHeld ? await new Promise(() => undefined) : await store.read(...given)
+    const manager = await open({ store: { ...store, read } })
+    isHeld = true
+    const refused = expect(manager.secrets.create({ name: 'db', value: 'heron' })).rejects
+    await Promise.all([refused.toThrowCode('MANAGER_NOT_RUNNING'), manager.close()])
   })
 
   it('keeps no record from before a new unlock key, and no row of the former key', async () => {

@@ -3,6 +3,7 @@ import {
   type AnnounceManagerEvent,
   type AnyOperation,
   decodeRequest,
+  errorCodeOf,
   isStreamedAnswer,
   type OperationCaller,
   type OperationDefinition,
@@ -108,7 +109,10 @@ export function createDispatcher(
       const ask = async <Answer>(operation: AnyOperation, input: object): Promise<Answer> => {
         if (closed.aborted) wipeSecretFields(operation, input)
         closed.throwIfAborted()
-        return (await run(caller, handlerOf(operation), input)) as Answer
+        return (await run(caller, handlerOf(operation), input).catch((error: unknown) => {
+          // A manager that stops ends the waits of its calls with this code.
+          throw closed.aborted && errorCodeOf(error) === 'INTERNAL' ? closed.reason : error
+        })) as Answer
       }
       return {
         call: async (operation, ...given) => await ask(operation, validateMethodInput(operation, given)),

@@ -1,3 +1,4 @@
+import { asError } from '@leastwise/base'
 import { ClusterError, createJob, errorCodeOf } from '@leastwise/contract'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { SecretEraser } from '../ports/eraser.ts'
@@ -23,6 +24,12 @@ const ERASURE_BUDGET_MS = 2_000
 const ERASURE_TIME_FRACTION = 0.1
 /** The measured duration of an erasure is capped at this value, because the clock may have jumped meanwhile. */
 const MAX_MEASURED_ERASURE_DURATION_MS = 30_000
+
+/** All databases share the codes of etcd, so their message says more. Its remedy is left out. */
+function describeFailure(error: unknown): string {
+  const code = errorCodeOf(error) ?? 'INTERNAL'
+  return code.startsWith('ETCD_') ? asError(error).message.replace(/; [^;]*$/, '') : code
+}
 
 export function createEraser({
   store,
@@ -63,7 +70,7 @@ export function createEraser({
     await eraseAll().catch((cause: unknown) => {
       throw new ClusterError(
         'ERASING_DELAYED',
-        `the change is made, but the log still holds the value (${errorCodeOf(cause) ?? 'INTERNAL'}); the manager tries again`,
+        `the change is made, but the log still holds the value (${describeFailure(cause)}); the manager tries again`,
         { cause },
       )
     })
