@@ -27,6 +27,23 @@ describe('the mask of known values', () => {
     expect(mask(`<${form}> and <${form}>`)).toBe('<***> and <***>')
   })
 
+  it.each([
+    ['the JSON of Python', 'pässwört€/1', String.raw`p\u00e4ssw\u00f6rt\u20ac/1`],
+    ['the JSON of PHP', 'pässwört€/1', String.raw`p\u00e4ssw\u00f6rt\u20ac\/1`],
+    ['the JSON of Go', 'salt&<pepper>', String.raw`salt\u0026\u003cpepper\u003e`],
+    ['a URL path of Python', 'a b/c!(d)~*', 'a%20b/c%21%28d%29~%2A'],
+    ['a URL by RFC 3986', 'a b/c!(d)~*', 'a%20b%2Fc%21%28d%29~%2A'],
+    ['a query of Python or Go', 'a b/c!(d)~*', 'a+b%2Fc%21%28d%29~%2A'],
+    ['a form of a browser', 'a b/c!(d)~*', 'a+b%2Fc%21%28d%29%7E*'],
+    ['upper-case hexadecimal', 'zzzzzzzz', '7A7A7A7A7A7A7A7A'],
+    ['the line ends of a terminal', 'first\nsecond', 'first\r\nsecond'],
+    ['the line ends of Unix', 'first\r\nsecond', 'first\nsecond'],
+  ])('hides a value that is written as in %s', (_, value, form) => {
+    const { create, mask } = openIndex()
+    create('db', value)
+    expect(mask(`<${form}>`)).toBe('<***>')
+  })
+
   it.each(['base64', 'base64url'] as const)('hides a value at each offset of a text in %s', (encoding) => {
     const { create, mask } = openIndex()
     create('db', VALUE)

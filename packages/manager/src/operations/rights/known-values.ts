@@ -46,6 +46,22 @@ function hashStart(text: string, from: number): number {
   return hash >> 2
 }
 
+const escapeCodeUnit = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
+
+/** Lists the escaped forms of a text. Common encoders differ in the characters that they escape. */
+function listEscapedSpellings(text: string): readonly string[] {
+  if (/^[\w.-]*$/.test(text)) return []
+  const [json, url] = [JSON.stringify(text).slice(1, -1), encodeURIComponent(text)]
+  const strictUrl = url.replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
+  const asciiJson = json.replace(/[\u007f-\uffff]/g, escapeCodeUnit)
+  return [
+    ...[json, asciiJson, asciiJson.replaceAll('/', '\\/'), json.replace(/[<>&]/g, escapeCodeUnit)],
+    ...[url, strictUrl, strictUrl.replaceAll('%2F', '/'), strictUrl.replaceAll('%20', '+')],
+    new URLSearchParams({ '': text }).toString().slice(1),
+    ...['\n', '\r\n'].map((lineEnd) => text.replace(/\r?\n/g, lineEnd)).filter((one) => one.length >= MIN_MASKED_CHARS),
+  ]
+}
+
 /** Lists how a value appears in a text. Inside a longer Base64 text, the value can begin at three offsets. */
 function listSpellings(value: Uint8Array): ReadonlySet<string> {
   const whole = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
@@ -59,8 +75,9 @@ function listSpellings(value: Uint8Array): ReadonlySet<string> {
     shifted.fill(0)
     return inner
   })
+  const hex = bytes.toString('hex')
   const spellings = new Set([
-    ...[text, JSON.stringify(text).slice(1, -1), encodeURIComponent(text), bytes.toString('hex')],
+    ...[text, ...listEscapedSpellings(text), hex, hex.toUpperCase()],
     ...[...base64, ...base64.map((one) => one.replaceAll('+', '-').replaceAll('/', '_'))],
     base64[0]?.replace(/.{76}(?=.)/g, '$&\n') ?? text,
   ])
