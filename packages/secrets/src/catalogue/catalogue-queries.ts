@@ -79,6 +79,8 @@ export function inspectSecret(state: SecretCatalogueState, id: string): SecretDe
   const secret = secrets.get(id)
   if (secret === undefined) return null
   const tasks = tasksBySecret.get(id)
+  // An object with a getter is slow to create, and each audited write looks its secret up several times.
+  if (tasks === undefined) return Object.assign(summaryOf(secret), { users: [] })
   return {
     ...summaryOf(secret),
     // A getter, so that a lookup sorts the tasks only on demand. Ten thousand tasks may use one secret.

@@ -52,6 +52,8 @@ const MAX_AUDIT_CHARS = 64_000_000
 const RECORDS_PER_PAGE = 250
 /** Large records close a page early. Otherwise the records after the last page could exceed the limit by far. */
 const CHARS_PER_PAGE = 500_000
+/** A page of records up to this length has at most half of its characters. So only a longer record needs their sum. */
+const SHORT_RECORD_CHARS = CHARS_PER_PAGE / 2 / RECORDS_PER_PAGE
 /** UTF-8 has at most this many bytes for one unit of a string's length. */
 const MAX_BYTES_PER_CHAR = 3
 
@@ -149,9 +151,12 @@ export function* listNumberedAuditRecords(
     const skippedOffset = linesWithoutOffset.has(all) ? undefined : findLastOffset(all.slice(0, skipped))
     let offset = skippedOffset ?? offsetBefore(pages, index)
     for (const line of all.slice(skipped)) {
-      const { offset: own, ...record } = JSON.parse(line) as StoredRecord
-      offset = own ?? offset
-      if (record.number + offset > afterNumber) yield { ...record, number: record.number + offset }
+      // Each commit comes here for its event, so the record is not copied.
+      const record = JSON.parse(line) as AuditRecord & { number: number; offset?: number }
+      offset = record.offset ?? offset
+      delete record.offset
+      record.number += offset
+      if (record.number > afterNumber) yield record
     }
   }
 }
@@ -187,12 +192,14 @@ export const auditStatePart: StatePart<AuditTrail, AuditCommand, AuditEvent> = {
 
   evolve(trail, event) {
     if (event.type === 'audit-kept') return event.trail
-    const lines = [...trail.lines, JSON.stringify({ number: trail.next, ...event.record })]
+    const added = JSON.stringify({ number: trail.next, ...event.record })
+    const lines = trail.lines.concat(added)
     if (event.record.offset === undefined && (trail.lines.length === 0 || linesWithoutOffset.has(trail.lines)))
       linesWithoutOffset.add(lines)
     const longer = { ...trail, next: trail.next + 1, lines }
     const hasRoom =
-      lines.length < RECORDS_PER_PAGE && lines.reduce((sum, line) => sum + line.length, 0) < CHARS_PER_PAGE
+      lines.length < RECORDS_PER_PAGE &&
+      (added.length <= SHORT_RECORD_CHARS || lines.reduce((sum, line) => sum + line.length, 0) < CHARS_PER_PAGE / 2)
     return hasRoom ? longer : closePage(longer)
   },
 
