@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join, resolve } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
@@ -174,6 +174,22 @@ describe.skipIf(tmpfsMissing() !== null)('the commands for sealed secrets', () =
     for (const name of ['api', 'db']) await publisher.seal({ zone: 'pay', name, value: 'three' })
     const again = await operate(['secret', 'seal', '--again', ...flags])
     expect([again.code, again.stderr, await read()]).toEqual([2, expect.stringContaining('secret api'), 'three'])
+  })
+
+  it('secret seal --replace signs nothing if the secret with the other spelling is in use', async () => {
+    const { manager, published, refusal, secret, read } = await openCluster()
+    const readPublication = () =>
+      readdirSync(published, { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile())
+        .map(({ parentPath, name }) => [name, readFileSync(join(parentPath, name), 'base64')])
+    const before = readPublication()
+    expect(await refusal(['seal', 'DB', '--replace'], 'two')).toBe('SECRET_IN_USE')
+    expect(readPublication()).toEqual(before)
+    expect(await read()).toBe('one')
+
+    await secret(['seal', 'unused'], 'one')
+    await secret(['seal', 'UNUSED', '--replace'], 'two')
+    expect(manager.secrets.inspect('unused').name).toBe('UNUSED')
   })
 
   it('secret rotate signs both values, and then only the one that stays', async () => {

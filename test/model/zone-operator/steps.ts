@@ -55,17 +55,18 @@ const calls = fc
     name: fc.constantFrom('cart', 'cart', 'site', 'anywhere'),
     limit: fc.constantFrom({}, {}, { zone: ZONE }, { zone: 'web' }),
     isPinned: fc.boolean(),
+    ownZoneOnly: fc.boolean(),
     index: fc.nat(11),
   })
   .map(
     (drawn): Step => ({
       toString: () => JSON.stringify(drawn),
       run: async (world) => {
-        const idOf: Choice['idOf'] = (list) => list[drawn.index % list.length]!.id
+        const idOf: Choice['idOf'] = (list) => list[drawn.index % list.length]?.id ?? 'none'
         const nodeId = world.nodeIds[drawn.index % world.nodeIds.length]!
         const choice = { ...drawn, nodeId, place: drawn.isPinned ? { nodeId } : drawn.limit, idOf, world }
         return await world.refusalOf(
-          CALLS[drawn.call]!(await world.team(), choice).then((answer) => world.told.push(answer)),
+          CALLS[drawn.call]!(await world.team(drawn.ownZoneOnly), choice).then((answer) => world.told.push(answer)),
         )
       },
     }),

@@ -19,8 +19,8 @@ export class ZoneWorld extends System {
   /** The names of the secrets that exist according to the audit trail. */
   private readonly recordedSecrets = new Set<string | undefined>()
 
-  async team() {
-    return (await this.manager()).as({ name: 'team', zone: ZONE })
+  async team(ownZoneOnly = false) {
+    return (await this.manager()).as({ name: 'team', zone: ZONE, ownZoneOnly })
   }
 
   async join(
@@ -98,7 +98,31 @@ export class ZoneWorld extends System {
     this.audited = await verifyAudit(exported, { trustBundle: manager.ca.info().certificate, after: this.audited.hash })
   }
 
+  /** With `ownZoneOnly`, the team sees all that is in its zone, and no id from outside. */
+  private async checkOwnZoneOnly(): Promise<void> {
+    const [manager, team] = [await this.manager(), await this.team(true)]
+    const records = []
+    for await (const record of team.audit({})) records.push(record)
+    const lists = [team.secrets, team.services, team.tasks, team.tokens, team.nodes].map((topic) => topic.list())
+    const seen = JSON.stringify([lists, records, await team.status()])
+    const [foreignNode = ''] = this.nodeIds
+    const isOwn = ({ zones }: { readonly zones?: readonly string[] | undefined }): boolean => zones?.join() === ZONE
+    const foreign = [
+      ...manager.secrets.list().filter((one) => !isOwn(one)),
+      ...manager.tasks.list().filter(({ nodeId }) => nodeId === foreignNode),
+      ...manager.tokens.list().filter(({ zone }) => zone !== ZONE),
+      { id: foreignNode },
+    ]
+    expect(
+      foreign.filter(({ id }) => seen.includes(id)),
+      'what the zone sees of others',
+    ).toEqual([])
+    const namesOf = (list: readonly { readonly name: string }[]) => list.map(({ name }) => name)
+    expect(namesOf(team.secrets.list()), 'the own secrets').toEqual(namesOf(manager.secrets.list().filter(isOwn)))
+  }
+
   async checkLaws(): Promise<void> {
+    await this.checkOwnZoneOnly()
     await this.checkAuditTrail()
     expect(await this.readOutside(), 'what is outside the zone').toEqual(this.outside)
     expect(JSON.stringify([this.delivered, this.told.splice(0)]), 'what the zone has got').not.toContain(MARK)
