@@ -139,7 +139,9 @@ async function remove(
   if (found.length === 0 && (isEmpty || !revoke))
     throw new ClusterError(
       'NOT_FOUND',
-      `there is no such operator; ${isEmpty ? 'operator ls lists them' : 'to end the credentials that were made under this name, add --revoke'}`,
+      isEmpty
+        ? 'there is no such operator, and no working credential was made under this name; operator ls lists the operators'
+        : 'there is no such operator; to end the credentials that were made under this name, add --revoke',
     )
   // The call may end the caller's own certificate, and must not stop halfway then.
   const credentials = revoke
