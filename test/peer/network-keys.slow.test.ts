@@ -72,6 +72,22 @@ describe('network keys', () => {
     expect(new Set(keys).size).toBe(6)
   })
 
+  it('a restore keeps the newest key of release 0.5 as the former key, until the next rotation', () => {
+    const { decide, evolve } = networkKeysStatePart
+    const [value, fresh] = [new Uint8Array(32), [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))]
+    const keys = [1, 2, 3].map((number) => ({ number, evictions: 0, value }))
+    const stored = evolve(null, { type: 'network-keys-changed', keys, at: 0 })
+    const restored = decide(stored, { type: 'replace-all', fresh, evictions: 0, minNumber: 9, now: 0 }).reduce(
+      evolve,
+      stored,
+    )
+    const rotated = decide(restored, { type: 'change', fresh, evictions: 1, now: 60_000 }).reduce(evolve, restored)
+    expect([restored, rotated].map((ring) => ring?.keys.map(({ number }) => number))).toEqual([
+      [3, 9, 10],
+      [9, 10, 11],
+    ])
+  })
+
   it('networkKeys warns if the manager does not have the option', async () => {
     await using bed = createTestbed()
     const manager = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:0' })

@@ -27,6 +27,8 @@ interface NetworkKeyMetadata {
   readonly number: number
   /** The position of the eviction list when the key was created. A node that was evicted later knows the key. */
   readonly evictions: number
+  /** The time of the key's creation. A key of a release before 0.6 lacks it. */
+  readonly createdAt?: number
 }
 
 /** The shared keys with which nodes encrypt their traffic, the oldest first. */
@@ -36,7 +38,7 @@ export interface NetworkKeyRing {
 }
 
 export interface NetworkKeysCommand {
-  /** `change` replaces the oldest key if that is due. `replace-all` keeps no key. */
+  /** `change` replaces the oldest key if that is due. `replace-all` is for a restore. */
   readonly type: 'change' | 'replace-all'
   /** Fresh random keys, enough to fill a new ring. */
   readonly fresh: readonly Uint8Array[]
@@ -67,6 +69,15 @@ export function isKeyRotationDue(
   return age >= (isKnownToEvictedNode ? KEY_ROTATION_AFTER_EVICTION_MS : KEY_ROTATION_INTERVAL_MS)
 }
 
+/**
+ * A restore keeps no key, with one exception: what an earlier release has stored must open whole. So the newest key of
+ * such a release stays as the former key, which only decrypts. The next rotation drops it after a minute.
+ */
+function listKeptKeys(ring: NetworkKeyRing | null, { type }: NetworkKeysCommand): NetworkKeyRing['keys'] {
+  const keys = ring?.keys ?? []
+  return type === 'change' ? keys.slice(1) : keys.slice(-1).filter(({ createdAt }) => createdAt === undefined)
+}
+
 /** The state is null if the application has not enabled network keys. */
 export const networkKeysStatePart: StatePart<
   NetworkKeyRing | null,
@@ -79,13 +90,11 @@ export const networkKeysStatePart: StatePart<
   decide(ring: NetworkKeyRing | null, command: NetworkKeysCommand): readonly NetworkKeysEvent[] {
     if (command.type === 'change' && !isKeyRotationDue(ring, command)) return []
     const { fresh, evictions, minNumber = 1, now } = command
-    const kept = (command.type === 'change' ? (ring?.keys ?? []) : [])
-      .slice(1)
-      .map((key) => ({ ...key, value: copySecretBytes(key.value) }))
+    const kept = listKeptKeys(ring, command).map((key) => ({ ...key, value: copySecretBytes(key.value) }))
     const first = Math.max((ring?.keys.at(-1)?.number ?? 0) + 1, minNumber)
     const added = fresh
       .slice(0, KEY_RING_SIZE - kept.length)
-      .map((value, at) => ({ number: first + at, evictions, value }))
+      .map((value, at) => ({ number: first + at, evictions, createdAt: now, value }))
     return [{ type: 'network-keys-changed', keys: [...kept, ...added], at: now }]
   },
 
