@@ -37,11 +37,18 @@ function toJson(value: unknown): Json {
   if (isSet(value)) return { [SET_TAG]: [...value].map(toJson) }
   if (Array.isArray(value)) return value.map(toJson)
   if (typeof value === 'object' && (plainClassOf(value) === 'Object' || Object.getPrototypeOf(value) === null)) {
-    const entries = Object.entries(value).filter(([, item]) => item !== undefined)
-    const object = Object.fromEntries(entries.map(([key, item]) => [key, toJson(item)]))
+    // Each log entry comes here, and `Object.fromEntries` is slow.
+    const object: Record<string, Json> = {}
+    let hasTag = false
+    for (const [key, item] of Object.entries(value)) {
+      if (item === undefined) continue
+      hasTag ||= TYPE_TAGS.has(key)
+      if (key in object) Object.defineProperty(object, key, { value: toJson(item), enumerable: true })
+      else object[key] = toJson(item)
+    }
     // An object with a key that equals a type tag is wrapped in `PLAIN_OBJECT_OR_DATE_TAG`. Otherwise it would be
     // decoded as another type.
-    return entries.some(([key]) => TYPE_TAGS.has(key)) ? { [PLAIN_OBJECT_OR_DATE_TAG]: object } : object
+    return hasTag ? { [PLAIN_OBJECT_OR_DATE_TAG]: object } : object
   }
   throw new TypeError(
     `${typeof value === 'object' ? value.constructor.name : typeof value} cannot be kept; give strings, numbers, lists and plain objects`,

@@ -79,14 +79,18 @@ export function maskAnswer(
     // A stranger chooses the text of a refused join.
     if (!isFree && (value as Item)['event'] === 'join-refused') return value
     if (!isFree) around.push(value as Item)
-    const before = Object.entries(value)
-    const after = before.map(
-      ([name, one]) => [isFree ? maskText(name) : name, visit(one, isFree || FREE_TEXT_FIELDS.has(name))] as const,
-    )
+    const names = Object.keys(value)
+    // Few answers have a value, so the entries are copied only from the first mask on.
+    let entries: (readonly [string, unknown])[] | undefined
+    for (const name of names) {
+      const one = (value as Item)[name]
+      const shownName = isFree ? maskText(name) : name
+      const shown = visit(one, isFree || FREE_TEXT_FIELDS.has(name))
+      if (shownName !== name || shown !== one) entries ??= Object.entries(value).slice(0, names.indexOf(name))
+      entries?.push([shownName, shown])
+    }
     if (!isFree) around.pop()
-    return after.every(([name, one], at) => name === before[at]?.[0] && one === before[at][1])
-      ? value
-      : Object.fromEntries(after)
+    return entries === undefined ? value : Object.fromEntries(entries)
   }
   return visit(answer, false)
 }
