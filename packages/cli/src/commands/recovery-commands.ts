@@ -36,7 +36,7 @@ export const recoveryCommands: readonly OperatorCommand[] = [
   defineCommand(listWaitingNodes, {
     name: 'node waiting',
     summary:
-      'list the nodes that wait for approval: they came back too late, a restored backup lacks them, or two machines use their identity',
+      'list the nodes that wait for approval: after an expiry or a restore, or because two machines use their identity',
     show: (nodes, { instant, list }) =>
       list(
         ['ID', 'ROLE', 'EXPIRED', 'ASKED', 'APPROVED UNTIL', 'ZONE', 'WHY'],
