@@ -1,27 +1,17 @@
-import { awaitUnlessAborted, createNotifier, joinSignals, readMonotonic } from '@leastwise/base'
+import { createNotifier, readMonotonic } from '@leastwise/base'
 import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
 import { createRenewer, type NextKey, type Renewer } from '@leastwise/identity/node'
 import { randomFraction } from '../../client/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
-import type { RetryPauses } from '../../client/retry-pauses.ts'
-import { RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
-import { SwarmError } from '../../errors.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
-import { type AgentIdentity, isEvictionError } from './agent-identity.ts'
-import { obtainCredentials } from './certificate-request.ts'
+import { isEvictionError } from './agent-identity.ts'
 import { createIdentityWatch, type IdentityWatch } from './identity-watch.ts'
-import type { ManagerLink } from './manager-link.ts'
-import { RECOVERY_POLL_MS, recoverWhenApproved } from './recover.ts'
-import { returnToManager } from './return-to-manager.ts'
+import { askForNext, type ManagerLine, recoverIdentity, returnToRestoredManager } from './next-certificate.ts'
+import { RECOVERY_POLL_MS } from './recover.ts'
 import type { RunAgentOptions } from './run-agent-options.ts'
 
 /** The dependencies of an agent's certificate renewal. */
-interface RenewalDependencies {
-  readonly identity: AgentIdentity
-  /** Returns the address of the current manager. */
-  readonly address: () => string
-  readonly emit: (event: AgentEvent) => void
-  readonly pauses: RetryPauses
+interface RenewalDependencies extends ManagerLine {
   /** Called when the node was evicted, to end the agent. The renewal loop itself retries after every error. */
   readonly onEvicted: (error: unknown) => void
 }
@@ -51,116 +41,6 @@ export interface CertificateRenewer {
   readonly certified: Trigger
   /** Fires after each renewal. A node with an expired certificate waits for this trigger before reconnecting. */
   readonly expiryEnded: Trigger
-}
-
-/**
- * Waits for the TLS handshake, with a separate timeout. The timeout of a call is too short to cover both the handshake
- * and the answer of a busy manager.
- */
-async function waitForHandshake(
-  link: ManagerLink,
-  clock: RunAgentOptions['clock'],
-  signal: AbortSignal,
-): Promise<void> {
-  using handshakeWait = joinSignals(signal)
-  await awaitUnlessAborted(
-    Promise.race([link.open?.(), clock.sleep(RESPONSIVE_MANAGER_TIMEOUT_MS, handshakeWait)]),
-    signal,
-  ).finally(() => {
-    handshakeWait.abort(new DOMException('the wait for the handshake is over', 'AbortError'))
-  })
-}
-
-/**
- * Gets the next certificate with the current one.
- *
- * @param dependencies - With `fetches`, the manager has that certificate already, and does not accept the current one.
- */
-async function askForNext(
-  { clock, random, renewalJwt }: RunAgentOptions,
-  { identity, address, fetches }: Pick<RenewalDependencies, 'address' | 'identity'> & { readonly fetches: boolean },
-  nextKey: NextKey,
-  signal: AbortSignal,
-): Promise<NodeCredentials> {
-  const { current } = identity
-  const { nodeId, clusterId } = current()
-  const open = (): ManagerLink => (fetches ? identity.linkAnonymously : identity.linkTo)(address(), current())
-  const fetchInstead = (): string => {
-    nextKey.hold()
-    return nodeId
-  }
-  const jwt = await renewalJwt?.(clusterId, { signal })
-  const again = nextKey.wasAsked()
-  const key = await nextKey.take()
-  using link = open()
-  await waitForHandshake(link, clock, signal)
-  return await obtainCredentials(link, {
-    reopen: open,
-    ...(fetches ? { issue: async () => await Promise.resolve(nodeId) } : {}),
-    key,
-    ...(jwt === undefined ? {} : { proof: { jwt } }),
-    ...(again ? { fetchInstead } : {}),
-    trustBundle: current().trustBundle,
-    expected: { nodeId, clusterId, role: null },
-    clock,
-    random,
-    signal,
-  })
-}
-
-/** Gets a new certificate from a manager that has lost the current one. */
-async function returnToRestoredManager(
-  options: RunAgentOptions,
-  line: Omit<RenewalDependencies, 'onEvicted'> & {
-    readonly setActive: (isActive: boolean) => void
-    readonly watch: IdentityWatch
-  },
-  nextKey: NextKey,
-  signal: AbortSignal,
-): Promise<NodeCredentials> {
-  const { identity, address, emit, pauses, setActive } = line
-  const key = await nextKey.take()
-  nextKey.hold()
-  return await returnToManager({
-    ...options,
-    current: identity.current,
-    untilAccepted: line.watch.untilAccepted,
-    key,
-    signal,
-    open: () => identity.linkAnonymously(address(), identity.current()),
-    pause: async (retryInMs, code) => {
-      if (code === 'RECOVERY_AWAITS_APPROVAL') emit({ type: 'recovery-waits', code, retryInMs })
-      setActive(false)
-      await pauses.sleep(retryInMs, signal)
-      setActive(true)
-    },
-  })
-}
-
-/** Gets a new certificate with the key of the expired one. */
-async function recoverIdentity(
-  { clock, random, renewalJwt }: RunAgentOptions,
-  { identity, address, emit, pauses }: Omit<RenewalDependencies, 'onEvicted'>,
-  nextKey: NextKey,
-  signal: AbortSignal,
-): Promise<NodeCredentials> {
-  if (renewalJwt !== undefined)
-    throw new SwarmError('NODE_EVICTED', 'the certificate of this node has expired; let it join again')
-  const began = identity.current()
-  const key = await nextKey.take()
-  nextKey.hold()
-  return await recoverWhenApproved({
-    credentials: identity.current(),
-    key,
-    clock,
-    random,
-    signal,
-    open: () => identity.linkAnonymously(address(), began),
-    pause: async (retryInMs) => {
-      emit({ type: 'recovery-waits', code: 'RECOVERY_AWAITS_APPROVAL', retryInMs })
-      await pauses.sleep(retryInMs, signal)
-    },
-  })
 }
 
 /** Knows whether an attempt to renew is under way. A wait for an operator's approval does not count. */
