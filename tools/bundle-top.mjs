@@ -99,7 +99,8 @@ async function buildWithDependencies(dir, entries, { folder, groups, plugins = [
   )
   for (const [file, code] of files)
     if (code.includes('import.meta.url')) throw new Error(`${file} has import.meta, which CommonJS cannot have`)
-  return [...files].map(([file, code]) => [file, withPlainBuiltins(code)])
+  // Rolldown leaves this import behind when it drops its unused `require`.
+  return [...files].map(([file, code]) => [file, withPlainBuiltins(code.replace(/^import "node:module";\n/m, ''))])
 }
 
 /** A file with this source and all that it needs, except what an earlier group has. */
