@@ -51,7 +51,7 @@ describe('a descriptor of Protocol Buffers that the build has decoded', () => {
   const derived = (file: DescFile): string =>
     JSON.stringify(file, (key, value: unknown) => {
       const isLink = /^(dependencies|enum|file|input|message|oneof|output|parent)$/.test(key) && value !== undefined
-      return key === 'proto' ? undefined : isLink ? [value].join() : value
+      return key === 'proto' ? undefined : isLink ? [value as object].flat().map(String).join() : value
     })
 
   it.each(files)("equals the library's own, for %s", async (path) => {
