@@ -18,6 +18,8 @@ export interface IdentityGrantAnswer extends IdentityGrant {
   /** The `sub` of the JWTs, and the URI in the certificates. */
   readonly spiffeId: string
   readonly createdAt: number
+  /** Present if the zone's operator keeps control of the grant when another zone takes the service's name. */
+  readonly isOwned?: true
 }
 
 type GrantName = Pick<IdentityGrant, 'service' | 'zone'>

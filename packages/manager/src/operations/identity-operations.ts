@@ -55,7 +55,7 @@ function parseGrant(state: ClusterState, given: IdentityGrant): Omit<StoredIdent
   return { service, zone, audiences, ...(lifetimeMs === undefined ? {} : { lifetimeMs }) }
 }
 
-const toAnswer = (state: ClusterState, { isOwned: _, ...grant }: StoredIdentityGrant): IdentityGrantAnswer => ({
+const toAnswer = (state: ClusterState, grant: StoredIdentityGrant): IdentityGrantAnswer => ({
   ...grant,
   audiences: [...grant.audiences],
   spiffeId: identityNamesOf(requireTrustDomain(state), grant.service, grant.zone).spiffeId,

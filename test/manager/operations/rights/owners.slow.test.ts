@@ -35,7 +35,7 @@ describe('what a zone has made', { timeout: 60_000 }, () => {
     const { id } = await run(api, { service: 'web' })
     await pay.services.apply({ name: 'web', handler: 'echo', replicas: 0 })
     await api.tasks.remove(id)
-    expect(await api.identities.grant({ ...grant, lifetimeMs: 120_000 })).not.toHaveProperty('isOwned')
+    expect(await api.identities.grant({ ...grant, lifetimeMs: 120_000 })).toMatchObject({ isOwned: true })
     await api.identities.revoke(grant)
     // A grant of another zone's service is not the team's.
     await expect(api.identities.grant(grant)).rejects.toThrowCode('NOT_ALLOWED')
