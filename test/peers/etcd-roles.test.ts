@@ -79,6 +79,8 @@ describePeer('demoting managers that share a log in etcd', needs('etcd'), () => 
       expect(await managersOf(winner)).toEqual([winner.nodeId])
       await createSecret(winner, 'last')
       expect(await secretNames(winner)).toEqual(['after', 'last'])
+      // Its root rotation still writes. Without etcd, it would wait for the outcome of a write before it ends.
+      await winner.process.kill('SIGTERM')
     } finally {
       await etcd.close()
     }
