@@ -106,16 +106,25 @@ async function buildWithDependencies(dir, entries, { folder, groups, plugins = [
 /** A file with this source and all that it needs, except what an earlier group has. */
 const groupOf = (name, source) => ({ name, test: new RegExp(`/${source}\\.ts$`.replaceAll('/', '[\\\\/]')) })
 
+/** A node imports these only through an index. A group of their own keeps them out of the node's file. */
+const SERVERS = {
+  name: 'servers',
+  test: /swarm.src.node.(workload.|http2.(?!frames)|grpc.(fast-path|write-answer)\.ts|server.(?!connection-slots|cross-signed-roots|share-connections))/,
+  includeDependenciesRecursively: false,
+}
+
 /** The command `leastwise`. It is built from the package `cli`, and lies beside the entry points. */
 const buildProgram = async (dir) =>
   await buildWithDependencies(dir, [], {
     input: { start: join(dir, '..', 'cli', 'src', 'index.ts') },
     folder: 'program',
+    preserveEntrySignatures: 'allow-extension',
     external: allPackagesBut(...BROUGHT_ALONG),
     groups: [
       groupOf('first', 'cli/src/start'),
       groupOf('command-line', 'cli/src/command-line'),
       groupOf('commands', 'cli/src/commands/commands'),
+      SERVERS,
       groupOf('node', 'cli/src/processes/run-program'),
     ],
   })
