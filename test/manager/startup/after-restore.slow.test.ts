@@ -147,7 +147,10 @@ describe('after a restore', { timeout: 60_000 }, () => {
     await evict(1)
     await restore()
     await evict(2)
-    expect(manager().nodes.evictions().nodes).toMatchObject([{ id: others[2]!.id }])
+    // The node has also reported the two evictions that the second restore has lost.
+    await eventually('the report', () => manager().nodes.evictions().nodes.length === others.length)
+    const { nodes } = manager().nodes.evictions()
+    expect(nodes.filter(({ reason }) => reason === 'removed by the operator')).toMatchObject([{ id: others[2]!.id }])
   })
 
   it('no number of a network key is used for a second key', async () => {
