@@ -12,6 +12,7 @@ import type { NodeDescription } from '@leastwise/swarm'
 import type { ManagerComponents } from '../ports/components.ts'
 import { answerSecretRequest } from '../secrets/node-readers.ts'
 import { buildStoreServiceCopyCommands, buildTaskRemovalCommands } from '../services/copy-commands.ts'
+import { sumUnpinnedSecretVersions } from '../services/define-service.ts'
 import { buildRestoreCheckCommands, NEWER_COPY_HANDLER } from '../services/newer-copies.ts'
 import { targetRevisionOf } from '../services/service-versions.ts'
 import { toCopyTaskFields } from '../services/start-copy.ts'
@@ -70,6 +71,20 @@ function findKnownVersion(
 }
 
 /**
+ * Whether a revision stands for a restart with a value from after the restore. A reported copy has started before the
+ * restore, so it must not count as restarted.
+ */
+function hasMissedRestart(state: ClusterState, service: ServiceRecord, number: number): boolean {
+  const revision = revisionsOf(service).find((one) => one.number === number)
+  if (!service.restartOnSecretChange || revision === undefined) return false
+  const isUpdated = (id: string): boolean =>
+    secretVersions(state.secrets, id).some(({ createdAt }) => createdAt > lastRestoreTimeOf(state))
+  return (
+    revision.secretIds.some(isUpdated) && revision.secretVersions === sumUnpinnedSecretVersions(state, revision.work)
+  )
+}
+
+/**
  * Returns the commands that keep a copy running which the restored log does not know. The copy takes its slot only if
  * the log has that slot on the same node. So a node cannot displace the copy of another node, or gain a secret. If the
  * copy has ended meanwhile, its node reports that next.
@@ -112,6 +127,7 @@ function buildAdoptionCommands(
     const added = { part: 'volumes', command: { type: 'volume-added', service: name, nodeId } } as const
     return [...keep(newer), ...(hasVolume ? [added, ...buildUseVolumeCommands(state, parts.presence, name, copy)] : [])]
   }
+  if (known !== null && hasMissedRestart(state, service, known.revision)) return []
   // An update that was asked for after the restore replaces the copy. An unfinished update of the backup does not.
   const target = targetRevisionOf(state, service)
   const revision = known?.revision ?? (service.updatedAt > restoredAt ? record.revision : target.number)
