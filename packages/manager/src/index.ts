@@ -59,4 +59,4 @@ export { isSchemaName, type PostgresLogOptions, postgresLog } from './stores/pos
 export { deriveReplicaKey, type ReplicaKey } from './stores/postgres/replica-key.ts'
 export type { PostgresPool } from './stores/postgres/sql/pools.ts'
 export { POSTGRES_SCHEMA } from './stores/postgres/sql/schema.ts'
-export { parseTask } from './tasks/new-task.ts'
+export { parseTask } from './tasks/parse-task.ts'

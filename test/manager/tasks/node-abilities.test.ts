@@ -18,11 +18,12 @@ import { groupNodesByAbilities } from '../../../packages/manager/src/state/share
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
 import { checkRequestedNode, chooseNode } from '../../../packages/manager/src/tasks/choose-node.ts'
-import { buildTaskCreationCommands, parseTask } from '../../../packages/manager/src/tasks/new-task.ts'
+import { buildTaskCreationCommands } from '../../../packages/manager/src/tasks/creation-commands.ts'
 import {
   type TaskFieldsRequiringNodeAbilities,
   taskRequirementsOf,
 } from '../../../packages/manager/src/tasks/node-fit.ts'
+import { parseTask } from '../../../packages/manager/src/tasks/parse-task.ts'
 import { findTaskOfRepeatedRequest, parseTaskIdempotencyKey } from '../../../packages/manager/src/tasks/task-key.ts'
 import { createSecretWithId } from '../../cluster/support/cluster-support.ts'
 import { idOf, joinCommands } from '../../cluster/support/fleet-support.ts'

@@ -1,6 +1,7 @@
 import { openWithRuntimeChecks } from '@leastwise/contract'
 import type { AgentOptions, StreamAgentOptions } from '../settings/node-options.ts'
-import { type Agent, openAgentWithDependencies } from './agent.ts'
+import type { Agent } from './agent.ts'
+import { openAgentWithDependencies } from './open-with-dependencies.ts'
 
 /**
  * Opens the agent in a directory, and joins the cluster the first time. An agent has an identity, proves its requests,

@@ -24,7 +24,7 @@ import { findNodeReader } from '../state/parts/grant-book.ts'
 import { isCheckedSince } from '../state/parts/restore-checks.ts'
 import { findService, findServiceCopy, revisionsOf, type ServiceRecord } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
-import { buildTaskCreationCommands } from '../tasks/new-task.ts'
+import { buildTaskCreationCommands } from '../tasks/creation-commands.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
 import { toWireTask } from './wire-assignments.ts'
 

@@ -16,7 +16,7 @@ import {
   unknownServiceError,
 } from '../state/parts/service-list.ts'
 import { resolveTaskIdentityNames } from '../tasks/identities/task-names.ts'
-import { parseTask } from '../tasks/new-task.ts'
+import { parseTask } from '../tasks/parse-task.ts'
 import { buildTaskRemovalCommands, listTaskIdsOfCopy } from './copy-commands.ts'
 import { buildRestoreCheckCommands, hasNewerCopy, listNewerCopiesWithoutSlot } from './newer-copies.ts'
 import {

@@ -14,8 +14,9 @@ import {
   type ServiceRecord,
 } from '../state/parts/service-list.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'
-import { buildTaskCreationCommands, type ParsedTask } from '../tasks/new-task.ts'
+import { buildTaskCreationCommands } from '../tasks/creation-commands.ts'
 import type { NodePresenceLookup } from '../tasks/node-fit.ts'
+import type { ParsedTask } from '../tasks/parse-task.ts'
 import { buildStoreServiceCopyCommands } from './copy-commands.ts'
 import { collectCopyFacts } from './copy-facts.ts'
 import { buildAddPreparationCommands } from './preparations.ts'

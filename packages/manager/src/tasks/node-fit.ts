@@ -15,7 +15,7 @@ import { labelsOf } from '../state/parts/labels.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
 import { countActiveTasksOnNode, type TaskRecord } from '../state/parts/task-list.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
-import type { ParsedTask } from './new-task.ts'
+import type { ParsedTask } from './parse-task.ts'
 
 /** The fields of a task that decide which abilities its node needs. */
 export type TaskFieldsRequiringNodeAbilities = Pick<

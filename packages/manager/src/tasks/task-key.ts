@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { ClusterError, parseNodeLabels, type TaskRequest } from '@leastwise/contract'
 import { taskKeyInUseError } from '../state/parts/decide-tasks.ts'
 import { findTaskByKey, type TaskIdempotencyKey, type TaskList, type TaskRecord } from '../state/parts/task-list.ts'
-import type { ParsedTask } from './new-task.ts'
+import type { ParsedTask } from './parse-task.ts'
 
 // Limit (Secrets and tasks): `key` of a task | 256 characters | `TASK_INVALID`
 const IDEMPOTENCY_KEY_PATTERN = /^\P{C}{1,256}$/u

@@ -10,7 +10,8 @@ import type { CheckedSocket, EventSocket, RequestPeer } from '@leastwise/peer'
 import { SwarmError } from '@leastwise/swarm'
 import { parseJoinToken } from '@leastwise/tokens'
 import type { AgentOptions } from '../../settings/node-options.ts'
-import { type Agent, openAgentWithDependencies } from '../agent.ts'
+import type { Agent } from '../agent.ts'
+import { openAgentWithDependencies } from '../open-with-dependencies.ts'
 import {
   awaitConnection,
   type Caller,
