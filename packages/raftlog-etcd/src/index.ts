@@ -15,7 +15,8 @@ export type {
   WatchAnswer,
   WatchEvent,
 } from './etcd/etcd.ts'
-export { MAX_REQUEST_BYTES, type MemoryEtcd, type MemoryEtcdOptions, memoryEtcd } from './etcd/memory-etcd.ts'
+export { type MemoryEtcd, type MemoryEtcdOptions, memoryEtcd } from './etcd/memory-etcd.ts'
+export { MAX_REQUEST_BYTES } from './etcd/memory-store.ts'
 export { createMemberKey, type MemberKey, openMemberKey } from './keys/member-key.ts'
 export { MAX_MEMBERS } from './keys/roster.ts'
 export { createSharedLog, openSharedLog } from './open-shared-log.ts'
