@@ -79,6 +79,25 @@ export function inlineMembersOf(type) {
   return type?.declaration?.children ?? []
 }
 
+export const isOptional = ({ flags, defaultValue }) => flags.isOptional || defaultValue !== undefined
+
+/** The fields of a parameter that is an object of options. The required fields come first. */
+function fieldsOf(type) {
+  if (type.type === 'intersection') return type.types.flatMap(fieldsOf)
+  const fields = type.reflection?.kind === ReflectionKind.Interface ? membersOf(type.reflection) : inlineMembersOf(type)
+  return fields.toSorted((left, right) => Number(isOptional(left)) - Number(isOptional(right)))
+}
+
+/** The parameters whose fields the page of a call shows. They come from the first overload that has any. */
+export const optionsOf = (declaration) =>
+  signaturesOf(declaration)
+    .map(({ parameters = [] }) =>
+      parameters
+        .map(({ name, type }) => ({ name, type, fields: fieldsOf(type) }))
+        .filter(({ fields }) => fields.length > 0),
+    )
+    .find((found) => found.length > 0) ?? []
+
 /** The members of an interface or class, of an alias of an object type, or of a property with an object type. */
 export const membersOf = (declaration) =>
   (declaration.children ?? inlineMembersOf(declaration.type)).filter(({ kind }) => kind !== ReflectionKind.Constructor)

@@ -43,14 +43,23 @@ const OPERATORS_BY_RIGHT = {
   all: 'It needs all rights.',
 }
 
+/** A usage such as `autolock on|rotate|off` sends one request for each word. Other commands name their operation. */
+function findCommand(path) {
+  const [noun, verb] = path.split('/')
+  const withChoice = commands.find(({ name, usage }) => name === noun && usage.split(' ')[1]?.split('|').includes(verb))
+  if (withChoice !== undefined) return { words: `${noun} ${verb}`, heading: noun }
+  const name = commands.find((each) => each.path === path)?.name
+  return name && { words: name, heading: name.replaceAll(' ', '-') }
+}
+
 function describe({ path, form, method, needs, fields, filters, inQuery, isLocalOnly }) {
   const entries = form === 'list' ? [] : Object.entries(fields)
   const isInQuery = inQuery === true || entries.some(([, { kind }]) => kind === 'bytes')
-  const command = commands.find((each) => each.path === path)?.name
+  const command = findCommand(path)
   const facts = [
     `**Request ${code(path)}.**`,
     typeof method !== 'string' && `No method: ${method.reason}.`,
-    command && `Command: [${code(command)}](../../reference/command-line.md#${command.replaceAll(' ', '-')}).`,
+    command && `Command: [${code(command.words)}](../../reference/command-line.md#${command.heading}).`,
     form === 'list' &&
       `It is a list${filters.length === 0 ? '' : ` with the filters ${filters.map(code).join(', ')}`}.`,
     isInQuery && 'The fields are in the query.',

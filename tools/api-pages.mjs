@@ -1,7 +1,7 @@
 // Turns the declarations of `api-model.mjs` into the Markdown of the pages in docs/api.
 import { posix } from 'node:path'
 import { makeRecursiveVisitor, ReflectionKind } from 'typedoc'
-import { commentOf, inlineMembersOf, membersOf, signaturesOf } from './api-model.mjs'
+import { commentOf, isOptional, membersOf, optionsOf, signaturesOf } from './api-model.mjs'
 import { formatTypeParameters } from './api-types.mjs'
 
 const paragraphs = (...parts) => parts.flat(Number.POSITIVE_INFINITY).filter(Boolean).join('\n\n')
@@ -9,7 +9,6 @@ const section = (title, ...parts) => paragraphs(parts) && paragraphs(`## ${title
 const codeBlock = (text) => `\`\`\`ts\n${text}\n\`\`\``
 const inlineCode = (text) => (text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``)
 const tagsOf = (declaration, name) => commentOf(declaration)?.getTags(name) ?? []
-const isOptional = ({ flags, defaultValue }) => flags.isOptional || defaultValue !== undefined
 
 export const hasExample = (declaration) => tagsOf(declaration, '@example').length > 0
 
@@ -30,17 +29,20 @@ const typesIn = (signature) => [...(signature.parameters ?? []).map(({ type }) =
  *
  * @param file - The page's path below docs/api.
  * @param pages - The page of each declaration that has one.
+ * @param homeOf - Returns the page that describes a member.
  * @param requests - The descriptions of each method's operations.
  */
-export function createPageWriter(file, pages, requests) {
+export function createPageWriter(file, pages, homeOf, requests) {
   const pathTo = (target) => posix.relative(posix.dirname(file), target)
   const link = (text, target) => `[${inlineCode(text)}](${pathTo(target)})`
 
-  /** A member without a page of its own is a heading on the page of its type. */
+  /** A member without a page of its own is a heading on the page that describes it. */
   function placeOf(target) {
-    const declaration = target?.inheritedFrom?.reflection ?? target
-    if (pages.has(declaration)) return pages.get(declaration)
-    return pages.has(declaration?.parent) ? `${pages.get(declaration.parent)}#${declaration.name.toLowerCase()}` : null
+    const page = pages.get(target) ?? pages.get(target?.inheritedFrom?.reflection)
+    if (page !== undefined) return page
+    return homeOf(target) === undefined
+      ? null
+      : `${homeOf(target)}#${target.name.toLowerCase().replaceAll(/[[\]]/g, '')}`
   }
 
   const markdownOf = (parts = []) =>
@@ -129,19 +131,30 @@ export function createPageWriter(file, pages, requests) {
     ]
   }
 
-  /** The fields of a parameter that is an object of options. The required fields come first. */
-  function fieldsOf(type) {
-    if (type.type === 'intersection') return type.types.flatMap(fieldsOf)
-    const fields =
-      type.reflection?.kind === ReflectionKind.Interface ? membersOf(type.reflection) : inlineMembersOf(type)
-    return fields.toSorted((left, right) => Number(isOptional(left)) - Number(isOptional(right)))
+  /** Describes the members whose home is this page, and links to the others, by their page. */
+  function members(all) {
+    const own = all.filter((each) => homeOf(each) === file)
+    const homes = [...new Set(all.map(homeOf))].filter((home) => home !== file)
+    const lines = homes.map((home) => {
+      const links = all
+        .filter((each) => homeOf(each) === home)
+        .map(
+          (each) =>
+            `${link(each.name, placeOf(each))}${file.startsWith('calls/') && !isOptional(each) ? ' (required)' : ''}`,
+        )
+      return `- See ${link(posix.basename(home, '.md'), home)} for ${links.join(', ')}.`
+    })
+    return [lines.join('\n'), own.map((each) => member(each))]
   }
 
-  function parameter({ name, type }) {
-    const fields = fieldsOf(type).map((each) => member(each))
-    return (
-      fields.length > 0 && section(`Fields of \`${name}\``, type.reflection && description(type.reflection), fields)
-    )
+  const parameter = ({ name, type, fields }) =>
+    section(`Fields of \`${name}\``, introduceType(type.reflection), members(fields))
+
+  /** The long description of a type stands on the page of that type. */
+  function introduceType(type) {
+    if (type === undefined || /^(The o|O)ptions of \S+$/.test(description(type))) return ''
+    const isShort = !pages.has(type) || description(type) === firstSentence(type)
+    return isShort ? description(type) : `${firstSentence(type)} ${link(type.name, pages.get(type))} has the details.`
   }
 
   /** An example of a method can use objects that it does not open. */
@@ -182,7 +195,7 @@ export function createPageWriter(file, pages, requests) {
           parameterNotes(declaration),
           tagTexts(declaration, '@returns').map((text) => `**Returns:** ${text}`),
         ),
-        (signaturesOf(declaration)[0].parameters ?? []).map(parameter),
+        optionsOf(declaration).map(parameter),
         section(
           'Errors',
           errors(declaration).join('\n'),
@@ -207,10 +220,7 @@ export function createPageWriter(file, pages, requests) {
         kind === ReflectionKind.Interface && declaration.signatures && signatureBlock('', declaration),
         type !== undefined && [codeBlock(`${keyword} ${type}`), seeTypes([type])],
         example(declaration),
-        section(
-          'Members',
-          membersOf(declaration).map((each) => member(each)),
-        ),
+        section('Members', members(membersOf(declaration))),
       )
     },
   }

@@ -59,14 +59,18 @@ const printingRules = makeRecursiveVisitor({
 export const formatTypeParameters = ({ typeParameters = [] }) =>
   typeParameters.length === 0 ? '' : `<${typeParameters.map(({ name }) => name).join(', ')}>`
 
+/** The node in the source of each declaration. An inherited member has the node of the member that it inherits. */
+export const sourceNodes = new Map()
+
 /** Call it before the conversion. */
 export function keepTypesAsWritten(converter) {
   const sources = new Map()
   converter.on(Converter.EVENT_CREATE_SIGNATURE, (_context, signature, node) => sources.set(signature, node))
   converter.on(Converter.EVENT_END, (context) => {
     for (const reflection of Object.values(context.project.reflections)) {
-      if (reflection.type === undefined) continue
       const node = sources.get(reflection) ?? context.getSymbolFromReflection(reflection)?.declarations?.[0]
+      sourceNodes.set(reflection, node)
+      if (reflection.type === undefined) continue
       if (node?.type !== undefined) restoreTuples(reflection, node.type)
       reflection.type.visit(printingRules)
       if (reflection.kind !== ReflectionKind.Parameter) continue

@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { ReflectionKind } from 'typedoc'
 import { MAIN_CALLS } from './api-calls.mjs'
 import { readLowerEntryPoints } from './api-exports.mjs'
+import { findHomes } from './api-homes.mjs'
 import { membersOf, readEntryPoints } from './api-model.mjs'
 import { describeOperations } from './api-operations.mjs'
 import { createPageWriter, hasExample } from './api-pages.mjs'
@@ -36,12 +37,14 @@ const pages = new Map([
   ...methods.map(({ name, declaration }) => [declaration, `calls/${name}.md`]),
 ])
 
+const mainCalls = topics.flatMap(({ calls }) => calls.map(({ declaration }) => declaration))
+const homeOf = findHomes(mainCalls, pages)
 const requests = describeOperations(exported)
 const lowerEntryPoints = await readLowerEntryPoints()
 
 const files = new Map()
 function add(file, write) {
-  const text = write(createPageWriter(file, pages, requests))
+  const text = write(createPageWriter(file, pages, homeOf, requests))
   files.set(file, `<!-- npm run generate makes this page from the doc comments. -->\n\n${text}\n`)
 }
 

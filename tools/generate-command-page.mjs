@@ -53,19 +53,44 @@ if (told.status !== 0) throw new Error(told.stderr)
 
 const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`
 
+/** Fewer shared options than this are explained again, unless the command has no others. */
+const MIN_SHARED_OPTIONS = 3
+
+/** The rows in the table of each command so far. */
+const tables = new Map()
+
+/** Returns the earlier command whose table has the most of these options, with those options. */
+function findLargestShare(options) {
+  const shares = [...tables].map(([name, rows]) => ({
+    name,
+    shared: options.filter((option) => rows.some((row) => row.join() === option.join())),
+  }))
+  const [largest] = shares.sort((left, right) => right.shared.length - left.shared.length)
+  const needed = Math.max(2, Math.min(MIN_SHARED_OPTIONS, options.length))
+  return largest?.shared.length >= needed ? largest : undefined
+}
+
+/** An option is explained at the first command that has it. Later commands link to that command. */
+function describeOptions(command, options) {
+  const links = []
+  let own = options
+  for (let share = findLargestShare(own); share !== undefined; share = findLargestShare(own)) {
+    const { name, shared } = share
+    const flags = new Set(shared.map(([option]) => `\`${option.split(' ')[0]}\``))
+    links.push(`As for [\`${name}\`](#${name.replaceAll(' ', '-')}): ${[...flags].join(', ')}.`)
+    own = own.filter((option) => !shared.includes(option))
+  }
+  tables.set(command, own)
+  const rows = own.map(([option, meaning]) => [`\`${option}\``, meaning].map((cell) => cell.replaceAll('|', '\\|')))
+  return [...(rows.length === 0 ? [] : [table(['option', 'what it means'], rows)]), ...links]
+}
+
 const sections = JSON.parse(told.stdout).map(({ name, usage, summary, more, options = [] }) =>
   [
     `## ${name}`,
     `\`\`\`\nleastwise ${usage}\n\`\`\``,
     [sentence(summary), ...(more === undefined ? [] : [more])].join(' '),
-    ...(options.length === 0
-      ? []
-      : [
-          table(
-            ['option', 'what it means'],
-            options.map(([option, meaning]) => [`\`${option}\``, meaning]),
-          ),
-        ]),
+    ...describeOptions(name, options),
   ].join('\n\n'),
 )
 const others = ['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'].map((path) => {

@@ -28,6 +28,22 @@ const ROW = /^ {2}\/\/ (.+) Cause: (.+) Remedy: (.+)\n {2}'(\w+)',$/gm
 
 const names = PACKAGES.filter((name) => existsSync(join(root, 'packages', name, 'src/errors.ts')))
 
+/** The first section with each row. A later section names the code, and links to that section. */
+const sectionOfRow = new Map()
+
+function describeCodes(section, rows) {
+  const shared = new Map()
+  for (const row of rows) {
+    const first = sectionOfRow.get(row.join()) ?? section
+    sectionOfRow.set(row.join(), first)
+    shared.set(first, [...(shared.get(first) ?? []), row])
+  }
+  const links = [...shared]
+    .filter(([first]) => first !== section)
+    .map(([first, same]) => `As in [${first}](#${first}): ${same.map(([code]) => code).join(', ')}.`)
+  return [table(['code', 'meaning', 'likely cause', 'what to do'], shared.get(section)), ...links].join('\n\n')
+}
+
 const sections = names.map((name) => {
   const source = readFileSync(join(root, 'packages', name, 'src/errors.ts'), 'utf8')
   const [, list, codes] = /export const (\w+_ERROR_CODES) = \[\n(.*?)\] as const/s.exec(source)
@@ -42,7 +58,8 @@ const sections = names.map((name) => {
   const [, thrown] = /export class (\w+)/.exec(source)
   // A comment `// Note: …` at the start of a line is printed above the table.
   const note = /^\/\/ Note: (.*(?:\n\/\/.*)*)/m.exec(source)?.[1].replaceAll('\n//', '').concat('\n\n') ?? ''
-  return `## ${ROLES.includes(name) ? TOP : name}\n\n${note}\`${thrown}\`, all in \`${list}\`:\n\n${table(['code', 'meaning', 'likely cause', 'what to do'], rows)}\n`
+  const section = ROLES.includes(name) ? TOP : name
+  return `## ${section}\n\n${note}\`${thrown}\`, all in \`${list}\`:\n\n${describeCodes(section, rows)}\n`
 })
 
 writePage('docs/reference/errors.md', [INTRO, ...sections].join('\n'))

@@ -54,9 +54,11 @@ const rows = packages
       return { section, row: row.includes('$') ? row.replace('$', show(valueOf(expression, files), name)) : row }
     }),
   )
+const wordsOf = ([row]) => row.split(' | ')[0].replaceAll('`', '')
+const byWords = (left, right) => wordsOf(left).localeCompare(wordsOf(right), 'en')
 const tables = SECTIONS.map((section) => {
   const own = rows.filter((each) => each.section === section).map(({ row }) => [row])
-  return `## ${section}\n\n${table(['what', 'limit', 'above it'], own.sort())}`
+  return `## ${section}\n\n${table(['what', 'limit', 'above it'], own.sort(byWords))}`
 })
 const page = `<!-- npm run generate makes this page from the constants in the packages. -->
 

@@ -4,16 +4,31 @@ import { expect, it } from 'vitest'
 
 const DIRECTORY = resolve(import.meta.dirname, '../../docs/api')
 const read = (page: string): string => readFileSync(join(DIRECTORY, page), 'utf8')
+const pages = readdirSync(DIRECTORY, { recursive: true, encoding: 'utf8' }).filter((page) => page.endsWith('.md'))
 
 it.each([
   ['calls/runWithSecrets.md', 'command: readonly [string, ...string[]]'],
-  ['types/ManagerOptions.md', '`readonly [string, ...string[]]`'],
+  ['calls/openManager.md', '`readonly [string, ...string[]]`'],
   ['types/ProgramEnd.md', 'NodeJS.Signals'],
 ])('the API page %s keeps the type %s', (page, type) => {
   expect(read(page)).toContain(type)
 })
 
 it('no API page has a name that only the compiler or TypeDoc uses', () => {
-  const pages = readdirSync(DIRECTORY, { recursive: true, encoding: 'utf8' }).filter((page) => page.endsWith('.md'))
   expect(pages.filter((page) => /__namedParameters|__type|ArrayBufferLike/.test(read(page)))).toEqual([])
+})
+
+it('an option that several calls and types share is described on one API page, and linked from the others', () => {
+  const text = 'Lets several processes of one user and machine open this directory'
+  expect(pages.filter((page) => read(page).includes(text))).toEqual(['calls/openAgent.md'])
+  for (const page of ['calls/openNode.md', 'types/AgentOptions.md', 'types/NodeOptions.md'])
+    expect(read(page)).toContain('openAgent.md#multiprocess)')
+})
+
+it.each(['on', 'rotate', 'off'])('the API page of the request autolock/%s names the command that sends it', (mode) => {
+  expect(read('types/KeyMethods.md')).toContain(`\`autolock/${mode}\`.** Command: [\`autolock ${mode}\`]`)
+})
+
+it('no row of the limits refers to the row before it', () => {
+  expect(read('../reference/limits.md').match(/^\| (such|the same|this|that|these|those)\b.*/gm)).toBeNull()
 })

@@ -3,7 +3,7 @@ import { SecretsError } from '@leastwise/secrets'
 import { type AskForSecrets, MAX_REQUESTED_SECRETS, SwarmError } from '@leastwise/swarm'
 import { readerKeyMissingError } from './sealed-files.ts'
 
-// Limit (Secrets and tasks): wait of `node.secrets.get` or `env` for a manager | 30 s | `MANAGER_UNREACHABLE`
+// Limit (Secrets and tasks): wait of `node.secrets.get` or `env` for a manager | 30 seconds | `MANAGER_UNREACHABLE`
 export const FIRST_READ_TIMEOUT_MS = 30_000
 export const RETRY_PAUSE_MS = 1_000
 

@@ -64,7 +64,7 @@ export interface AgentSecrets extends NodeSecrets {
    * `process.env`: a variable such as `NODE_OPTIONS` would let the manager run code in your child processes.
    *
    * @throws ClusterError `USAGE` for a value that is not UTF-8; `INPUT_TOO_LARGE` above 1 MiB in all; `MANAGER_TOO_OLD`
-   * from a manager before release 0.4; and the errors of `get`.
+   * from a manager that is not yet updated; and the errors of `get`.
    *
    * @example
    * ```ts

@@ -4,7 +4,7 @@ import { type Content, html, type Markup } from './markup.ts'
 
 // Limit (Console): rows of a page's main list | $ | the others are on the next pages
 const MAIN_PAGE_SIZE = 50
-// Limit (Console): rows of each other list | $ | the others are on the next pages
+// Limit (Console): rows of a list that is not the main list of its page | $ | the others are on the next pages
 const OTHER_PAGE_SIZE = 20
 // Limit (Console): search text | $ characters | the rest is ignored
 const MAX_SEARCH_CHARS = 200

@@ -18,7 +18,7 @@ export interface StatusAnswer {
 
 /** The state of a manager and of its cluster. A locked manager knows only its own state. */
 export interface ManagerStatus extends StatusAnswer {
-  /** The version of this manager. Managers before release 0.3 omit this field. */
+  /** The version of this manager. */
   readonly version?: string
   /** True if `conditions` is not empty. */
   readonly degraded?: boolean
@@ -72,19 +72,19 @@ export interface OverviewAnswer {
   readonly managers: readonly (NodeAnswer & { readonly address: string | null })[]
   /**
    * The running replicas on PostgreSQL, the oldest version first. They share the one entry of `managers`. Absent with
-   * other stores, and in the answer of a replica before release 0.6.
+   * other stores.
    */
   readonly replicas?: readonly {
     /** A random id, which changes at each start. */
     readonly id: string
     readonly version: string
-    /** Null for a replica before release 0.6. */
+    /** Null if the replica does not report its host. */
     readonly host: string | null
     readonly thisReplica: boolean
   }[]
   /**
    * The number of tasks in each state, including the ended tasks that are still stored. States without tasks are left
-   * out. Managers before release 0.3 omit this field.
+   * out.
    */
   readonly tasks?: readonly { readonly state: TaskState; readonly count: number }[]
   /** The number of workers for each zone and state. `zone` is null for workers without a zone. */

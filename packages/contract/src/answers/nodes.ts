@@ -14,10 +14,7 @@ export interface NodeAnswer {
   readonly zone?: string
   /** Absent for a node without labels. */
   readonly labels?: NodeLabels
-  /**
-   * The id of the token with which the node joined. Absent for the first manager, and for a node that joined before
-   * release 0.3.
-   */
+  /** The id of the token with which the node joined, if the log has it. Absent for the first manager. */
   readonly tokenId?: string
   /** The rule by which the node has joined, and the `sub` of its JWT. */
   readonly joinRule?: { readonly name: string; readonly subject: string }
@@ -38,14 +35,13 @@ export interface NodeAnswer {
   readonly heardAt: number | null
   /**
    * The version of the node's package, according to the node's own report. For replicas on PostgreSQL, it is the oldest
-   * version among them. Absent for a manager that is not running, for a worker before release 0.6, and for a worker
-   * that has not connected since this manager started.
+   * version among them. Absent for a manager that is not running, and for a worker that has sent no such report since
+   * this manager started.
    */
   readonly version?: string
   /**
-   * What the node can run, according to the node's own report. Absent for a manager, and for a worker before release
-   * 0.3. Also absent if the node has not connected since this manager started. Managers before release 0.4 omit
-   * this field in lists.
+   * What the node can run, according to the node's own report. Absent for a manager, and for a worker that has sent no
+   * such report since this manager started.
    */
   readonly runs?: {
     readonly programs: boolean
@@ -63,7 +59,7 @@ export interface NodeDetails extends NodeAnswer {
   readonly activeTasks: number
   /**
    * The node's newest certificate as PEM, followed by its intermediates. Absent while a request of the node waits for
-   * its signature. Managers before release 0.4 omit this field.
+   * its signature.
    */
   readonly certificatePem?: string
 }
@@ -77,7 +73,7 @@ export interface WaitingNodeAnswer {
   readonly notAfter: number | null
   readonly askedAt: number
   readonly approvedUntil: number | null
-  /** Null for a node without a zone. Managers before release 0.6 omit this field and the next one. */
+  /** Null for a node without a zone. */
   readonly zone?: string | null
   /**
    * Why the node waits. `expired`: it came back too late. `duplicated`: two machines use its identity. `joined` and

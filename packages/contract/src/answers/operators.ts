@@ -58,7 +58,7 @@ export interface OperatorIdentityAnswer extends OperatorRights {
   readonly trustBundle: string
   /**
    * The list of evicted nodes, as a PEM block. The operator's client uses the list to refuse a manager that was
-   * removed. Managers of earlier releases omit this field.
+   * removed.
    */
   readonly evictions?: string
 }

@@ -114,9 +114,6 @@ export interface VersionHolders extends SecretVersion {
 /** A secret with the tasks that have each version. */
 export interface SecretDetails extends SecretAnswer {
   readonly versions: readonly VersionHolders[]
-  /**
-   * The health conditions (current problems) of the secret, such as a stale value. Managers before release 0.3 omit
-   * this field.
-   */
+  /** The health conditions (current problems) of the secret, such as a stale value. */
   readonly conditions?: readonly Condition[]
 }

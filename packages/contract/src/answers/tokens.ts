@@ -25,7 +25,7 @@ export interface NewTokenAnswer {
   readonly id: string
   readonly role: 'manager' | 'worker'
   readonly token: string
-  /** The addresses of the managers at which a node can join. Managers of earlier releases omit this field. */
+  /** The addresses of the managers at which a node can join. */
   readonly managers?: readonly string[]
   readonly expiresAt: number | null
   readonly maxUses: number | null

@@ -20,5 +20,5 @@ export const TEMPORARY_CERTIFICATE_LIFETIME_MS: number = DAY_MS
 // Limit (Join rules): lifetime of a node's certificate | $, or the cluster's lifetime if that is shorter | the node renews it with a JWT
 export const JOIN_RULE_CERTIFICATE_LIFETIME_MS: number = 60 * MINUTE_MS
 
-// Limit (Join rules): time away | $ | the node is removed
+// Limit (Join rules): time for which a node of a rule may be away | $ | the node is removed
 export const JOIN_RULE_NODE_REMOVE_AFTER_MS: number = 10 * MINUTE_MS

@@ -182,7 +182,7 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * Changes the labels of a node. The node's tasks keep running. Copies of a service that needs a removed label move to
    * other nodes, as in a drain.
    *
-   * @throws ClusterError `USAGE`; `MANAGER_TOO_OLD` while a manager runs a release before 0.4.
+   * @throws ClusterError `USAGE`; `MANAGER_TOO_OLD` while a manager is not yet updated.
    *
    * @example
    * ```ts
@@ -197,7 +197,7 @@ export interface NodeMethods<Where extends Place = 'here'> {
    * while no other node can take it, and the service reports that. The call does not wait for the tasks or the copies.
    * A drain survives restarts, and does not reduce the node's rights: use `evict` for a node that you do not trust.
    *
-   * @throws ClusterError `MANAGER_TOO_OLD` while a manager runs a release before 0.3.
+   * @throws ClusterError `MANAGER_TOO_OLD` while a manager is not yet updated.
    *
    * @example
    * ```ts

@@ -8,7 +8,6 @@ export interface RootRotation {
   /**
    * Set this option if the old root's private key was exposed. Connections that use the old root are then closed as
    * soon as that root is no longer trusted. Without this option, those connections may finish their open requests.
-   * Managers and nodes of release 0.2 close those connections at once in every rotation.
    */
   readonly exposed?: boolean
   /**

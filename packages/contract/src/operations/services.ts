@@ -47,7 +47,7 @@ export interface NewService extends Omit<NewTask, 'key' | 'service' | 'timeoutMs
   readonly restartOnSecretChange?: boolean
   /**
    * If a new copy fails in an update, each copy keeps its version, and none returns to the former one. Set it if a new
-   * version may convert data. Once a service has this option, release 0.5 cannot open the cluster's log.
+   * version may convert data. Using this option can rule out a downgrade of Leastwise.
    */
   readonly pauseOnFailure?: boolean
 }

@@ -26,9 +26,6 @@ export interface SecretFile extends Partial<PinnedSecret> {
  * secrets. The worker must also not be drained, and be below its limit of tasks. If the named node is disconnected or
  * at its limit, the task waits.
  *
- * Handlers, keys and time limits need managers of release 0.3. Older workers get no task with a handler or a time
- * limit.
- *
  * In a `.env` template, the worker chooses the quotes, so that `node --env-file`, `dotenv` and a shell read the same
  * value. Write `PASSWORD={{ db }}` or `PASSWORD="{{ db }}"`: both give the same.
  *
@@ -42,13 +39,11 @@ export interface SecretFile extends Partial<PinnedSecret> {
  * - **A value with a variable,** such as `"u:{{ db }}@${HOST}"`, suits them without `"`, `$`, `\` and backticks.
  * - **A file with syntax of a shell,** such as `set -a`, refuses only a zero byte. A value that does not suit all three
  *   parsers is written for the shell.
- * - **A worker of release 0.2** writes single quotes for a shell. Node and `dotenv` then misread a value with an
- *   apostrophe.
  *
  * Without quotes, the format `ini` takes only values that most programs read alike, and warns about `%`. Double
  * quotes allow more values, but `configparser` keeps the quotes as a part of the value. For Python, leave the quotes
  * out and give the format `configparser`. That format writes `%` as `%%`, as `ConfigParser` expects and
- * `RawConfigParser` does not. A worker of release 0.2 does not know that format.
+ * `RawConfigParser` does not.
  *
  * The `secretSignal` goes to the highest processes in the task's process tree that handle the signal, including
  * programs that a function has started. Each of these programs is responsible for its child processes. Launchers such
@@ -119,9 +114,6 @@ export interface NewTask {
    * root needs `CAP_SYS_PTRACE` to read that exit code.
    *
    * A signed task can have any grace period, unless the signature specifies a grace period.
-   *
-   * During an upgrade, a worker of release 0.2 kills the task at once, and a manager of release 0.2 gives every task
-   * two seconds.
    */
   readonly stopGraceMs?: number
   /**

@@ -45,8 +45,8 @@ export interface ManagerOptions<States extends Deciders> {
   readonly waitForManagerMs?: number
   /**
    * The `HOST:PORT` on which the manager listens for nodes. With port 0 the system chooses a port. This option may be
-   * omitted if `url` is set, but Docker engines and nodes of release 0.2 cannot connect without it. With `'none'`, the
-   * manager opens no port and needs no `url`. Agents then reach it through {@link Manager.accept}.
+   * omitted if `url` is set, but Docker engines cannot connect without it. With `'none'`, the manager opens no port and
+   * needs no `url`. Agents then reach it through {@link Manager.accept}.
    */
   readonly listen?: string
   /** The public URL at which nodes and operators reach the manager through the application's own server, such as `https://app.example/leastwise`. See {@link ManagerHttp.attach}. */

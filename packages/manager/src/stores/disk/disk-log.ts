@@ -13,7 +13,7 @@ import { type LogOptions, nodeFiles, openLog } from '@leastwise/raftlog/node'
 import { rethrowWithRollbackHint } from '../../founding/rollback-refusal.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 
-// Limit (Members): free space with which a manager takes changes again after a full disk | $ bytes | `DISK_FULL`
+// Limit (Members): free space with which a manager takes changes again after a full disk | $ | `DISK_FULL`
 const TEST_WRITE_BYTES = 131_072
 
 /** Options of {@link openDiskLog}. */
