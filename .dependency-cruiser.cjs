@@ -38,7 +38,7 @@ const DOORS = [
   { module: 'lru-cache', from: '^packages/[^/]+/src/' },
   {
     module: '@connectrpc',
-    from: '^packages/((swarm|raftlog-etcd)/src|base/src/node/connect|raftlog/src/node/keepers)/',
+    from: '^packages/((swarm|raftlog-etcd)/src|base/src/node/connect|raftlog/src/node/extras/key-wrappers)/',
   },
   { module: '@bufbuild', from: '^packages/((swarm|raftlog-etcd)/src|raftlog/src/gen)/' },
   { module: '@sigstore', from: '^packages/trust/src/node/images/' },
@@ -46,7 +46,7 @@ const DOORS = [
   { module: '@noble/hashes', from: '^packages/[^/]+/src/web/' },
   { module: '@noble/ciphers', from: '^packages/raftlog/src/web/' },
   { module: 'hono', from: '^packages/console/src/html/markup\\.ts$' },
-  { module: 'yaml', from: '^packages/secrets/src/template/' },
+  { module: 'yaml', from: '^packages/secrets/src/extras/templates/' },
   { module: 'age-encryption', from: '^packages/(raftlog/src/node|trust/src/node/sealed)/' },
   { module: 'node-webcrypto-p11', from: '^packages/identity/src/node/' },
 ]
@@ -127,14 +127,14 @@ module.exports = {
       name: 'core-is-pure',
       comment: 'pure code never imports what touches the world',
       severity: 'error',
-      from: { path: '^packages/[^/]+/src/', pathNot: `^packages/([^/]+/src/(node|web|x509)|${IMPURE})/` },
-      to: { path: '^packages/[^/]+/src/(node|web|x509)/' },
+      from: { path: '^packages/[^/]+/src/', pathNot: `^packages/([^/]+/src/(blocks|node|web|x509)|${IMPURE})/` },
+      to: { path: '^packages/[^/]+/src/(blocks|node|web|x509)/' },
     },
     {
       name: 'node-only-at-the-edge',
-      comment: 'Node built-ins belong in src/node',
+      comment: 'Node built-ins belong in src/node and src/blocks',
       severity: 'error',
-      from: { path: '^packages/[^/]+/src/', pathNot: `^packages/([^/]+/src/node|${IMPURE})/` },
+      from: { path: '^packages/[^/]+/src/', pathNot: `^packages/([^/]+/src/(blocks|node)|${IMPURE})/` },
       to: { dependencyTypes: ['core'] },
     },
     {

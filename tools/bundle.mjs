@@ -12,14 +12,14 @@ import { BASE, PACKAGES, ROLES, TOP } from './packages.mjs'
 
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
-  identity: ['node/batch/issue-worker', 'x509/rsa-request'],
+  identity: ['node/extras/issue-pool/issue-worker', 'x509/rsa-request'],
   raftlog: [
-    'node/tools/log-command',
-    'node/keepers/kms-client',
+    'node/extras/repair/log-command',
+    'node/extras/key-wrappers/kms-client',
     'node/journal/open-journal',
     'node/journal/journal-in-store',
   ],
-  tokens: ['node/leak-command'],
+  tokens: ['node/extras/leak-scanner/leak-command'],
 }
 
 /** Names of what entry points share, pure and not. They are never those of a source file, which is one idea. */
@@ -39,7 +39,8 @@ export async function bundle(dir, name) {
   if (ROLES.includes(name)) return new Map()
   const entries = entriesOf(dir, name)
   if (name === TOP) return await bundleTop(dir, entries)
-  const isInNode = (id) => [name, BASE].some((each) => id.startsWith(join(dir, '..', each, 'src', 'node') + sep))
+  const impure = [join(dir, 'src', 'blocks'), join(dir, 'src', 'node'), join(dir, '..', BASE, 'src', 'node')]
+  const isInNode = (id) => impure.some((folder) => id.startsWith(folder + sep))
   const files = await build(
     dir,
     entries,

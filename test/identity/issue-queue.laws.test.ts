@@ -1,7 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Batch, type BatchResult, type Share, settle } from '../../packages/identity/src/node/batch/batch.ts'
-import { createIssueQueue } from '../../packages/identity/src/node/batch/issue-queue.ts'
+import {
+  type Batch,
+  type BatchResult,
+  type Share,
+  settle,
+} from '../../packages/identity/src/node/extras/issue-pool/batch.ts'
+import { createIssueQueue } from '../../packages/identity/src/node/extras/issue-pool/issue-queue.ts'
 
 const ERROR: BatchResult = { error: new Error('not issued') }
 

@@ -10,7 +10,7 @@ import {
   systemVerifier,
 } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { openPkcs11With } from '../../packages/identity/src/node/pkcs11/open-pkcs11.ts'
+import { openPkcs11With } from '../../packages/identity/src/node/extras/hsm/open-pkcs11.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 import { type FakeHsm, type FakeToken, fakeHsm, fakeToken, returned } from './pkcs11-fake.ts'
 

@@ -7,7 +7,7 @@ import {
   sessionIdContextOf,
   sessionOf,
   watchGrpcCall,
-} from '../../packages/identity/src/node/private-fields.ts'
+} from '../../packages/identity/src/node/tls/private-fields.ts'
 import { type TestNode, testCluster } from '../support/test-authority.ts'
 import { listening } from './hot-tls-support.ts'
 import { dial, identityOf, listen } from './tls-support.ts'

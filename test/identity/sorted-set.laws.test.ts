@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { createSortedSet } from '../../packages/identity/src/sorted-set.ts'
+import { createSortedSet } from '../../packages/identity/src/extras/phased-rotation/sorted-set.ts'
 
 const numbers = (a: number, b: number): number => a - b
 

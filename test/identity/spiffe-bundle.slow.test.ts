@@ -11,7 +11,7 @@ import {
 import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { readStrictJson } from '../../packages/identity/src/spiffe/strict-json.ts'
+import { readStrictJson } from '../../packages/identity/src/extras/spiffe/strict-json.ts'
 import { codePoint } from '../support/code-point.ts'
 import { testCluster } from '../support/test-authority.ts'
 import { rsaKey } from './spiffe-support.ts'

@@ -7,7 +7,7 @@ import { parseClusterId, parseTrustBundle, verifyPeerSync } from '@leastwise/ide
 import { systemVerifier } from '@leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { loadCredentials } from '../../packages/contract/src/index.ts'
-import { openKeyFile } from '../../packages/identity/src/node/key-file.ts'
+import { openKeyFile } from '../../packages/identity/src/node/keys/key-file.ts'
 import { openLastUseFile } from '../../packages/peer/src/proofs/last-use-file.ts'
 import { createProofSigner } from '../../packages/peer/src/proofs/proof-format.ts'
 import { parseRequestUrl } from '../../packages/peer/src/proofs/proof-url.ts'

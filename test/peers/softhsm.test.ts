@@ -27,7 +27,7 @@ import {
 import { anyOf, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
 import { createLog, fileKeyStore, openLog, webCryptoWrapper } from '@leastwise/raftlog/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { P11Crypto, P11Package } from '../../packages/identity/src/node/pkcs11/p11-shape.ts'
+import type { P11Crypto, P11Package } from '../../packages/identity/src/node/extras/hsm/p11-shape.ts'
 import { keyWrapperContract } from '../ports/key-wrapper.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'

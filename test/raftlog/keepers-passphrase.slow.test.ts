@@ -3,7 +3,7 @@ import type { KeyWrapper } from '@leastwise/raftlog'
 import { allowWeakScryptCost, type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decodeStretch, isAcceptedCost } from '../../packages/raftlog/src/keepers/passphrase-form.ts'
+import { decodeStretch, isAcceptedCost } from '../../packages/raftlog/src/extras/key-wrappers/passphrase-form.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 const MARK = 'marked-passphrase'

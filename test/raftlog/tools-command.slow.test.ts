@@ -11,17 +11,17 @@ import {
 } from '@leastwise/raftlog'
 import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from '@leastwise/raftlog/node'
 import { beforeEach, describe, expect, it } from 'vitest'
+import { inspectLog } from '../../packages/raftlog/src/extras/repair/inspect-log.ts'
+import { lockForReading } from '../../packages/raftlog/src/extras/repair/tool-parts.ts'
 import { nodeCipherSuite } from '../../packages/raftlog/src/node/cipher-suite.ts'
+import { type LogExitCode, runLogCommand } from '../../packages/raftlog/src/node/extras/repair/log-command.ts'
 import { nodeFiles } from '../../packages/raftlog/src/node/node-files.ts'
-import { type LogExitCode, runLogCommand } from '../../packages/raftlog/src/node/tools/log-command.ts'
-import { inspectLog } from '../../packages/raftlog/src/tools/inspect-log.ts'
-import { lockForReading } from '../../packages/raftlog/src/tools/tool-parts.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { utf8 } from './log-support.ts'
 import { flipped, frameOffsets } from './tools-support.ts'
 
 const BIN = resolve(import.meta.dirname, '../../packages/raftlog/bin/log.js')
-const BUILT = resolve(import.meta.dirname, '../../packages/raftlog/dist/node/tools/log-command.js')
+const BUILT = resolve(import.meta.dirname, '../../packages/raftlog/dist/node/extras/repair/log-command.js')
 const FIRST = `${'1'.padStart(20, '0')}.log`
 const MARK = 'MARKED-CONTENT'
 const KEY = Uint8Array.from({ length: 32 }, (_, at) => 0x30 + at)

@@ -1,7 +1,7 @@
 import { systemVerifier } from '@leastwise/identity/node'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'
-import { createPendingKeyStore } from '../../packages/identity/src/node/next-key.ts'
+import { createPendingKeyStore } from '../../packages/identity/src/node/keys/next-key.ts'
 import { validateReceivedTrustBundle } from '../../packages/swarm/src/client/validate-issued.ts'
 import { credentialsOf } from '../support/swarm-server.ts'
 import { testCluster } from '../support/test-authority.ts'

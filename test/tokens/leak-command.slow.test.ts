@@ -4,14 +4,14 @@ import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { type LeakExitCode, runLeakCommand } from '../../packages/tokens/src/node/leak-command.ts'
-import { scanObjects } from '../../packages/tokens/src/node/leak-git.ts'
-import { listStaged } from '../../packages/tokens/src/node/leak-staged.ts'
+import { type LeakExitCode, runLeakCommand } from '../../packages/tokens/src/node/extras/leak-scanner/leak-command.ts'
+import { scanObjects } from '../../packages/tokens/src/node/extras/leak-scanner/leak-git.ts'
+import { listStaged } from '../../packages/tokens/src/node/extras/leak-scanner/leak-staged.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { MARKED_KEY, MARKED_TOKEN, MARKS } from './leak-support.ts'
 
 const BIN = resolve(import.meta.dirname, '../../packages/tokens/bin/scan-leaks.js')
-const BUILT = new URL('../../packages/tokens/dist/node/leak-command.js', import.meta.url).href
+const BUILT = new URL('../../packages/tokens/dist/node/extras/leak-scanner/leak-command.js', import.meta.url).href
 const hasGit = spawnSync('git', ['--version']).status === 0
 const isRoot = process.getuid?.() === 0
 const HINT = '(trust digest 5891b5b5…)'

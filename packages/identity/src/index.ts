@@ -1,5 +1,3 @@
-export type { AddressClass } from './address/classify.ts'
-export { classifyAddress, isClosedAddress } from './address/classify.ts'
 export type { KeyType, NodeKeyType, SignatureAlgorithm } from './algorithms.ts'
 export type { AltName } from './certificate/alt-names.ts'
 export type { Certificate } from './certificate/certificate.ts'
@@ -76,6 +74,97 @@ export type { CrossSignedExpectation } from './external/verify-cross-signed.ts'
 export { verifyCrossSigned } from './external/verify-cross-signed.ts'
 export type { IssuedExpectation } from './external/verify-issued.ts'
 export { ISSUED_TOLERANCE_MS, verifyIssued } from './external/verify-issued.ts'
+export type { AddressClass } from './extras/bind-guard/classify.ts'
+export { classifyAddress, isClosedAddress } from './extras/bind-guard/classify.ts'
+export type { IntermediateGrant } from './extras/intermediates/intermediate-grant.ts'
+export {
+  allowManagerIssuing,
+  DEFAULT_INTERMEDIATE_LIFETIME_MS,
+  MAX_INTERMEDIATE_ZONES,
+} from './extras/intermediates/intermediate-grant.ts'
+export { issueIntermediate } from './extras/intermediates/issue-intermediate.ts'
+export type { OperatorCommand, OperatorEvent, OperatorRecord, Operators } from './extras/operators/operators.ts'
+export {
+  activeOperator,
+  evictionFromOperator,
+  listOperators,
+  MAX_OPERATOR_NAME_LENGTH,
+  MAX_OPERATORS,
+  operatorEvents,
+  operators,
+  operatorWithId,
+} from './extras/operators/operators.ts'
+export type { OperatorIdentity, VerifyOperatorOptions } from './extras/operators/verify-operator.ts'
+export { verifyOperator } from './extras/operators/verify-operator.ts'
+export type { ObserveOptions } from './extras/phased-rotation/observe.ts'
+export { observePresented } from './extras/phased-rotation/observe.ts'
+export type { PlanOptions, RotationBlocker, RotationBlockerCode, RotationPlan } from './extras/phased-rotation/plan.ts'
+export { planRotation } from './extras/phased-rotation/plan.ts'
+export type { RosterOptions, RotationRoster } from './extras/phased-rotation/roster.ts'
+export { createRotationRoster } from './extras/phased-rotation/roster.ts'
+export type { BridgeTrust } from './extras/phased-rotation/self-issued-bridges.ts'
+export { selfIssuedBridges } from './extras/phased-rotation/self-issued-bridges.ts'
+export type { Straggler, StragglerReason } from './extras/phased-rotation/stragglers.ts'
+export { countBehind, evictionsDue, stragglersOf } from './extras/phased-rotation/stragglers.ts'
+export { comesFromRoots, isRootVouchedFor } from './extras/phased-rotation/vouched-root.ts'
+export { addKeyLink, hasKeyLink } from './extras/recovery/key-links.ts'
+export type { PlanRecoveryOptions, RecoveryPlan } from './extras/recovery/plan-recovery.ts'
+export { planRecovery } from './extras/recovery/plan-recovery.ts'
+export type { ProvenRecovery, ProveRecoveryOptions, RecoveryRequest } from './extras/recovery/prove-recovery.ts'
+export { proveRecovery } from './extras/recovery/prove-recovery.ts'
+export type { Recoveries, RecoveryClaim, RecoveryCommand, RecoveryEvent } from './extras/recovery/recoveries.ts'
+export {
+  DEFAULT_RECOVERY_GRACE_MS,
+  listRecoveryClaims,
+  MAX_RECOVERY_GRACE_MS,
+  RECOVERY_APPROVAL_MS,
+  recoveries,
+  recoveryClaimOf,
+  recoveryEvents,
+} from './extras/recovery/recoveries.ts'
+export type { RecoveryChallenges } from './extras/recovery/recovery-challenge.ts'
+export {
+  createRecoveryChallenges,
+  RECOVERY_CHALLENGE_BYTES,
+  RECOVERY_CHALLENGE_TTL_MS,
+} from './extras/recovery/recovery-challenge.ts'
+export type { RecoveryStatement } from './extras/recovery/recovery-statement.ts'
+export { signRecovery, verifyRecovery } from './extras/recovery/recovery-statement.ts'
+export type { DueOptions } from './extras/renewal-batches/due.ts'
+export {
+  DEFAULT_BATCH_SIZE,
+  DEFAULT_BATCH_SPACING_MS,
+  dueRenewals,
+  MAX_SCHEDULE_SLEEP_MS,
+} from './extras/renewal-batches/due.ts'
+export type { OverlongOptions, ShorteningOptions } from './extras/renewal-batches/overlong.ts'
+export {
+  DEFAULT_SHORTENING_WINDOW,
+  isOverlong,
+  nextToShorten,
+  overlongNodes,
+} from './extras/renewal-batches/overlong.ts'
+export type { SpiffeAuthorizer, SpiffePeer } from './extras/spiffe/authorizers.ts'
+export { allowSpiffeIds, inTrustDomain, underSpiffePath } from './extras/spiffe/authorizers.ts'
+export type { SpiffeBundle } from './extras/spiffe/bundle.ts'
+export {
+  formatSpiffeBundle,
+  MAX_SPIFFE_BUNDLE_BYTES,
+  MAX_SPIFFE_BUNDLE_ROOTS,
+  parseSpiffeBundle,
+} from './extras/spiffe/bundle.ts'
+export type {
+  FederatedDomain,
+  Federation,
+  FederationCommand,
+  FederationEvent,
+  TrustDomainRoots,
+} from './extras/spiffe/federation.ts'
+export { federatedRoots, federationEvents, federationOf, MAX_FEDERATED_DOMAINS } from './extras/spiffe/federation.ts'
+export type { SvidGrant } from './extras/spiffe/issue-svid.ts'
+export { issueSvid } from './extras/spiffe/issue-svid.ts'
+export type { SvidIdentity, SyncVerifySvidOptions, VerifySvidOptions } from './extras/spiffe/verify-svid.ts'
+export { verifySvid, verifySvidSync } from './extras/spiffe/verify-svid.ts'
 export {
   authorityLife,
   createPoke,
@@ -84,14 +173,7 @@ export {
   POKE_SPACING_MS,
   type Poke,
 } from './former-names.ts'
-export type { IntermediateGrant } from './intermediate/intermediate-grant.ts'
-export {
-  allowManagerIssuing,
-  DEFAULT_INTERMEDIATE_LIFETIME_MS,
-  MAX_INTERMEDIATE_ZONES,
-} from './intermediate/intermediate-grant.ts'
 export { managerOfIntermediate, ofEvictedManager } from './intermediate/intermediate-manager.ts'
-export { issueIntermediate } from './intermediate/issue-intermediate.ts'
 export type { Authority, AuthorityParts } from './issuing/authority.ts'
 export { openAuthority } from './issuing/authority.ts'
 export type { Csr } from './issuing/csr.ts'
@@ -143,19 +225,6 @@ export {
 } from './operator/issue-operator.ts'
 export type { OperatorSubject } from './operator/operator-identity.ts'
 export { OPERATOR_UNIT, parseOperatorSubject } from './operator/operator-identity.ts'
-export type { OperatorCommand, OperatorEvent, OperatorRecord, Operators } from './operator/operators.ts'
-export {
-  activeOperator,
-  evictionFromOperator,
-  listOperators,
-  MAX_OPERATOR_NAME_LENGTH,
-  MAX_OPERATORS,
-  operatorEvents,
-  operators,
-  operatorWithId,
-} from './operator/operators.ts'
-export type { OperatorIdentity, VerifyOperatorOptions } from './operator/verify-operator.ts'
-export { verifyOperator } from './operator/verify-operator.ts'
 export type { PemFileKind } from './pem-file.ts'
 export { pemInFile } from './pem-file.ts'
 export type {
@@ -169,33 +238,6 @@ export type {
   SyncSignatureVerifier,
   VerificationKey,
 } from './ports.ts'
-export { addKeyLink, hasKeyLink } from './recovery/key-links.ts'
-export type { PlanRecoveryOptions, RecoveryPlan } from './recovery/plan-recovery.ts'
-export { planRecovery } from './recovery/plan-recovery.ts'
-export type { ProvenRecovery, ProveRecoveryOptions, RecoveryRequest } from './recovery/prove-recovery.ts'
-export { proveRecovery } from './recovery/prove-recovery.ts'
-export type { Recoveries, RecoveryClaim, RecoveryCommand, RecoveryEvent } from './recovery/recoveries.ts'
-export {
-  DEFAULT_RECOVERY_GRACE_MS,
-  listRecoveryClaims,
-  MAX_RECOVERY_GRACE_MS,
-  RECOVERY_APPROVAL_MS,
-  recoveries,
-  recoveryClaimOf,
-  recoveryEvents,
-} from './recovery/recoveries.ts'
-export type { RecoveryChallenges } from './recovery/recovery-challenge.ts'
-export {
-  createRecoveryChallenges,
-  RECOVERY_CHALLENGE_BYTES,
-  RECOVERY_CHALLENGE_TTL_MS,
-} from './recovery/recovery-challenge.ts'
-export type { RecoveryStatement } from './recovery/recovery-statement.ts'
-export { signRecovery, verifyRecovery } from './recovery/recovery-statement.ts'
-export type { DueOptions } from './renewal/due.ts'
-export { DEFAULT_BATCH_SIZE, DEFAULT_BATCH_SPACING_MS, dueRenewals, MAX_SCHEDULE_SLEEP_MS } from './renewal/due.ts'
-export type { OverlongOptions, ShorteningOptions } from './renewal/overlong.ts'
-export { DEFAULT_SHORTENING_WINDOW, isOverlong, nextToShorten, overlongNodes } from './renewal/overlong.ts'
 export type { RenewalOptions, RenewalState } from './renewal/renewal.ts'
 export { MAX_SLEEP_MS, MIN_RENEWAL_SPACING_MS, renewals } from './renewal/renewal.ts'
 export type { RetryOptions } from './renewal/renewal-schedule.ts'
@@ -223,15 +265,9 @@ export type { FoundedAuthority } from './rotation/founded.ts'
 export type { ImportOptions } from './rotation/import-authority.ts'
 export { importAuthority } from './rotation/import-authority.ts'
 export type { MemberBehind, MembersBehind, RotationMember, RotationMembers } from './rotation/members-behind.ts'
-export type { ObserveOptions } from './rotation/observe.ts'
-export { observePresented } from './rotation/observe.ts'
-export type { PlanOptions, RotationBlocker, RotationBlockerCode, RotationPlan } from './rotation/plan.ts'
-export { planRotation } from './rotation/plan.ts'
 export type { RotationPolicy, StragglerPolicy } from './rotation/policy.ts'
 export { DEFAULT_ROTATION_POLICY } from './rotation/policy.ts'
 export { rootIdOf } from './rotation/root-id.ts'
-export type { RosterOptions, RotationRoster } from './rotation/roster.ts'
-export { createRotationRoster } from './rotation/roster.ts'
 export type { IssuingLoad, RootObservation, RotationCommand, RotationEvent } from './rotation/rotation-messages.ts'
 export type {
   AuthorityRoot,
@@ -241,30 +277,6 @@ export type {
   RotationPhase,
   RotationTarget,
 } from './rotation/rotation-state.ts'
-export type { BridgeTrust } from './rotation/self-issued-bridges.ts'
-export { selfIssuedBridges } from './rotation/self-issued-bridges.ts'
-export type { Straggler, StragglerReason } from './rotation/stragglers.ts'
-export { countBehind, evictionsDue, stragglersOf } from './rotation/stragglers.ts'
-export { comesFromRoots, isRootVouchedFor } from './rotation/vouched-root.ts'
-export type { SpiffeAuthorizer, SpiffePeer } from './spiffe/authorizers.ts'
-export { allowSpiffeIds, inTrustDomain, underSpiffePath } from './spiffe/authorizers.ts'
-export type { SpiffeBundle } from './spiffe/bundle.ts'
-export {
-  formatSpiffeBundle,
-  MAX_SPIFFE_BUNDLE_BYTES,
-  MAX_SPIFFE_BUNDLE_ROOTS,
-  parseSpiffeBundle,
-} from './spiffe/bundle.ts'
-export type {
-  FederatedDomain,
-  Federation,
-  FederationCommand,
-  FederationEvent,
-  TrustDomainRoots,
-} from './spiffe/federation.ts'
-export { federatedRoots, federationEvents, federationOf, MAX_FEDERATED_DOMAINS } from './spiffe/federation.ts'
-export type { SvidGrant } from './spiffe/issue-svid.ts'
-export { issueSvid } from './spiffe/issue-svid.ts'
 export type { SpiffeId, TrustDomain } from './spiffe/spiffe-id.ts'
 export {
   MAX_SPIFFE_ID_BYTES,
@@ -289,7 +301,5 @@ export type { PeerIdentity, SyncVerifyPeerOptions, VerifyPeerOptions } from './v
 export { verifyPeer, verifyPeerSync } from './verifying/verify.ts'
 export type { SyncVerifyPathOptions, VerifiedPath, VerifyPathOptions } from './verifying/verify-path.ts'
 export { verifyPath, verifyPathSync } from './verifying/verify-path.ts'
-export type { SvidIdentity, SyncVerifySvidOptions, VerifySvidOptions } from './verifying/verify-svid.ts'
-export { verifySvid, verifySvidSync } from './verifying/verify-svid.ts'
 export type { Zone } from './zone.ts'
 export { parseZone } from './zone.ts'

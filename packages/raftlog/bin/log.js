@@ -9,7 +9,7 @@ process.on('SIGUSR1', () => undefined)
 if (process.features.inspector && !process.execArgv.some((word) => /^--inspect(-brk|-wait)?(=|$)/.test(word)))
   process.getBuiltinModule('node:inspector').close()
 
-const built = new URL('../dist/node/tools/log-command.js', import.meta.url)
+const built = new URL('../dist/node/extras/repair/log-command.js', import.meta.url)
 // No secret is longer, and neither is what is kept in memory.
 const MAX_INPUT_BYTES = 64 * 1024
 

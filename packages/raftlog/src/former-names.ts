@@ -1,5 +1,5 @@
-import { type HeadStore, type HeadStoreParts, headStore } from './anchor/head-store.ts'
-import { MAX_WRAPPERS, wrapperIdsOf } from './keepers/any-of.ts'
+import { type HeadStore, type HeadStoreParts, headStore } from './extras/anchors/head-store.ts'
+import { MAX_WRAPPERS, wrapperIdsOf } from './extras/key-wrappers/any-of.ts'
 
 /** Former name of {@link HeadStore}. @deprecated Use the new name. */
 export type HeadKeeper = HeadStore

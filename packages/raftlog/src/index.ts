@@ -6,33 +6,8 @@ export {
   MAX_ANCHORED_RINGS,
   MAX_HEAD_BYTES,
 } from './anchor/anchor-head.ts'
-export {
-  type AnchorAnswer,
-  type AnchorRequest,
-  decodeAnchorAnswer,
-  decodeAnchorRequest,
-  encodeAnchorAnswer,
-  encodeAnchorRequest,
-  MAX_ANCHOR_MESSAGE_BYTES,
-} from './anchor/anchor-messages.ts'
 export { type Anchoring, type AnchorPace, acceptRolledBackLog } from './anchor/anchoring.ts'
-export {
-  COUNTER_KEY_BYTES,
-  type CounterAnchorParts,
-  counterAnchor,
-  type HeadFile,
-  type MonotonicCounter,
-} from './anchor/counter-anchor.ts'
-export { type HeadStore, type HeadStoreParts, headStore, MAX_KEPT_HEADS } from './anchor/head-store.ts'
-export { memoryAnchor } from './anchor/memory-anchor.ts'
-export { MAX_ANCHORS, type QuorumAnchorOptions, quorumAnchor } from './anchor/quorum-anchor.ts'
-export { type RemoteAnchorParts, remoteAnchor } from './anchor/remote-anchor.ts'
 export type { AnchorOptions, RollbackAnchor } from './anchor/rollback-anchor.ts'
-export { type BackupCompanion, MAX_COMPANION_BYTES, MAX_COMPANIONS } from './backup/about.ts'
-export { BACKUP_VERSION, type BackupHeader, MAX_BACKUP_KEY_BYTES } from './backup/backup-header.ts'
-export { type BackupOptions, type BackupReceipt, type BackupSource, createBackup } from './backup/create-backup.ts'
-export { type RestoredBackup, type RestoreOptions, restoreBackup } from './backup/restore-backup.ts'
-export { type VerifiedBackup, type VerifyBackupOptions, verifyBackup } from './backup/verify-backup.ts'
 export {
   type Entry,
   GROUP_COMMIT_BYTES,
@@ -52,6 +27,56 @@ export {
   type Rollback,
   type RollbackPlace,
 } from './errors.ts'
+export {
+  type AnchorAnswer,
+  type AnchorRequest,
+  decodeAnchorAnswer,
+  decodeAnchorRequest,
+  encodeAnchorAnswer,
+  encodeAnchorRequest,
+  MAX_ANCHOR_MESSAGE_BYTES,
+} from './extras/anchors/anchor-messages.ts'
+export {
+  COUNTER_KEY_BYTES,
+  type CounterAnchorParts,
+  counterAnchor,
+  type HeadFile,
+  type MonotonicCounter,
+} from './extras/anchors/counter-anchor.ts'
+export { type HeadStore, type HeadStoreParts, headStore, MAX_KEPT_HEADS } from './extras/anchors/head-store.ts'
+export { memoryAnchor } from './extras/anchors/memory-anchor.ts'
+export { MAX_ANCHORS, type QuorumAnchorOptions, quorumAnchor } from './extras/anchors/quorum-anchor.ts'
+export { type RemoteAnchorParts, remoteAnchor } from './extras/anchors/remote-anchor.ts'
+export { type BackupCompanion, MAX_COMPANION_BYTES, MAX_COMPANIONS } from './extras/backup/about.ts'
+export { BACKUP_VERSION, type BackupHeader, MAX_BACKUP_KEY_BYTES } from './extras/backup/backup-header.ts'
+export {
+  type BackupOptions,
+  type BackupReceipt,
+  type BackupSource,
+  createBackup,
+} from './extras/backup/create-backup.ts'
+export { type RestoredBackup, type RestoreOptions, restoreBackup } from './extras/backup/restore-backup.ts'
+export { type VerifiedBackup, type VerifyBackupOptions, verifyBackup } from './extras/backup/verify-backup.ts'
+export { anyOf, MAX_WRAPPERS, wrapperIdsOf } from './extras/key-wrappers/any-of.ts'
+export { MAX_SHARES, type ShareLabel } from './extras/key-wrappers/share-text.ts'
+export { combineShares, describeShare, type SplitOptions, splitUnlockKey } from './extras/key-wrappers/unlock-shares.ts'
+export {
+  type Inspected,
+  type InspectedHeader,
+  type InspectedKind,
+  type InspectParts,
+  inspectLog,
+} from './extras/repair/inspect-log.ts'
+export { type RepairParts, type RepairReport, repairLog } from './extras/repair/repair-log.ts'
+export type { Salvaged } from './extras/repair/repair-write.ts'
+export type { ToolIdentity, ToolKeys } from './extras/repair/tool-parts.ts'
+export {
+  type Finding,
+  MAX_FINDINGS,
+  type Verification,
+  type VerifyParts,
+  verifyLog,
+} from './extras/repair/verify-log.ts'
 export { createSealedLog, openSealedLog, SEGMENT_BYTES, type SealedLogParts } from './files/file-log.ts'
 export {
   type DecodedHeader,
@@ -77,9 +102,6 @@ export {
 } from './format/frame.ts'
 export type { HardState } from './format/hard-state.ts'
 export { type HeadKeeper, type HeadKeeperParts, headKeeper, keepersOf, MAX_KEEPERS } from './former-names.ts'
-export { anyOf, MAX_WRAPPERS, wrapperIdsOf } from './keepers/any-of.ts'
-export { MAX_SHARES, type ShareLabel } from './keepers/share-text.ts'
-export { combineShares, describeShare, type SplitOptions, splitUnlockKey } from './keepers/unlock-shares.ts'
 export { createDek, DEK_BYTES, dekId } from './keys/data-key.ts'
 export { type DerivedKeyWrapper, derivedKeyWrapper } from './keys/derived-wrapper.ts'
 export { clearWrapper, UNLOCK_KEY_BYTES, unlockKeyWrapper } from './keys/key-wrapper.ts'
@@ -121,14 +143,3 @@ export type {
   SealedLog,
   SnapshotSource,
 } from './sealed-log.ts'
-export {
-  type Inspected,
-  type InspectedHeader,
-  type InspectedKind,
-  type InspectParts,
-  inspectLog,
-} from './tools/inspect-log.ts'
-export { type RepairParts, type RepairReport, repairLog } from './tools/repair-log.ts'
-export type { Salvaged } from './tools/repair-write.ts'
-export type { ToolIdentity, ToolKeys } from './tools/tool-parts.ts'
-export { type Finding, MAX_FINDINGS, type Verification, type VerifyParts, verifyLog } from './tools/verify-log.ts'

@@ -8,7 +8,7 @@ process.on('SIGUSR1', () => undefined)
 if (process.features.inspector && !process.execArgv.some((word) => /^--inspect(-brk|-wait)?(=|$)/.test(word)))
   process.getBuiltinModule('node:inspector').close()
 
-const built = new URL('../dist/node/leak-command.js', import.meta.url)
+const built = new URL('../dist/node/extras/leak-scanner/leak-command.js', import.meta.url)
 if (existsSync(fileURLToPath(built))) {
   const { runLeakCommand } = await import(built.href)
   // The reader may close the pipe early. The search then ends, and its exit code still says what was found.

@@ -1,14 +1,14 @@
 export { MAX_JOIN_TOKEN_CHARS } from '@leastwise/base'
 export type { TokenErrorCode, TokenErrorOptions } from './errors.ts'
 export { TOKEN_ERROR_CODES, TokenError } from './errors.ts'
+export { redact } from './extras/leak-scanner/leak-redaction.ts'
+export type { Leak, LeakScanner } from './extras/leak-scanner/leak-scanner.ts'
+export { createLeakScanner, findLeaks } from './extras/leak-scanner/leak-scanner.ts'
+export type { LeakKind } from './extras/leak-scanner/leak-shape.ts'
 export type { Id } from './id.ts'
 export { createId, parseId } from './id.ts'
 export type { JoinToken, JoinTokenParts, ParsedJoinToken } from './join-token.ts'
 export { createJoinToken, formatJoinToken, parseJoinToken } from './join-token.ts'
-export { redact } from './leaks/leak-redaction.ts'
-export type { Leak, LeakScanner } from './leaks/leak-scanner.ts'
-export { createLeakScanner, findLeaks } from './leaks/leak-scanner.ts'
-export type { LeakKind } from './leaks/leak-shape.ts'
 export {
   EXHAUSTED_KEPT_MS,
   MAX_PRUNED_AT_ONCE,

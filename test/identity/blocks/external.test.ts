@@ -10,7 +10,7 @@ import {
   systemVerifier,
 } from '@leastwise/identity/node'
 import { describe, expect, it, vi } from 'vitest'
-import { listSignerId } from '../../../packages/identity/src/node/blocks/list-roots.ts'
+import { listSignerId } from '../../../packages/identity/src/blocks/list-roots.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve, wrong } from './support.ts'
 

@@ -1,15 +1,3 @@
-export { openBlockState } from './block/block-state.ts'
-export type { BlockStore } from './block/call-store.ts'
-export {
-  BLOCK_OPTION_TYPES,
-  type Block,
-  type BlockMethods,
-  type BlockOptions,
-  openBlock,
-  type WithStorage,
-} from './block/open-block.ts'
-export type { BlockState } from './block/state-types.ts'
-export { memoryStore, type Store, type StoredRecord } from './block/store.ts'
 export { LONGEST_TIMER_MS, systemClock } from './clock.ts'
 export { systemDigest, systemRandom } from './crypto.ts'
 export { type DirectoryOwnerKind, resolveDataDirectory } from './directory/adopt-directory.ts'
@@ -37,7 +25,24 @@ export { readableAfterClose } from './read-after-close.ts'
 export { type OpenFile, replaceAtomically, syncDirectory, systemFileSteps } from './replace-atomically.ts'
 export { resetsApart } from './resets-apart.ts'
 export { acquireSocketLock, listenExclusively } from './socket-lock.ts'
-export { type AppStateRecord, FIRST_VERSION, StateHistory, versionFieldOf } from './state/history.ts'
+export { openBlockState } from './storage-engines/blocks/block-state.ts'
+export type { BlockStore } from './storage-engines/blocks/call-store.ts'
+export {
+  BLOCK_OPTION_TYPES,
+  type Block,
+  type BlockMethods,
+  type BlockOptions,
+  openBlock,
+  type WithStorage,
+} from './storage-engines/blocks/open-block.ts'
+export type { BlockState } from './storage-engines/blocks/state-types.ts'
+export { memoryStore, type Store, type StoredRecord } from './storage-engines/blocks/store.ts'
+export {
+  type AppStateRecord,
+  FIRST_VERSION,
+  StateHistory,
+  versionFieldOf,
+} from './storage-engines/own-state/history.ts'
 export {
   checkEntrySize,
   LOG_ENTRIES_BETWEEN_SNAPSHOTS,
@@ -46,21 +51,21 @@ export {
   openLogStore,
   type ResumableStore,
   type StateChange,
-} from './state/log-store.ts'
-export { AppState, MAX_STATE_BYTES } from './state/own-state.ts'
+} from './storage-engines/own-state/log-store.ts'
+export { AppState, MAX_STATE_BYTES } from './storage-engines/own-state/own-state.ts'
 export {
   copyPlainData,
   createListWriter,
   decodePlainData,
   decodePlainDataListItems,
   encodePlainData,
-} from './state/plain-data.ts'
+} from './storage-engines/own-state/plain-data.ts'
 export {
   checkDecidedEvents,
   findOwnMembers,
   parseVersionedDeciders,
   type Versioned,
   type VersionedDeciders,
-} from './state/rules.ts'
-export { decodeState, tryEncodeState } from './state/state-text.ts'
+} from './storage-engines/own-state/rules.ts'
+export { decodeState, tryEncodeState } from './storage-engines/own-state/state-text.ts'
 export { generateUnlockKey } from './unlock-key.ts'

@@ -2,7 +2,7 @@ import type { Certificate } from '../../certificate/certificate.ts'
 import { parseCfsslUrl } from '../../external/cfssl-url.ts'
 import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
 import type { RequestAuthenticator } from '../../external/ports.ts'
-import { systemVerifier } from '../signer.ts'
+import { systemVerifier } from '../keys/signer.ts'
 import { type ClientIdentity, httpsPost } from './https-post.ts'
 
 /** The addresses and credentials of an external CA that speaks the protocol of cfssl. */

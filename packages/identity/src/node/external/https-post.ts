@@ -4,7 +4,7 @@ import { sendHttpRequest, systemClock } from '@leastwise/base/node'
 import { inWords } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
-import { anonymousContextOptions, patientConnect, secureContextOptions } from '../tls-options.ts'
+import { anonymousContextOptions, patientConnect, secureContextOptions } from '../tls/tls-options.ts'
 
 /** The private key and the certificate chain that a TLS client presents. */
 export interface ClientIdentity {

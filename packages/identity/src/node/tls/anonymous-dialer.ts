@@ -1,9 +1,9 @@
 import { connect, createSecureContext } from 'node:tls'
-import { HANDSHAKE_TIMEOUT_MS } from '../hot-tls.ts'
-import type { Dialer } from '../hot-tls-types.ts'
-import { anonymousContextOptions, clientChecks } from '../tls-options.ts'
+import { HANDSHAKE_TIMEOUT_MS } from './hot-tls.ts'
+import type { Dialer } from './hot-tls-types.ts'
 import { secureWithin } from './secure-within.ts'
 import { contextSettingsOf, withSettings } from './stock-settings.ts'
+import { anonymousContextOptions, clientChecks } from './tls-options.ts'
 
 /**
  * Creates the {@link Dialer} of a client that has no certificate yet. It verifies each server against the trust bundle.

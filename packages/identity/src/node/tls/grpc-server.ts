@@ -1,9 +1,9 @@
 import type { ServerHttp2Session } from 'node:http2'
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
 import { checkHasProperty } from '@leastwise/base'
-import type { HotTls } from '../hot-tls-types.ts'
-import { onCertificateRead, sessionOf } from '../private-fields.ts'
 import { drainSession } from './drain-session.ts'
+import type { HotTls } from './hot-tls-types.ts'
+import { onCertificateRead, sessionOf } from './private-fields.ts'
 
 /** The methods of a connection injector of `@grpc/grpc-js` that {@link serveGrpc} needs. */
 export interface GrpcInjector {

@@ -2,9 +2,9 @@ import type { ClientRequest } from 'node:http'
 import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { HotTls } from '../hot-tls-types.ts'
-import type { ManagerServerName } from '../tls-options.ts'
+import type { HotTls } from './hot-tls-types.ts'
 import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
+import type { ManagerServerName } from './tls-options.ts'
 import { whenRetired } from './when-retired.ts'
 
 /** Options of {@link hotAgent}. They are those of an agent of `node:https`, except keys, certificates and roots. */

@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { keepAlive } from '@leastwise/base/node'
-import type { Dialer, HotTls } from '../hot-tls-types.ts'
-import type { AlpnProtocol, ManagerServerName } from '../tls-options.ts'
+import type { Dialer, HotTls } from './hot-tls-types.ts'
 import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
+import type { AlpnProtocol, ManagerServerName } from './tls-options.ts'
 import { whenAdmitted } from './when-admitted.ts'
 import { whenRetired } from './when-retired.ts'
 

@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import type { Dialer, HotTls } from '../hot-tls-types.ts'
-import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from '../private-fields.ts'
-import type { ManagerServerName } from '../tls-options.ts'
 import { onDrainNotice } from './drain-session.ts'
+import type { Dialer, HotTls } from './hot-tls-types.ts'
+import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from './private-fields.ts'
+import type { ManagerServerName } from './tls-options.ts'
 import { whenAdmitted } from './when-admitted.ts'
 
 /** The methods of a channel of `@grpc/grpc-js` that {@link hotGrpcChannel} forwards to its current inner channel. */

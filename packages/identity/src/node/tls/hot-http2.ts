@@ -7,9 +7,9 @@ import {
   type OutgoingHttpHeaders,
 } from 'node:http2'
 import { readableAfterClose, resetsApart } from '@leastwise/base/node'
-import type { HotTls } from '../hot-tls-types.ts'
-import type { ManagerServerName } from '../tls-options.ts'
 import { onDrainNotice } from './drain-session.ts'
+import type { HotTls } from './hot-tls-types.ts'
+import type { ManagerServerName } from './tls-options.ts'
 
 /** Options of {@link hotHttp2}. */
 export interface HotHttp2Options {

@@ -8,8 +8,8 @@ import type { HeldEvictions } from '../../eviction/held-evictions.ts'
 import { type ClusterId, parseClusterId, parseNodeSubject, type Role } from '../../membership/node-identity.ts'
 import { allowRoles, type LeafAuthorizer } from '../../verifying/authorizer.ts'
 import { type PeerIdentity, verifyPeerSync } from '../../verifying/verify.ts'
-import { presentedChain } from '../peer-of.ts'
-import { systemVerifier } from '../signer.ts'
+import { systemVerifier } from '../keys/signer.ts'
+import { presentedChain } from './peer-of.ts'
 import { refusalBy } from './refusal.ts'
 
 /** The checks that a TLS client applies to a manager, in addition to verifying its chain against the trust bundle. */

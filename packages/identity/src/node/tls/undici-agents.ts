@@ -1,8 +1,8 @@
 import { checkClientSettings } from '@leastwise/base'
-import type { Dialer } from '../hot-tls-types.ts'
-import type { ManagerServerName } from '../tls-options.ts'
 import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'
+import type { Dialer } from './hot-tls-types.ts'
 import type { DialSettings } from './stock-settings.ts'
+import type { ManagerServerName } from './tls-options.ts'
 
 /** The part of the module `undici` that this package uses. Pass the whole module. */
 export interface UndiciModule<Dispatcher> {

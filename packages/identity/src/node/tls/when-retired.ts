@@ -1,5 +1,5 @@
 import type { TLSSocket } from 'node:tls'
-import type { Dialer } from '../hot-tls-types.ts'
+import type { Dialer } from './hot-tls-types.ts'
 
 /**
  * Calls `retire` when a client connection must take no more requests, because the identity has changed or the

@@ -1,0 +1,43 @@
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
+import type { KeyWrapper } from '../../../ports.ts'
+
+const CIPHER = 'aes-256-gcm'
+const NONCE_BYTES = 12
+const TAG_BYTES = 16
+export const BOX_KEY_BYTES = 32
+
+/** Encrypts and authenticates data. The result is a random nonce, the ciphertext and the tag. */
+export function sealBox(key: Uint8Array, data: Uint8Array, context: string): Buffer {
+  const nonce = randomBytes(NONCE_BYTES)
+  const cipher = createCipheriv(CIPHER, key, nonce).setAAD(Buffer.from(context))
+  return Buffer.concat([nonce, cipher.update(data), cipher.final(), cipher.getAuthTag()])
+}
+
+/** Decrypts a result of {@link sealBox}. Returns null if it was modified, or if the key or the context is wrong. */
+export function openBox(key: Uint8Array, box: Uint8Array, context: string): Buffer | null {
+  if (box.length < NONCE_BYTES + TAG_BYTES || key.length !== BOX_KEY_BYTES) return null
+  const decipher = createDecipheriv(CIPHER, key, box.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES })
+  decipher.setAAD(Buffer.from(context)).setAuthTag(box.subarray(-TAG_BYTES))
+  try {
+    return Buffer.concat([decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
+  } catch {
+    return null
+  }
+}
+
+/**
+ * Returns the key wrapper that encrypts the state of a block (`openCa`, `openJoinTokens` or `openIdentity`). The
+ * wrapper keeps only a key that is derived from the unlock key. So an attacker who reads the process's memory cannot
+ * decrypt a journal, a manager or another kind of block that has the same unlock key.
+ */
+export function createBlockWrapper(unlockKey: Uint8Array, blockName: string): KeyWrapper {
+  const key = new Uint8Array(hkdfSync('sha256', unlockKey, '', `leastwise block ${blockName} v1`, BOX_KEY_BYTES))
+  return {
+    id: 'unlock-aes-gcm',
+    wrap: (plain) => new Uint8Array(sealBox(key, plain, '')),
+    unwrap: (wrapped) => {
+      const plain = openBox(key, wrapped, '')
+      return plain === null ? null : new Uint8Array(plain)
+    },
+  }
+}

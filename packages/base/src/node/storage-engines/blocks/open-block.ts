@@ -1,0 +1,262 @@
+import { closeSync, constants, openSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { checkOption, checkOptions, OPTION_TYPES } from '../../../argument-checks.ts'
+import type { ErrorClass } from '../../../coded-errors.ts'
+import type { Clock, KeyWrapper } from '../../../ports.ts'
+import { createSerialQueue, type SerialQueue } from '../../../serial-queue.ts'
+import { findCredential } from '../../../typed-text.ts'
+import { decodeUnlockKey } from '../../../unlock-key-text.ts'
+import { systemClock } from '../../clock.ts'
+import { type DirectoryErrorClass, resolveDataDirectory } from '../../directory/adopt-directory.ts'
+import { prepareDataDirectory, translateFileSystemError } from '../../directory/data-directory.ts'
+import { retryUntilDirectoryFree } from '../../directory/wait-for-directory.ts'
+import { hasProcFile, isWindows } from '../../platform.ts'
+import { acquireSocketLock } from '../../socket-lock.ts'
+import { createBlockWrapper } from './aes-box.ts'
+import type { Store } from './store.ts'
+
+/** The options that `openCa`, `openJoinTokens` and `openIdentity` share. */
+export interface BlockOptions {
+  /** The directory for the state. It is created if it is missing. */
+  readonly directory: string
+  /** Encrypts the state from its first write. A locked directory cannot be opened without this key. */
+  readonly unlockKey?: string | Uint8Array
+  /** How long to wait while another process has the directory open. The default is 0. */
+  readonly waitForDirectoryMs?: number
+  /** A clock for tests. The default is the system's clock. */
+  readonly clock?: Clock
+}
+
+type UnlockKey = string | Uint8Array
+
+/** The options of a block, with `directory` or `store`, and with one unlock key or a pair. */
+export type WithStorage<Options extends BlockOptions> = Omit<Options, 'directory' | 'unlockKey'> & {
+  /** With `[next, former]`, either key opens the state. The block locks the state with `next` when it opens. */
+  readonly unlockKey?: UnlockKey | readonly UnlockKey[]
+} & ({ readonly directory: string; readonly store?: never } | { readonly store: Store; readonly directory?: never })
+
+/** The types of {@link BlockOptions}, for `checkOptions`. */
+export const BLOCK_OPTION_TYPES = {
+  directory: 'the path of a directory?',
+  store: 'an object?',
+  unlockKey: 'an unlock key or a pair of keys?',
+  waitForDirectoryMs: 'a whole number?',
+  clock: 'an object?',
+} as const
+
+/** The methods that the results of `openCa`, `openJoinTokens` and `openIdentity` share. */
+export interface BlockMethods extends AsyncDisposable {
+  /** Encrypts the state with this unlock key, which replaces any earlier key. Store the key safely first. */
+  readonly lock: (options: { readonly unlockKey: string | Uint8Array }) => Promise<void>
+  /** Waits for the writes that have begun, and releases the directory. It may be called more than once. */
+  readonly close: () => Promise<void>
+}
+
+/** The constructor of the errors that {@link openBlock} throws. Each package passes its own error class. */
+export type BlockErrorClass = DirectoryErrorClass &
+  ErrorClass<
+    | 'ALREADY_RUNNING'
+    | 'ALREADY_CLOSED'
+    | 'KEY_FILE_LOCKED'
+    | 'KEY_FILE_UNSAFE'
+    | 'KEY_FILE_WRONG_KEY'
+    | 'NOT_LOCKED'
+    | 'STATE_FILE_DAMAGED'
+    | 'STATE_FILE_UNSUPPORTED_VERSION'
+    | 'STORE_FAILED'
+    | 'STORE_ROLLED_BACK'
+    | 'UNLOCK_KEY_MALFORMED'
+    | 'UNLOCK_KEY_UNSUPPORTED_VERSION'
+  >
+
+export type BlockName = 'ca' | 'identity' | 'journal' | 'tokens'
+
+/**
+ * The open directory or store of a block (`openCa`, `openJoinTokens` or `openIdentity`). No other process can open the
+ * directory at the same time.
+ */
+export interface Block {
+  readonly name: BlockName
+  readonly clock: Clock
+  readonly Refusal: BlockErrorClass
+  /** The host's store, or null if the block has a directory. */
+  readonly store: Store | null
+  /** The directory, or `the store`, for messages. */
+  readonly place: string
+  /** Returns the path of the file `NAME.ENDING` in the directory, such as `ca.state`. */
+  readonly pathOf: (ending: string, name?: BlockName) => string
+  /**
+   * Returns the key wrapper for the second key of a pair, or null. A block with a store keeps it until `lock`, because
+   * another process may lock the state with that key.
+   */
+  readonly formerWrapper: () => KeyWrapper | null
+  readonly isOpen: () => boolean
+  /** Returns the key wrapper for the current unlock key, or null if no unlock key is set. */
+  readonly wrapper: () => KeyWrapper | null
+  /**
+   * Throws `KEY_FILE_LOCKED` if the file is locked and no unlock key was given. Throws `NOT_LOCKED` if the file is not
+   * locked and an unlock key was given.
+   */
+  readonly checkLocked: (isFileLocked: boolean) => void
+  /** Throws `ALREADY_CLOSED` after `close` was called. */
+  readonly checkOpen: () => void
+  /** Runs a write after all earlier writes have ended. Errors of the file system are converted to coded errors. */
+  readonly inTurn: SerialQueue
+  /**
+   * Returns the methods `lock` and `close` for the public object.
+   *
+   * @param rewrap - Saves the state with a new key wrapper. `lock` calls it.
+   * @param stop - Stops background work, and may still write. `close` calls it.
+   */
+  readonly methods: (rewrap: (next: KeyWrapper) => Promise<void>, stop?: () => Promise<void>) => BlockMethods
+}
+
+/** Every system accepts a socket path of this length. */
+const MAX_SOCKET_PATH_BYTES = 103
+
+function wrapperFor(unlockKey: string | Uint8Array, name: BlockName, Refusal: BlockErrorClass): KeyWrapper {
+  const text = findCredential('unlock key', unlockKey, (message) => new Refusal('UNLOCK_KEY_MALFORMED', message))
+  const bytes = decodeUnlockKey(text, Refusal)
+  const wrapper = createBlockWrapper(bytes, name)
+  bytes.fill(0)
+  return wrapper
+}
+
+/**
+ * Locks the directory against other processes. Where possible, the directory is used through an open descriptor. Then
+ * the path of the lock is short, and renaming a parent directory does not redirect later writes.
+ */
+async function holdDirectory(directory: string, name: BlockName, Refusal: BlockErrorClass) {
+  const descriptor = hasProcFile('/proc/self/fd')
+    ? openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)
+    : null
+  const path = descriptor === null ? directory : `/proc/self/fd/${descriptor}`
+  const closeDescriptor = (): void => {
+    if (descriptor !== null) closeSync(descriptor)
+  }
+  try {
+    const socket = join(path, `${name}.sock`)
+    if (!isWindows() && Buffer.byteLength(socket) > MAX_SOCKET_PATH_BYTES)
+      throw new Refusal('DATA_DIRECTORY_UNWRITABLE', `${directory} is too long for a socket; choose a shorter path`)
+    const unlock = await acquireSocketLock(socket)
+    if (unlock === null)
+      throw new Refusal('ALREADY_RUNNING', `${directory} is open in this or another process; close it there first`)
+    const release = (): void => {
+      try {
+        unlock()
+      } finally {
+        closeDescriptor()
+      }
+    }
+    return { path, release }
+  } catch (error) {
+    closeDescriptor()
+    throw error
+  }
+}
+
+const CALLS = { ca: 'openCa', identity: 'openIdentity', journal: 'openJournal', tokens: 'openJoinTokens' } as const
+
+/** Creates the directory if it is missing, and locks it. A store needs neither. */
+async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, Refusal: BlockErrorClass) {
+  const { store, waitForDirectoryMs } = options
+  if (store !== undefined) {
+    for (const method of ['read', 'append'] as const)
+      checkOption(CALLS[name], `store.${method}`, store[method], 'a function', OPTION_TYPES)
+    const nothing = (): void => undefined
+    return { directory: 'the store', path: '', release: nothing, removeIfNew: nothing }
+  }
+  const directory = resolve(resolveDataDirectory(options.directory))
+  const removeIfNew = prepareDataDirectory(directory, 'block', Refusal)
+  const held = await retryUntilDirectoryFree(
+    { waitForDirectoryMs },
+    async () => await holdDirectory(directory, name, Refusal),
+  )
+  return { ...held, directory, removeIfNew }
+}
+
+/** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
+export async function openBlock<Opened>(
+  name: BlockName,
+  options: WithStorage<BlockOptions>,
+  Refusal: BlockErrorClass,
+  open: (block: Block) => Promise<Opened>,
+): Promise<Opened> {
+  const { unlockKey, store = null, clock = systemClock } = options
+  if (store === null) checkOption(CALLS[name], 'directory', options.directory, 'the path of a directory', OPTION_TYPES)
+  else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
+  if (unlockKey === undefined && 'unlockKey' in options)
+    process.emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
+  let [wrapper = null, formerWrapper = null] = [unlockKey ?? []].flat().map((key) => wrapperFor(key, name, Refusal))
+  const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
+
+  const queue = createSerialQueue()
+  let isClosing = false
+  let isReleased = false
+  const closed = (): Error => new Refusal('ALREADY_CLOSED', `${directory} was closed; open it again`)
+  const checkOpen = (): void => {
+    if (isClosing) throw closed()
+  }
+  const inTurn: SerialQueue = async (job) =>
+    await queue(async () => {
+      if (isReleased) throw closed()
+      return await job()
+    }).catch((error: unknown) => {
+      throw translateFileSystemError(error, join(directory, name), Refusal)
+    })
+  const release = async (): Promise<void> => {
+    await queue(() => {
+      isReleased = true
+      held.release()
+    })
+  }
+
+  const methods: Block['methods'] = (rewrap, stop) => {
+    let closing: Promise<void> | null = null
+    const close = async (): Promise<void> => {
+      isClosing = true
+      await (closing ??= Promise.resolve(stop?.()).finally(release))
+    }
+    const lock: BlockMethods['lock'] = async (given) => {
+      checkOpen()
+      checkOptions('lock', given, { unlockKey: 'a string or bytes' }, OPTION_TYPES)
+      const next = wrapperFor(given.unlockKey, name, Refusal)
+      await inTurn(async () => {
+        await rewrap(next)
+        wrapper = next
+        formerWrapper = null
+      })
+    }
+    return { lock, close, [Symbol.asyncDispose]: close }
+  }
+  const checkLocked = (isFileLocked: boolean): void => {
+    if (isFileLocked && wrapper === null) throw new Refusal('KEY_FILE_LOCKED', `${directory} is locked; give unlockKey`)
+    // Accepting the file would let an attacker with write access replace a locked state with an own state.
+    if (!isFileLocked && wrapper !== null)
+      throw new Refusal('NOT_LOCKED', `${directory} is not locked; open it without an unlock key, then call lock`)
+  }
+  try {
+    const opened = await open({
+      name,
+      clock,
+      Refusal,
+      store,
+      place: directory,
+      pathOf: (ending, other = name) => join(held.path, `${other}.${ending}`),
+      wrapper: () => wrapper,
+      formerWrapper: () => formerWrapper,
+      isOpen: () => !isClosing,
+      checkLocked,
+      checkOpen,
+      inTurn,
+      methods,
+    })
+    if (store === null) formerWrapper = null
+    return opened
+  } catch (error) {
+    isClosing = true
+    await release()
+    removeIfNew()
+    throw error
+  }
+}

@@ -1,0 +1,107 @@
+import { randomBytes } from 'node:crypto'
+import type { KeyWrapper } from '../../../ports.ts'
+import { BOX_KEY_BYTES, openBox, sealBox } from './aes-box.ts'
+import type { Block } from './open-block.ts'
+
+// Table (state file of a block):
+// - first line | `leastwise-ca` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
+//   separated by spaces
+// - version | `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA.
+//   A file that is replaced has `1` again if it holds none of these
+// - file key | 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
+//   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
+//   `leastwise block ca v1` or `leastwise block tokens v1`
+// - each further line | a JSON list of events in a box under the file key, in base64. The associated data is the first
+//   line, a space, and the number of the record from 0. Record 0 holds the whole state
+// - box | a random nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
+// - line end | LF. An incomplete last line is an interrupted write, and is ignored
+
+const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, tokens: 1 } as const
+const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
+const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
+
+/** The first line of a state file, and the key that it holds. */
+export interface FileHeader {
+  readonly line: string
+  readonly key: Uint8Array
+  readonly version: number
+  /** Whether the file key is locked with the former key of a pair of unlock keys. */
+  readonly hasFormerKey: boolean
+}
+
+/** A state file that was read. */
+export interface DecodedStateFile {
+  readonly header: FileHeader
+  /** The events of each record. */
+  readonly records: readonly (readonly unknown[])[]
+  /** Whether the file ends with a complete record, so that another record can follow. */
+  readonly isComplete: boolean
+}
+
+/** Creates the header of a state file, with a new random file key. */
+export async function createHeader(block: Block, wrapper: KeyWrapper | null, version: number): Promise<FileHeader> {
+  const key = randomBytes(BOX_KEY_BYTES)
+  const stored = Buffer.from((await wrapper?.wrap(key)) ?? key).toString('base64')
+  const line = `leastwise-${block.name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${stored}`
+  return { line, key, version, hasFormerKey: wrapper !== null && wrapper === block.formerWrapper() }
+}
+
+/** Encrypts events as one line of a state file, including the line end. */
+export const encodeRecord = ({ line, key }: FileHeader, number: number, events: readonly unknown[]): string =>
+  `${sealBox(key, Buffer.from(JSON.stringify(events)), `${line} ${number}`).toString('base64')}\n`
+
+function decodeRecord({ line, key }: FileHeader, number: number, text: string): readonly unknown[] | null {
+  const box = Buffer.from(text, 'base64')
+  // Node's decoder ignores all text after the padding. That text could be the next record.
+  const plain = box.toString('base64') === text ? openBox(key, box, `${line} ${number}`) : null
+  return plain === null ? null : (JSON.parse(plain.toString()) as readonly unknown[])
+}
+
+const labelOf = ({ name, store }: Block): string =>
+  store === null ? `${name}.state` : `the state "${name}" in the store`
+
+export const damaged = (block: Block): Error =>
+  new block.Refusal(
+    'STATE_FILE_DAMAGED',
+    `${block.store === null ? 'the file ' : ''}${labelOf(block)} is damaged or was changed; restore it from a backup`,
+  )
+
+/** Reads the first line of a state file, and decrypts its file key. */
+export async function decodeHeader(block: Block, line: string): Promise<FileHeader> {
+  const { Refusal } = block
+  const [, name, versionText, keyFields = ''] = HEADER.exec(line) ?? []
+  if (name !== block.name) throw damaged(block)
+  const version = Number(versionText)
+  if (version > NEWEST_VERSIONS[block.name])
+    throw new Refusal('STATE_FILE_UNSUPPORTED_VERSION', `a later release wrote ${labelOf(block)}; use that release`)
+  const [, lock, storedKey] = KEY_FIELDS.exec(keyFields) ?? []
+  if (storedKey === undefined) throw damaged(block)
+  block.checkLocked(lock === 'locked')
+  const stored = Buffer.from(storedKey, 'base64')
+  const wrapper = block.wrapper()
+  const byCurrent = wrapper === null ? stored : await wrapper.unwrap(stored)
+  const key = byCurrent ?? (await block.formerWrapper()?.unwrap(stored)) ?? null
+  if (key === null)
+    throw new Refusal(
+      'KEY_FILE_WRONG_KEY',
+      `this unlock key does not open ${labelOf(block)}; use the key that was set last`,
+    )
+  return { line, key, version, hasFormerKey: byCurrent === null }
+}
+
+/** Reads and authenticates a state file. */
+export async function decodeStateFile(block: Block, text: string): Promise<DecodedStateFile> {
+  const [first = '', ...lines] = text.split('\n')
+  const header = await decodeHeader(block, first)
+  const tail = lines.pop() ?? ''
+  const records = lines.map((line, number) => {
+    const events = decodeRecord(header, number, line)
+    if (events === null) throw damaged(block)
+    return events
+  })
+  // A record that is complete except for its line end may have been confirmed, so it is kept.
+  const last = decodeRecord(header, records.length, tail) ?? decodeRecord(header, records.length, tail.slice(0, -1))
+  if (last !== null) records.push(last)
+  if (records.length === 0) throw damaged(block)
+  return { header, records, isComplete: tail === '' }
+}

@@ -1,0 +1,45 @@
+import type { Block } from '@leastwise/base/node'
+import { EVICTION_LIST_LIFETIME_MS } from '../../eviction/eviction-publisher.ts'
+import { viewOf } from '../../eviction/eviction-view.ts'
+import type { GateEvictions } from '../../node/tls/peer-gate.ts'
+import { authorityOf } from './ca-events.ts'
+import type { CaLog } from './ca-log.ts'
+import type { Ca } from './ca-types.ts'
+
+/** The live state of a CA, for an identity in the same process. */
+export interface CaLink {
+  readonly evictions: GateEvictions
+  /** Whether this call of `openCa` has created the CA. */
+  readonly isNew: boolean
+}
+
+const links = new WeakMap<Ca, CaLink>()
+
+export function linkOf(ca: Ca): CaLink {
+  const link = links.get(ca)
+  if (link === undefined) throw new TypeError('openIdentity: ca must be a result of openCa')
+  return link
+}
+
+export function linkCa(ca: Ca, block: Block, log: CaLog, isNew: boolean): void {
+  // A CA that cannot read its store may miss an eviction, like a machine without a new list.
+  const validUntil = (): number => log.currentUntil() + EVICTION_LIST_LIFETIME_MS
+  const version = (): string => `${log.state().listNumber} ${block.clock.now() > validUntil()}`
+  const evictions: GateEvictions = {
+    clusterId: authorityOf(log.state()).clusterId,
+    get view() {
+      // After `close`, another process may evict nodes. So this state can no longer vouch for a peer.
+      block.checkOpen()
+      return { ...viewOf(log.state().book), validUntil: validUntil() }
+    },
+    follow: ({ recheck }) => {
+      let seen = version()
+      return log.listen(() => {
+        const before = seen
+        seen = version()
+        if (seen !== before) recheck()
+      })[Symbol.dispose]
+    },
+  }
+  links.set(ca, { evictions, isNew })
+}

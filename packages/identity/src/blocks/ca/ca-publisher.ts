@@ -1,0 +1,120 @@
+import { errorCodeOf } from '@leastwise/base'
+import { parseCertificate } from '../../certificate/certificate.ts'
+import { createCrl } from '../../crl/crl.ts'
+import { IdentityError } from '../../errors.ts'
+import { evictionsIn } from '../../eviction/eviction-book.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '../../eviction/eviction-publisher.ts'
+import { type ListSigner, signEvictionList } from '../../eviction/signed-list.ts'
+import { createCsr } from '../../issuing/csr.ts'
+import { createNodeKey, exportPrivateKey, openSigner } from '../../node/keys/signer.ts'
+import { SKEW_TOLERANCE_MS } from '../../renewal/skew.ts'
+import { trustBundleOf } from '../../rotation/bundles.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import { encodeListRoots, listSignerId } from '../list-roots.ts'
+import { authorityOf, type CaState, type ListKey } from './ca-events.ts'
+import type { Issuers } from './ca-issuers.ts'
+import type { CaLog } from './ca-log.ts'
+import { targetOf } from './ca-rotation.ts'
+
+/** An unchanged list is reused for this long, so that many machines can ask for it often. */
+const REUSE_MS = 60_000
+
+/** Signs the state of a CA: as a list for `identity.updateEvictions`, and as a CRL for other software. */
+export interface CaPublisher {
+  readonly list: () => Promise<string>
+  readonly crl: (lifetimeMs: number) => Promise<string>
+}
+
+const asListSigner = ({ privateKey, chain }: ListKey): ListSigner => ({
+  signer: openSigner(Buffer.from(privateKey, 'base64')),
+  chain: parseCertificateChain(chain),
+})
+
+export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
+  const { clusterId } = authorityOf(log.state())
+
+  /** Each machine trusts the current root until the end of a rotation, so that root signs. */
+  const signerOf = async (state: CaState, now: number): Promise<ListSigner> => {
+    const { certificate: root } = authorityOf(state).roots[0]
+    const issuer = await issuers.of(state, root)
+    if (issuer.local !== null) return { signer: issuer.local.signer, chain: [] }
+    // The key is stored, so that evictions still reach the machines while the external CA is down.
+    const stored = state.listKey?.root === root ? state.listKey : null
+    const { notBefore, notAfter } = parseCertificateChain(stored?.chain ?? root)[0] ?? parseCertificate(root)
+    if (stored !== null && notBefore <= now && now < (notBefore + notAfter) / 2) return asListSigner(stored)
+    try {
+      const key = createNodeKey()
+      const grant = {
+        nodeId: listSignerId(clusterId),
+        role: 'manager',
+        clusterId,
+        lifetimeMs: issuers.lifetimeMs,
+      } as const
+      const { chain } = await issuer.issue(await createCsr(key), grant, now)
+      const listKey = { root, chain, privateKey: Buffer.from(exportPrivateKey(key)).toString('base64') }
+      await log.commit(() => [{ type: 'list-key-stored', ...listKey }])
+      return asListSigner(listKey)
+    } catch (error) {
+      if (stored === null || now > notAfter) throw error
+      return asListSigner(stored)
+    }
+  }
+
+  const signList = async (state: CaState, now: number): Promise<string> => {
+    const target = targetOf(state)
+    const hasRotated = target !== null || state.formerRoots.length > 0
+    const roots = hasRotated ? trustBundleOf(authorityOf(state)) + (target?.crossSigned ?? '') : ''
+    // The entry of an evicted node covers its certificates.
+    const entries = [...evictionsIn(state.book)].filter(
+      ({ kind, reason }) => kind === 'node' || reason !== 'privilege-withdrawn',
+    )
+    const issuedAt = Math.floor(now / 1000) * 1000
+    const head = {
+      clusterId,
+      sequence: state.listNumber,
+      base: 0,
+      issuedAt,
+      validUntil: issuedAt + EVICTION_LIST_LIFETIME_MS,
+    }
+    const list = { ...head, evictions: [...entries, ...encodeListRoots(roots)] }
+    return Buffer.from(await signEvictionList(list, await signerOf(state, now))).toString('base64')
+  }
+
+  let last: { readonly number: number; readonly at: number; readonly list: Promise<string> } | null = null
+  let crlNumber = 0
+  return {
+    list: async () => {
+      const state = await log.sync()
+      const { now } = log.times()
+      if (last?.number !== state.listNumber || Math.abs(now - last.at) >= REUSE_MS)
+        last = { number: state.listNumber, at: now, list: signList(state, now) }
+      return await last.list.catch((error: unknown) => {
+        last = null
+        throw error
+      })
+    },
+    crl: async (lifetimeMs) => {
+      let number = 0
+      const state = await log
+        .commit((newest) => {
+          number = crlNumber = Math.max(crlNumber, newest.crlNumber) + 1
+          return [{ type: 'counters-raised', crlNumber }]
+        })
+        // A server refuses every client when its CRL has expired. The next start raises the number to its time.
+        .catch((error: unknown) => {
+          if (errorCodeOf(error) !== 'DISK_FULL') throw error
+          return log.state()
+        })
+      const { now } = log.times()
+      // A server whose clock is behind would refuse every client while the CRL is not yet valid.
+      const terms = { number, thisUpdate: now - SKEW_TOLERANCE_MS, nextUpdate: now + lifetimeMs }
+      const crls = state.roots.map(async ({ certificate }) => {
+        const { local } = await issuers.of(state, certificate)
+        return local === null ? '' : (await createCrl(local, evictionsIn(state.book), terms)).pem
+      })
+      const pem = (await Promise.all(crls)).join('')
+      if (pem !== '') return pem
+      throw new IdentityError('CRL_ISSUER_UNFIT', 'an external CA has the key of the root; get the CRL from that CA')
+    },
+  }
+}

@@ -1,0 +1,106 @@
+import { checkObject, checkWholeNumber, formatHex } from '@leastwise/base'
+import { systemDigest } from '@leastwise/base/node'
+import { checkNodeId, checkRole } from '../../argument-checks.ts'
+import { IdentityError } from '../../errors.ts'
+import { type Csr, verifyCsr } from '../../issuing/csr.ts'
+import type { NodeId } from '../../membership/node-identity.ts'
+import { systemVerifier } from '../../node/keys/signer.ts'
+import { listSignerId } from '../list-roots.ts'
+import { confirmsRoot } from '../root-confirmation.ts'
+import { authorityOf, type CaEvent, type CaState, type CertificateIssued } from './ca-events.ts'
+import { type Issuers, MIN_CA_LIFETIME_MS } from './ca-issuers.ts'
+import type { CaLog } from './ca-log.ts'
+import { planCertificate, type WantedCertificate } from './ca-nodes.ts'
+import { decideConfirmation, targetOf } from './ca-rotation.ts'
+import type { Ca, CaGrant, CaOptions } from './ca-types.ts'
+import { readRequest } from './read-request.ts'
+
+export function checkLifetime(lifetimeMs: number): void {
+  checkWholeNumber('lifetimeMs', lifetimeMs)
+  if (lifetimeMs < MIN_CA_LIFETIME_MS)
+    throw new IdentityError('LIFETIME_TOO_SHORT', 'lifetimeMs is under 10 seconds; give the lifetime in milliseconds')
+}
+
+/** The fields of a grant, and the other fields of the results of `tokens.redeem` and `identity.peerOf`. */
+const GRANT_FIELDS: ReadonlySet<string> = new Set([
+  'nodeId',
+  'role',
+  'lifetimeMs',
+  'tokenId',
+  'clusterId',
+  'serial',
+  'notBefore',
+  'notAfter',
+  'fingerprint',
+])
+
+function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
+  checkObject('grant', grant)
+  checkNodeId('grant.nodeId', grant.nodeId)
+  checkRole('grant.role', grant.role)
+  const other = Object.keys(grant).find((name) => !GRANT_FIELDS.has(name))
+  if (other !== undefined)
+    throw new TypeError(`ca.sign: a grant has no field ${JSON.stringify(other)}; it has nodeId, role, lifetimeMs`)
+  if ('clusterId' in grant && grant.clusterId !== clusterId)
+    throw new IdentityError('PEER_WRONG_CLUSTER', 'the grant is for a node of another CA; let that CA sign')
+  if (grant.nodeId === signerId)
+    throw new IdentityError('NODE_EXISTS', 'the CA signs its lists with this id; choose another one')
+}
+
+const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate ?? ''
+
+/** Returns `ca.sign`. */
+export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions, 'rsa'>): Ca['sign'] {
+  const { clusterId } = authorityOf(log.state())
+  const signerId = listSignerId(clusterId)
+
+  /** Signs a certificate, unless the last one answers the request. Nothing is stored yet. */
+  const draft = async (
+    state: CaState,
+    csr: Csr,
+    wanted: WantedCertificate,
+    lifetimeMs: number,
+  ): Promise<CertificateIssued | null> => {
+    const times = log.times()
+    const { role, repeated } = planCertificate(state, wanted, times)
+    if (repeated !== null) return null
+    const { nodeId, request } = wanted
+    const issuer = await issuers.of(state, issuingRootOf(state))
+    const { leaf, chain } = await issuer.issue(csr, { nodeId, role, clusterId, lifetimeMs }, times.now)
+    const facts = { nodeId, role, serial: leaf.serial, notAfter: leaf.notAfter, at: times.now }
+    return { type: 'certificate-issued', ...facts, request, chain: chain + (targetOf(state)?.crossSigned ?? '') }
+  }
+
+  return async (given, grant) => {
+    checkGrant(grant, clusterId, signerId)
+    const { role, lifetimeMs = issuers.lifetimeMs } = grant
+    checkLifetime(lifetimeMs)
+    const csr = await readRequest(given, options)
+    await verifyCsr(csr, systemVerifier)
+    const nodeId = grant.nodeId as NodeId
+    const wanted = { nodeId, role, request: `${formatHex(systemDigest.sha256(csr.publicKey), 0, 16)} ${lifetimeMs}` }
+    // Another manager may have changed the role, so a refusal needs the newest state.
+    let before = log.state()
+    try {
+      planCertificate(before, wanted, log.times())
+    } catch {
+      before = await log.sync()
+    }
+    for (;;) {
+      const [root, issued] = [issuingRootOf(before), await draft(before, csr, wanted, lifetimeMs)]
+      const answer: { chain: string | null } = { chain: null }
+      // An eviction, a change of role or a rotation may have happened during the signing. The certificate then never
+      // leaves this function.
+      before = await log.commit((state, times): readonly CaEvent[] => {
+        const plan = planCertificate(state, wanted, times)
+        const fresh =
+          plan.repeated === null && issued?.role === plan.role && issuingRootOf(state) === root ? [issued] : []
+        answer.chain = plan.repeated ?? fresh[0]?.chain ?? null
+        const target = targetOf(state)
+        const isConfirmed = answer.chain !== null && target !== null && confirmsRoot(csr, target.rootId)
+        return isConfirmed ? [...fresh, ...decideConfirmation(state, nodeId, times.now)] : fresh
+      })
+      if (answer.chain !== null) return answer.chain
+    }
+  }
+}

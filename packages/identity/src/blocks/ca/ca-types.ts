@@ -1,0 +1,94 @@
+import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
+import type { Csr } from '../../issuing/csr.ts'
+import type { Role } from '../../membership/node-identity.ts'
+import type { X509Input } from '../given-files.ts'
+import type { CaRootOptions } from './ca-root.ts'
+
+/** Options of {@link openCa}. */
+export interface CaOptions extends BlockOptions, CaRootOptions {
+  /** The lifetime of the certificates, from 10 seconds up. The default is 90 days. */
+  readonly lifetimeMs?: number
+  /** If true, `sign` also accepts requests with an RSA key of 2,048 to 8,192 bits. The default is false. */
+  readonly rsa?: boolean
+}
+
+/**
+ * The identity and the lifetime that `ca.sign` puts into a certificate. You can pass the result of `tokens.redeem` or
+ * of `identity.peerOf`.
+ */
+export interface CaGrant {
+  readonly nodeId: string
+  readonly role: Role
+  /** The lifetime of this certificate. The default is the CA's `lifetimeMs`. */
+  readonly lifetimeMs?: number
+}
+
+/** A node that has a certificate of the CA. */
+export interface CaNode {
+  readonly nodeId: string
+  /** The role of the node's next certificate. */
+  readonly role: Role
+  /** The latest expiry of the node's certificates, in epoch milliseconds. */
+  readonly expiresAt: number
+  /** Whether the role has changed since the node's last certificate. */
+  readonly awaitsRole: boolean
+  /** Whether a root rotation waits for this node. */
+  readonly delaysRotation: boolean
+}
+
+/** A certificate authority. Each change is durable when its promise resolves. */
+export interface Ca extends BlockMethods {
+  /** The root certificate in PEM. It is public. It changes at the end of a root rotation. */
+  readonly trustBundle: string
+  /** The new root in PEM during a root rotation, and otherwise null. */
+  readonly nextRoot: string | null
+  /** A random id that each certificate of this CA contains. */
+  readonly clusterId: string
+  /**
+   * Issues a certificate, and returns it in PEM. Only the public key is taken from the request. The certificate never
+   * expires later than the root. A repeated request for the same key gets the same certificate, until half of its
+   * lifetime is over. After `setRole`, that role replaces the role of the grant.
+   *
+   * @throws IdentityError `CSR_MALFORMED`, `CSR_SIGNATURE_INVALID`, `NODE_EVICTED`, `RENEWALS_TOO_MANY`,
+   *   `NODE_EXISTS` if the node has another role, `PEER_WRONG_CLUSTER` for a peer of another CA, or
+   *   `TRUST_BUNDLE_ROOT_INVALID` if the root is not valid yet.
+   * @throws TypeError for a field that a grant does not have.
+   */
+  readonly sign: (csr: X509Input | Csr, grant: CaGrant) => Promise<string>
+  /**
+   * Evicts a node. The CA never signs for its id again. An id that the CA does not know is evicted too.
+   *
+   * @returns `revoked`, the number of the node's certificates that this call has added to the CRL.
+   */
+  readonly evict: (nodeId: string) => Promise<{ readonly revoked: number }>
+  /**
+   * Promotes or demotes a node. The node renews when it gets the next list. Until then it counts as a worker.
+   *
+   * @throws IdentityError `NODE_UNKNOWN`, `NODE_EVICTED`.
+   */
+  readonly setRole: (nodeId: string, role: Role) => Promise<void>
+  /** Returns the nodes that are not evicted, the oldest first. */
+  readonly nodes: () => Promise<readonly CaNode[]>
+  /**
+   * Starts to replace the root, by default with a new one. The rotation ends when each node uses a certificate of the
+   * new root, has expired, or is evicted. During a rotation, another call changes nothing.
+   *
+   * @throws IdentityError `ROTATION_PHASE` if a rotation to another root is under way, `ROTATION_TARGET_UNFIT`, and the
+   *   `AUTHORITY_` codes of {@link openCa}.
+   */
+  readonly rotateRoot: (options?: Pick<CaRootOptions, 'key' | 'root'>) => Promise<void>
+  /**
+   * Ends a root rotation without the confirmation of each node. Use it after you have installed `nextRoot` in software
+   * that does not use `openIdentity`.
+   *
+   * @throws IdentityError `ROTATION_INCOMPLETE` if the CA has not signed a new certificate for each node.
+   */
+  readonly finishRotation: () => Promise<void>
+  /**
+   * Returns the signed list of evictions, role changes and roots in base64, for `identity.updateEvictions`. It is valid
+   * for a day.
+   */
+  readonly evictions: () => Promise<string>
+  /** Returns a certificate revocation list in PEM. It is valid for `lifetimeMs`, by default for a day. */
+  readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<string>
+}

@@ -1,0 +1,168 @@
+import { type Block, openBlockState, systemDigest } from '@leastwise/base/node'
+import { IdentityError } from '../../errors.ts'
+import type { EvictionView } from '../../eviction/eviction-view.ts'
+import { decodeEvictionView, encodeEvictionView } from '../../eviction/view-codec.ts'
+import { parseCsr } from '../../issuing/csr.ts'
+import type { ClusterId } from '../../membership/node-identity.ts'
+import { type EvictionFile, openEvictionFile } from '../../node/disk/eviction-file.ts'
+import { clearWrapper, openKeyFile } from '../../node/keys/key-file.ts'
+import type { PendingKey } from '../../node/keys/next-key.ts'
+import type { TlsIdentity } from '../../node/tls/tls-options.ts'
+import type { KeyWrapper } from '../../ports.ts'
+import { type Credentials, credentialsOf } from '../credentials.ts'
+
+/** The stored state of an identity. */
+export interface IdentityRecord {
+  /** Null before the first certificate. */
+  readonly credentials: Credentials | null
+  /** The key of a join or a renewal that was not completed. */
+  readonly pendingKey: PendingKey | null
+  /** The credentials before the last renewal. They ask for a certificate if the current one is not valid yet. */
+  readonly previous: Credentials | null
+  /** The roots that rotations have replaced, in PEM. A program may still pass a token or a bundle with one of them. */
+  readonly formerRoots: readonly string[]
+}
+
+/** The storage of an identity: two files in a directory, or records in a store. */
+export interface IdentityFile {
+  readonly record: () => IdentityRecord
+  /** Stores the changed fields. `change` is called after all earlier writes. */
+  readonly update: (change: (record: IdentityRecord) => Partial<IdentityRecord>) => Promise<void>
+  readonly openEvictions: (clusterId: ClusterId) => Promise<EvictionFile>
+  /** Saves the record with a new key wrapper. Call it only inside `block.inTurn`. */
+  readonly rewrap: (next: KeyWrapper) => Promise<void>
+}
+
+/** A key in base64, with its chain and bundle, or with its request in PEM. */
+type StoredCredentials = Record<keyof TlsIdentity, string>
+interface StoredRecord {
+  readonly credentials: StoredCredentials | null
+  readonly pendingKey: { readonly privateKey: string; readonly csr: string } | null
+  readonly previous: StoredCredentials | null
+  readonly formerRoots: readonly string[]
+}
+
+const EMPTY = { credentials: null, pendingKey: null, previous: null, formerRoots: [] } as const
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
+
+function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): PendingKey {
+  const { publicKey, pem } = parseCsr(request)
+  return { privateKey, publicKey, csr: Buffer.from(pem) }
+}
+
+function encode({ credentials, pendingKey, previous, formerRoots }: IdentityRecord): StoredRecord {
+  const text = (given: Credentials | null): StoredCredentials | null =>
+    given && {
+      privateKey: base64(given.privateKey),
+      certificateChain: given.certificateChain,
+      trustBundle: given.trustBundle,
+    }
+  const pending = pendingKey && {
+    privateKey: base64(pendingKey.privateKey),
+    csr: Buffer.from(pendingKey.csr).toString(),
+  }
+  return { credentials: text(credentials), pendingKey: pending, previous: text(previous), formerRoots }
+}
+
+function decode({ credentials, pendingKey, previous, formerRoots }: StoredRecord): IdentityRecord {
+  const parse = (given: StoredCredentials | null): Credentials | null =>
+    given && credentialsOf({ ...given, privateKey: Buffer.from(given.privateKey, 'base64') })
+  const pending = pendingKey && pendingKeyOf(Buffer.from(pendingKey.privateKey, 'base64'), pendingKey.csr)
+  return { credentials: parse(credentials), pendingKey: pending, previous: parse(previous), formerRoots }
+}
+
+/**
+ * The key file holds the credentials. Before the first certificate, it holds the key and the companion `request`.
+ * The companion `more` has the other fields as JSON, encrypted by the key wrapper.
+ */
+async function openInDirectory(block: Block): Promise<IdentityFile> {
+  // The directory was checked when it was prepared. It may be a volume that its group can write.
+  const file = await openKeyFile(block.pathOf('key'), { allowGroupWrite: true })
+  const facts = await file.inspect()
+  if (facts !== null) block.checkLocked(facts.locked)
+  const load = async (wrapper: KeyWrapper): Promise<IdentityRecord> => {
+    const stored = await file.load(wrapper)
+    if (stored === null) return EMPTY
+    const { privateKey, certificateChain, companion } = stored
+    if (certificateChain === null)
+      return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
+    // Release 0.4 changes the lock without this companion, which is then lost.
+    const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
+    const rest =
+      more === null || more[0] !== 0x7b ? EMPTY : decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord)
+    return { ...rest, credentials: credentialsOf({ ...stored, certificateChain }) }
+  }
+  const save = async (record: IdentityRecord, wrapper: KeyWrapper): Promise<void> => {
+    const { credentials, pendingKey } = record
+    if (credentials !== null) {
+      const more = await wrapper.wrap(Buffer.from(JSON.stringify(encode({ ...record, credentials: null }))))
+      await file.save({ ...credentials, companion: { more } }, wrapper)
+    } else if (pendingKey !== null) {
+      const companion = { request: parseCsr(Buffer.from(pendingKey.csr).toString()).der }
+      await file.save(
+        { privateKey: pendingKey.privateKey, certificateChain: null, trustBundle: '', companion },
+        wrapper,
+      )
+    }
+  }
+  const wrapper = (): KeyWrapper => block.wrapper() ?? clearWrapper
+  let record = await load(wrapper()).catch(async (error: unknown) => {
+    const former = block.formerWrapper()
+    if (former === null || !(error instanceof IdentityError) || error.code !== 'KEY_FILE_WRONG_KEY') throw error
+    const loaded = await load(former)
+    await save(loaded, wrapper())
+    return loaded
+  })
+  return {
+    record: () => record,
+    update: async (change) =>
+      await block.inTurn(async () => {
+        const next = { ...record, ...change(record) }
+        await save(next, wrapper())
+        record = next
+      }),
+    openEvictions: async (clusterId) => await openEvictionFile(block.pathOf('evictions'), { clusterId }),
+    rewrap: async (next) => await save(record, next),
+  }
+}
+
+/** The state in a store. Each event replaces some of these fields. */
+type StoredState = StoredRecord & { readonly evictions?: string }
+
+/** A list that changes nothing is stored only this often, because a store may keep every record. */
+const STORE_UNCHANGED_LIST_MS = 3_600_000
+
+async function openInStore(block: Block): Promise<IdentityFile> {
+  const stored = await openBlockState<StoredState, Partial<StoredState>>(block, {
+    initial: EMPTY,
+    evolve: (state, change) => ({ ...state, ...change }),
+    snapshot: (state) => [state],
+    create: () => [],
+  })
+  return {
+    record: () => decode(stored.state()),
+    update: async (change) => {
+      await stored.commit((state) => {
+        const record = decode(state)
+        return [encode({ ...record, ...change(record) })]
+      })
+    },
+    openEvictions: async (clusterId) => {
+      const { evictions } = stored.state()
+      let saved: EvictionView | null =
+        evictions === undefined ? null : decodeEvictionView(Buffer.from(evictions, 'base64'), clusterId, systemDigest)
+      return await Promise.resolve({
+        load: async () => await Promise.resolve(saved),
+        save: async (view) => {
+          if (view.sequence === saved?.sequence && view.validUntil - saved.validUntil < STORE_UNCHANGED_LIST_MS) return
+          await stored.commit(() => [{ evictions: base64(encodeEvictionView(view, clusterId, systemDigest)) }])
+          saved = view
+        },
+      })
+    },
+    rewrap: stored.rewrap,
+  }
+}
+
+export const openIdentityFile = async (block: Block): Promise<IdentityFile> =>
+  await (block.store === null ? openInDirectory : openInStore)(block)

@@ -1,0 +1,121 @@
+import type { Agent } from 'node:https'
+import type { TLSSocket } from 'node:tls'
+import type { Block } from '@leastwise/base/node'
+import { atTime } from '../../duration.ts'
+import { IdentityError } from '../../errors.ts'
+import { roleName } from '../../membership/node-identity.ts'
+import { hotAgent } from '../../node/tls/hot-agent.ts'
+import { hotTls } from '../../node/tls/hot-tls.ts'
+import type { Dialer } from '../../node/tls/hot-tls-types.ts'
+import { createGate, type GateEvictions } from '../../node/tls/peer-gate.ts'
+import { certificateOf } from '../../node/tls/peer-of.ts'
+import { allowRoles } from '../../verifying/authorizer.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
+import type { Credentials } from '../credentials.ts'
+import { createHandshakeRoots, verifyHiddenChain } from '../hidden-chain.ts'
+import { followingServerOptions } from './following-server-options.ts'
+import { createIdentityClients, type IdentityClients } from './identity-clients.ts'
+import { serveGrpcWith, socketOf } from './identity-servers.ts'
+import type { Identity } from './identity-types.ts'
+import { checksFor, type WantedServer } from './wanted-server.ts'
+
+/** The TLS options and peer checks of an {@link Identity}, for its servers and clients. */
+export interface IdentityTls extends Pick<Identity, 'clientOptions' | 'peerOf' | 'serverOptions'>, Disposable {
+  /** New connections use these credentials from now on. Peers that lead to none of their roots are cut. */
+  readonly update: (next: Credentials) => void
+  /** Whether a connection with earlier credentials is open. */
+  readonly hasFormerConnections: () => boolean
+  readonly dialer: Dialer
+  readonly grpcAndFetch: IdentityClients & Pick<Identity, 'serveGrpc'>
+}
+
+export function createIdentityTls(first: Credentials, evictions: GateEvictions, block: Block): IdentityTls {
+  let current = first
+  let { roots } = parseTrustBundle(first.trustBundle)
+  const handshakeRoots = createHandshakeRoots(() => roots)
+  const now = (): number => block.clock.now()
+  const checkListIsCurrent = (): void => {
+    if (now() > evictions.view.validUntil)
+      throw new IdentityError(
+        'EVICTIONS_STALE',
+        'this machine has no current list of evicted nodes; pass the result of ca.evictions() to updateEvictions',
+      )
+  }
+  const knownIssuers = (): typeof roots => parseCertificateChain(current.certificateChain).slice(1)
+  const rules = { roots: () => roots, knownIssuers, evictions, now, whenStale: 'pass' } as const
+  const gate = createGate({
+    ...rules,
+    authorize: checkListIsCurrent,
+    demotes: true,
+    verifyUnknown: (socket) =>
+      handshakeRoots.of(socket) === roots ? verifyHiddenChain(socket, evictions.clusterId, now()) : null,
+  })
+  // A manager's server stays reachable without a current list, because the next list comes from there. It is refused
+  // after its demotion.
+  const managerGate = createGate(rules)
+  const hot = hotTls(first, {
+    drains: true,
+    admit: (socket, side) => {
+      block.checkOpen()
+      // A server checks its clients for each request, so that it can answer a refused client.
+      if (side === 'server') return
+      // TLS uses the system's clock. The server would cut the connection without a reason.
+      if (Date.now() > current.notAfter)
+        throw new IdentityError(
+          'IDENTITY_EXPIRED',
+          `the certificate ended at ${atTime(current.notAfter)}; check the clock, or open the identity with a new join token`,
+        )
+      if (certificateOf(socket)?.subject.OU === roleName('manager')) managerGate.admit(socket)
+      else gate.admit(socket)
+    },
+  })
+  const servers = followingServerOptions(hot, handshakeRoots.watch)
+  const agents = new Map<string, Agent>()
+  const admitted = new WeakSet<TLSSocket>()
+
+  return {
+    update: (next) => {
+      const before = current.trustBundle
+      hot.update(next)
+      current = next
+      if (next.trustBundle === before) return
+      roots = parseTrustBundle(next.trustBundle).roots
+      for (const each of [gate, managerGate]) each.recheck()
+    },
+    hasFormerConnections: () => hot.connections().former > 0,
+    dialer: hot,
+    grpcAndFetch: {
+      ...createIdentityClients(hot, block.checkOpen),
+      serveGrpc: serveGrpcWith(hot, servers.create, block.checkOpen),
+    },
+    serverOptions: () => {
+      block.checkOpen()
+      return servers.create()
+    },
+    clientOptions: (server: WantedServer = { role: 'manager' }) => {
+      block.checkOpen()
+      const options = checksFor('identity.clientOptions', server)
+      // Each wanted server has its own pool, because a connection is checked only when it is opened.
+      const key = `${server.role} ${server.nodeId}`
+      const agent = agents.get(key) ?? hotAgent(hot, options).agent
+      agents.set(key, agent)
+      return { agent }
+    },
+    peerOf: (request, role) => {
+      block.checkOpen()
+      const socket = socketOf(request)
+      const peer = gate.peerOf(socket)
+      if (role !== undefined) allowRoles(role)(peer)
+      if (!admitted.has(socket)) gate.admit(socket)
+      admitted.add(socket)
+      return peer
+    },
+    [Symbol.dispose]: () => {
+      servers[Symbol.dispose]()
+      gate[Symbol.dispose]()
+      managerGate[Symbol.dispose]()
+      hot.cut(new IdentityError('ALREADY_CLOSED', 'the identity was closed; open it again'))
+    },
+  }
+}

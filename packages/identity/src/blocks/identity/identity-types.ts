@@ -1,0 +1,117 @@
+import type { Agent } from 'node:https'
+import type { Socket } from 'node:net'
+import type { Server, TlsOptions } from 'node:tls'
+import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
+import type { Role } from '../../membership/node-identity.ts'
+import type { GrpcCall, GrpcServer, GrpcServerModule } from '../../node/tls/grpc-server.ts'
+import type { PeerIdentity } from '../../verifying/verify.ts'
+import type { Ca } from '../ca/ca-types.ts'
+import type { X509Input } from '../given-files.ts'
+import type { IdentityClients } from './identity-clients.ts'
+
+/**
+ * Options for `request` of `node:https`, which your `join` and `renew` functions receive. Use them to call your server.
+ */
+export interface IdentityRequestOptions {
+  /**
+   * An HTTPS agent that accepts only a server with a manager's certificate from the CA. For a renewal, it also presents
+   * the machine's current certificate.
+   */
+  readonly agent: Agent
+  /** Aborts after a minute, and when the identity is closed. */
+  readonly signal: AbortSignal
+}
+
+/** Sends a certificate request in PEM to your server, and returns the result of `ca.sign`. */
+export type RequestCertificate = (csr: string, options: IdentityRequestOptions) => Promise<X509Input>
+
+/** A {@link RequestCertificate} that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
+type RequestWithClients = (csr: string, options: IdentityRequestOptions & IdentityClients) => Promise<X509Input>
+
+interface SharedIdentityOptions extends BlockOptions {
+  /** Called after each renewal, when the new certificate is stored and in use. */
+  readonly onRenewed?: (certificate: string) => void
+  /** Called when a renewal has failed. It is tried again. By default, the process emits a warning. */
+  readonly onRenewalFailed?: (error: Error) => void
+}
+
+/** Options of {@link openIdentity} for a machine that joins. */
+export interface JoiningIdentityOptions extends SharedIdentityOptions {
+  /** The join token. The trust bundle must match its digest. It is needed only to join, also after an expiry. */
+  readonly token?: string | Uint8Array | undefined
+  /**
+   * The CA's root in PEM, the `https:` URL of it, or a function that fetches it. A URL and a function need `token`.
+   * They are used only until the machine has joined.
+   */
+  readonly trustBundle?:
+    | string
+    | Uint8Array
+    | URL
+    | ((options: { readonly signal: AbortSignal }) => Promise<string | Uint8Array>)
+  /** Requests the first certificate from your server. It is called only after the trust bundle was verified. */
+  readonly join?: RequestWithClients
+  /** Requests a new certificate from your server at each renewal. */
+  readonly renew: RequestWithClients
+}
+
+/** Options of {@link openIdentity} for the process that has the CA open. */
+export interface CaIdentityOptions extends SharedIdentityOptions {
+  /** A result of `openCa`. It signs the certificates, with the role `manager`. Its evictions apply at once. */
+  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'nodes' | 'rotateRoot' | 'setRole'>
+}
+
+/** Options of {@link openIdentity}. */
+export type IdentityOptions = JoiningIdentityOptions | CaIdentityOptions
+
+/** The identity of a machine: a private key that stays in its directory, and a certificate that is renewed in time. */
+export interface Identity extends BlockMethods, IdentityClients {
+  readonly nodeId: string
+  readonly clusterId: string
+  readonly role: Role
+  /** The current certificate in PEM. */
+  readonly certificate: string
+  /** The expiry of the current certificate, in epoch milliseconds. */
+  readonly expiresAt: number
+  /** The CA's root in PEM. During a root rotation, the new root follows. */
+  readonly trustBundle: string
+  /** Renews the certificate with a new key now. The promise may be ignored. It rejects if this attempt fails. */
+  readonly renewNow: () => Promise<void>
+  /**
+   * Returns options for `createServer` of `node:https`. After a renewal, the server uses the new certificate
+   * automatically. It also accepts clients without a certificate, because a joining machine has none. So call
+   * {@link Identity.peerOf} for each other request.
+   */
+  readonly serverOptions: () => TlsOptions
+  /**
+   * Returns options for `request` of `node:https`. Requests use the current certificate, also after a renewal, and
+   * refuse an evicted server.
+   *
+   * @param server - The role or the id that the server must have. The default is the role `manager`.
+   */
+  readonly clientOptions: (server?: { readonly role: Role } | { readonly nodeId: string }) => { readonly agent: Agent }
+  /**
+   * Serves a gRPC server with this identity. Pass the module `@grpc/grpc-js` itself. The server also accepts clients
+   * without a certificate. So call {@link Identity.peerOf} in each handler that needs a member.
+   *
+   * @returns A server on which to call `listen`. Its `close` lets the open calls finish.
+   */
+  readonly serveGrpc: (grpc: GrpcServerModule, server: GrpcServer) => Server
+  /**
+   * Returns the verified sender of a request of `node:https` or `node:http2`, or of a gRPC call. From then on, an
+   * eviction of that node also closes the connection. A node whose role has changed counts as a worker until it has
+   * renewed.
+   *
+   * @param role - The role that the sender must have.
+   * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
+   *   `PEER_WRONG_ROLE`, or `EVICTIONS_STALE` without a current list of evictions.
+   */
+  readonly peerOf: (request: { readonly socket: Socket } | Socket | GrpcCall, role?: Role) => PeerIdentity
+  /**
+   * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes. It also
+   * starts a renewal after a change of this node's role, and in a root rotation.
+   *
+   * @throws IdentityError `EVICTION_LIST_UNTRUSTED`, `EVICTION_LIST_EXPIRED`, `EVICTION_LIST_ROLLED_BACK`,
+   *   `EVICTION_LIST_MALFORMED`, `EVICTION_LIST_WRONG_CLUSTER`.
+   */
+  readonly updateEvictions: (list: string | Uint8Array) => Promise<void>
+}

@@ -1,0 +1,76 @@
+import { Agent } from 'node:https'
+import { createDeadline } from '@leastwise/base'
+import { IdentityError } from '../../errors.ts'
+import { createPendingKey } from '../../node/keys/next-key.ts'
+import { systemVerifier } from '../../node/keys/signer.ts'
+import { createAnonymousDialer } from '../../node/tls/anonymous-dialer.ts'
+import { anonymousContextOptions } from '../../node/tls/tls-options.ts'
+import type { Clock } from '../../ports.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '../../verifying/trust-bundle.ts'
+import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
+import { readPem } from '../given-files.ts'
+import type { IdentityFile } from './identity-file.ts'
+import { rootsOf } from './identity-roots.ts'
+import type { JoiningIdentityOptions } from './identity-types.ts'
+import { withClients } from './request-clients.ts'
+import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
+
+/** The options of `openIdentity` that reach the CA. */
+export type Joining = Pick<JoiningIdentityOptions, 'join' | 'renew' | 'token' | 'trustBundle'>
+
+/** Verifies the trust bundle, gets the first certificate, and stores it. */
+export async function joinAndSave(
+  { token, trustBundle: source, join }: Joining,
+  file: IdentityFile,
+  clock: Clock,
+): Promise<Credentials> {
+  if (source === undefined || join === undefined)
+    throw new TypeError('openIdentity: this machine has not joined yet; give trustBundle and join')
+  using deadline = createDeadline(undefined, REQUEST_TIMEOUT_MS, clock)
+  const { signal } = deadline
+  const trustBundle = await obtainTrustBundle(source, token, signal)
+  await verifyTrustBundleRoots(parseTrustBundle(trustBundle), { verifier: systemVerifier, now: clock.now() })
+  // The request is stored before it is sent. If the answer is lost, the next attempt sends the same request, and the
+  // server can repeat its answer without another use of the token.
+  const key = file.record().pendingKey ?? (await createPendingKey())
+  await file.update(() => ({ pendingKey: key }))
+  const agent = new Agent(anonymousContextOptions(trustBundle, 'swarm-manager', {}, ['http/1.1']))
+  try {
+    const send = withClients(join, createAnonymousDialer(trustBundle))
+    const request = { name: 'join', send, trustBundle, agent, signal, now: () => clock.now() } as const
+    const credentials = await requestCredentials(key, request)
+    const { clusterId } = file.record().credentials ?? credentials
+    if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
+    await file.update(() => ({ credentials, pendingKey: null, previous: null }))
+    return credentials
+  } finally {
+    agent.destroy()
+  }
+}
+
+/** Returns false for a malformed token. A machine that has joined needs no token, so it may pass a placeholder. */
+function isTokenOfAnotherCa(token: string | Uint8Array, bundles: readonly string[]): boolean {
+  try {
+    const digest = digestIn(token)
+    return !bundles.some((bundle) => hasDigest(bundle, digest))
+  } catch {
+    return false
+  }
+}
+
+/** Whether the options name another CA than the one that the machine has joined. A former root is of the same CA. */
+export function namesAnotherCa(
+  { token, trustBundle: source }: Joining,
+  { trustBundle }: Credentials,
+  formerRoots: readonly string[],
+): boolean {
+  const known = [trustBundle, ...rootsOf(trustBundle), ...formerRoots]
+  const isOtherBundle = isBundleGiven(source) && !known.includes(readPem('root certificate', source, 'trustBundle'))
+  return isOtherBundle || (token !== undefined && isTokenOfAnotherCa(token, known))
+}
+
+export const identityOfAnotherCa = (): IdentityError =>
+  new IdentityError(
+    'IDENTITY_OF_ANOTHER_CA',
+    'the stored identity is of another CA; if that CA has lost its ca.state, restore it, and otherwise remove the identity to join this CA',
+  )

@@ -1,0 +1,57 @@
+import type { TLSSocket } from 'node:tls'
+import { awaitUnlessAborted } from '@leastwise/base'
+import { IdentityError } from '../../errors.ts'
+import type { GrpcChannel } from '../../node/tls/hot-grpc.ts'
+import type { Dialer } from '../../node/tls/hot-tls-types.ts'
+import { createIdentityClients, type IdentityClients } from './identity-clients.ts'
+import type { JoiningIdentityOptions, RequestCertificate } from './identity-types.ts'
+
+const attemptHasEnded = (): IdentityError =>
+  new IdentityError('ALREADY_CLOSED', 'this call of join or renew has ended; use the options of the current call')
+
+/** Creates the clients of one attempt. Disposing of them closes their channels and connections. */
+function openClients({ dial, clientOptions, finishWith, follow }: Dialer): IdentityClients & Disposable {
+  const sockets: TLSSocket[] = []
+  const channels: GrpcChannel[] = []
+  let isOpen = true
+  const dialWhileOpen: Dialer['dial'] = (where) => {
+    const socket = dial(where)
+    if (isOpen) sockets.push(socket)
+    else socket.destroy(attemptHasEnded())
+    return socket
+  }
+  const clients = createIdentityClients({ dial: dialWhileOpen, clientOptions, finishWith, follow }, () => {
+    if (!isOpen) throw attemptHasEnded()
+  })
+  return {
+    dispatcher: clients.dispatcher,
+    grpcChannel: (grpc, options) => {
+      const channel = clients.grpcChannel(grpc, options)
+      channels.push(channel)
+      return channel
+    },
+    [Symbol.dispose]: () => {
+      isOpen = false
+      for (const channel of channels) channel.close()
+      // Node may still be processing the HTTP/2 frames of the answer, and resetting a stream then can hang the process.
+      setImmediate(() => {
+        for (const socket of sockets) socket.destroy()
+      })
+    },
+  }
+}
+
+/** Adds clients for `fetch` and gRPC to the options of a `join` or `renew` function. They end with each attempt. */
+export const withClients =
+  (send: JoiningIdentityOptions['renew'], dialer: Dialer): RequestCertificate =>
+  async (csr, { agent, signal }) => {
+    using clients = openClients(dialer)
+    const { dispatcher, grpcChannel } = clients
+    // Programs spread these options into those of other libraries, which may refuse or misread further names.
+    const hidden = { enumerable: false }
+    const options = Object.defineProperties(
+      { agent, signal, dispatcher, grpcChannel },
+      { dispatcher: hidden, grpcChannel: hidden },
+    )
+    return await awaitUnlessAborted(Promise.resolve(send(csr, options)), signal)
+  }

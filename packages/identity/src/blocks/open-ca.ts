@@ -1,0 +1,169 @@
+import { existsSync } from 'node:fs'
+import { checkOptions, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { BLOCK_OPTION_TYPES, type Block, openBlock, systemRandom, type WithStorage } from '@leastwise/base/node'
+import { checkNodeId, checkRole } from '../argument-checks.ts'
+import { parseCertificate } from '../certificate/certificate.ts'
+import { IdentityError } from '../errors.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '../eviction/eviction-publisher.ts'
+import { DEFAULT_LIFETIME_MS } from '../issuing/lifetime.ts'
+import { EVICTION_MARGIN_MS } from '../membership/membership.ts'
+import { type NodeId, parseClusterId } from '../membership/node-identity.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../verifying/chain.ts'
+import { authorityOf, type CaEvent } from './ca/ca-events.ts'
+import { type Issuers, openIssuers, tryExternalCa } from './ca/ca-issuers.ts'
+import { linkCa } from './ca/ca-link.ts'
+import { type CaLog, openCaLog } from './ca/ca-log.ts'
+import { decideEviction, decideRole, describeNodes } from './ca/ca-nodes.ts'
+import { createCaPublisher } from './ca/ca-publisher.ts'
+import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca/ca-root.ts'
+import { createRootWarnings } from './ca/ca-root-warnings.ts'
+import { decideManualEnd, decideRotationStart, targetOf } from './ca/ca-rotation.ts'
+import { checkLifetime, createSign } from './ca/ca-sign.ts'
+import type { Ca, CaOptions } from './ca/ca-types.ts'
+import { TYPES } from './given-files.ts'
+
+const ROOT_OPTIONS = { root: 'PEM, DER or an object of @peculiar/x509?', key: 'anything?' } as const
+const OPTIONS = {
+  ...BLOCK_OPTION_TYPES,
+  ...ROOT_OPTIONS,
+  lifetimeMs: 'a whole number?',
+  nextKey: 'anything?',
+  external: 'an object?',
+  crypto: 'an object?',
+  rsa: 'true or false?',
+} as const
+
+/** Creates or imports the root of a new CA, and returns its first event. */
+async function foundCa(block: Block, options: CaRootOptions, lifetimeMs: number): Promise<CaEvent> {
+  if (options.external !== undefined && options.root === undefined) throw new TypeError('openCa: external needs root')
+  const { certificate, privateKey, signer } = await prepareRoot(options, { now: block.clock.now(), lifetimeMs })
+  if (signer === null) await tryExternalCa(options, certificate, lifetimeMs, block.clock.now())
+  if (block.store === null && existsSync(block.pathOf('key', 'identity')))
+    process.emitWarning(
+      `ca.state is missing beside identity.key in ${block.place}, so this is a new CA that no joined machine trusts; if there was a CA, restore its ca.state from a backup`,
+    )
+  const clusterId = parseClusterId(encodeRandomId(systemRandom.bytes(ID_RANDOM_BYTES)))
+  return { type: 'ca-founded', clusterId, certificate, privateKey }
+}
+
+async function rotateRoot(log: CaLog, issuers: Issuers, opened: CaRootOptions, given: CaRootOptions): Promise<void> {
+  const wanted = given.root === undefined ? null : readRoot(given.root).pem
+  const state = await log.sync()
+  const { roots, aims } = authorityOf(state)
+  const under = targetOf(state)?.root.certificate ?? null
+  if (under !== null && wanted !== null && wanted !== under)
+    throw new IdentityError('ROTATION_PHASE', 'a rotation to another root is under way; let it end first')
+  if (wanted === roots[0].certificate && state.roots[0]?.privateKey === null && isKeyFile(given.key))
+    throw new IdentityError(
+      'ROTATION_TARGET_UNFIT',
+      'root is the current root; give another root, or pass key to openCa',
+    )
+  if (under !== null || wanted === roots[0].certificate) return
+  if (given.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
+    throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
+  const { now, past } = log.times()
+  // The trusted time may be some hours ahead. A root that begins in the future could not sign.
+  const since = past - EVICTION_MARGIN_MS
+  const { root: _root, key: _key, ...providers } = opened
+  const naming = {
+    now: wanted === null ? since : now,
+    lifetimeMs: issuers.lifetimeMs,
+    commonName: `swarm-ca-${aims + 2}`,
+  }
+  const { signer, ...root } = await prepareRoot({ ...providers, ...given }, naming)
+  if (signer === null) await tryExternalCa(opened, root.certificate, issuers.lifetimeMs, now)
+  const current = await issuers.of(state, roots[0].certificate)
+  const at = current.local === null ? Math.floor(now) : Math.max(since, parseCertificate(root.certificate).notBefore)
+  const crossSigned = await current.crossSign({ ...root, signer }, at)
+  const next = await issuers.add({ ...root, signer })
+  // During the rotation, each chain also has the cross-signed root.
+  if (next.intermediates.length + 2 > MAX_CHAIN_CERTIFICATES)
+    throw new IdentityError(
+      'ROTATION_TARGET_UNFIT',
+      'the external CA has two intermediates; let it sign with the upper one',
+    )
+  const after = await log.commit((newest) =>
+    authorityOf(newest).aims === aims ? decideRotationStart(newest, root, crossSigned, at) : [],
+  )
+  // Another process has started a rotation first.
+  if (wanted !== null && after.roots.every(({ certificate }) => certificate !== wanted))
+    await rotateRoot(log, issuers, opened, given)
+}
+
+/**
+ * Opens the certificate authority in a directory or a store. The first call creates it.
+ *
+ * @throws IdentityError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `STATE_FILE_DAMAGED`,
+ * `STORE_FAILED`. For a given root or key also `AUTHORITY_UNFIT`, `AUTHORITY_KEY_MISMATCH`, `AUTHORITY_ENDS_SOON`,
+ * `CLUSTER_EXISTS`.
+ * @throws TypeError for an option that does not exist or has a wrong type.
+ */
+export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
+  const { lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa', options, OPTIONS, TYPES)
+  checkLifetime(lifetimeMs)
+
+  return await openBlock('ca', options, IdentityError, async (block) => {
+    let isNew = false
+    const log = await openCaLog(block, async () => {
+      isNew = true
+      return await foundCa(block, options, lifetimeMs)
+    })
+    const issuers = await openIssuers(options, log.state(), lifetimeMs)
+    const publisher = createCaPublisher(log, issuers)
+    const sign = createSign(log, issuers, options)
+    const warnOfRoots = createRootWarnings(log, issuers)
+    await warnOfRoots()
+
+    const ca: Ca = {
+      get trustBundle() {
+        return authorityOf(log.state()).roots[0].certificate
+      },
+      get nextRoot() {
+        return targetOf(log.state())?.root.certificate ?? null
+      },
+      clusterId: authorityOf(log.state()).clusterId,
+      sign: async (csr, grant) => {
+        block.checkOpen()
+        void warnOfRoots()
+        return await sign(csr, grant)
+      },
+      evict: async (nodeId) => {
+        checkNodeId('nodeId', nodeId)
+        let revoked = 0
+        await log.commit((state, times) => {
+          const decision = decideEviction(state, nodeId as NodeId, times, lifetimeMs)
+          revoked = decision.revoked
+          return decision.events
+        })
+        return { revoked }
+      },
+      setRole: async (nodeId, role) => {
+        checkNodeId('nodeId', nodeId)
+        checkRole('role', role)
+        await log.commit((state, times) => decideRole(state, nodeId as NodeId, role, times))
+      },
+      nodes: async () => describeNodes(await log.sync(), log.times()),
+      rotateRoot: async (given = {}) => {
+        await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROOT_OPTIONS, TYPES))
+        await warnOfRoots()
+      },
+      finishRotation: async () => {
+        await log.commit(decideManualEnd)
+      },
+      evictions: async () => {
+        void warnOfRoots()
+        return await publisher.list()
+      },
+      crl: async (given = {}) => {
+        const terms = checkOptions('ca.crl', given, { lifetimeMs: 'a whole number?' }, TYPES)
+        const { lifetimeMs: crlLifetimeMs = EVICTION_LIST_LIFETIME_MS } = terms
+        checkLifetime(crlLifetimeMs)
+        void warnOfRoots()
+        return await publisher.crl(crlLifetimeMs)
+      },
+      ...block.methods(log.rewrap),
+    }
+    linkCa(ca, block, log, isNew)
+    return ca
+  })
+}

@@ -1,0 +1,114 @@
+import { asError, checkOptions, encodeRandomId, errorCodeOf, ID_RANDOM_BYTES } from '@leastwise/base'
+import { BLOCK_OPTION_TYPES, type Block, openBlock, systemDigest, type WithStorage } from '@leastwise/base/node'
+import { IdentityError } from '../errors.ts'
+import { isNodeEvicted } from '../eviction/eviction-set.ts'
+import { createPendingKey } from '../node/keys/next-key.ts'
+import { linkOf } from './ca/ca-link.ts'
+import type { Ca } from './ca/ca-types.ts'
+import type { Credentials } from './credentials.ts'
+import { TYPES } from './given-files.ts'
+import { evictionsOfCa, openReceivedEvictions } from './identity/identity-evictions.ts'
+import { type IdentityFile, openIdentityFile } from './identity/identity-file.ts'
+import type { CaIdentityOptions, Identity, JoiningIdentityOptions } from './identity/identity-types.ts'
+import { identityOfAnotherCa, joinAndSave, namesAnotherCa } from './identity/join.ts'
+import { type IdentityParts, runIdentity } from './identity/running-identity.ts'
+
+const SHARED_OPTIONS = { ...BLOCK_OPTION_TYPES, onRenewed: 'a function?', onRenewalFailed: 'a function?' } as const
+const CA_OPTIONS = { ...SHARED_OPTIONS, ca: 'an object' } as const
+const JOINING_OPTIONS = {
+  ...SHARED_OPTIONS,
+  token: 'a string or bytes?',
+  trustBundle: 'anything?',
+  join: 'a function?',
+  renew: 'a function',
+} as const
+
+type Listeners = Pick<IdentityParts, 'onRenewalFailed' | 'onRenewed'>
+
+/** Opens the identity of a process that has the CA. That CA signs its certificates. */
+async function openWithCa(block: Block, file: IdentityFile, ca: Ca, listeners: Listeners): Promise<Identity> {
+  const { credentials: stored } = file.record()
+  const evictions = evictionsOfCa(ca)
+  if (stored !== null && stored.clusterId !== ca.clusterId) {
+    if (linkOf(ca).isNew)
+      process.emitWarning(
+        `ca.state was missing, so openCa has made a new CA, and ${block.place} has an identity of the former one; restore ca.state from a backup`,
+      )
+    throw identityOfAnotherCa()
+  }
+  const nodeId = stored?.nodeId ?? (await firstNodeId(file))
+  if (isNodeEvicted(evictions.held.view.set, nodeId, block.clock.now())) {
+    const what = block.store === null ? 'the file identity.key' : 'the records "identity"'
+    throw new IdentityError(
+      'NODE_EVICTED',
+      `the CA has evicted this identity; remove ${what} in ${block.place} to get a new one`,
+    )
+  }
+  const sign = async (csr: string): Promise<string> =>
+    await ca.sign(csr, { nodeId, role: file.record().credentials?.role ?? 'manager' })
+  const first =
+    stored ?? (await joinAndSave({ trustBundle: ca.trustBundle, join: sign, renew: sign }, file, block.clock))
+  return await runIdentity(first, { ...listeners, block, file, evictions, renew: sign })
+}
+
+/** The id follows from the stored key. So a start that is killed leaves no second node, which would delay a rotation. */
+async function firstNodeId(file: IdentityFile): Promise<string> {
+  const pendingKey = file.record().pendingKey ?? (await createPendingKey())
+  await file.update(() => ({ pendingKey }))
+  return encodeRandomId(systemDigest.sha256(pendingKey.publicKey).subarray(0, ID_RANDOM_BYTES))
+}
+
+/** Opens the identity of a machine that joins. If its certificate has expired, a token lets it join again. */
+async function openByJoin(
+  block: Block,
+  file: IdentityFile,
+  options: WithStorage<JoiningIdentityOptions>,
+): Promise<Identity> {
+  const { clock } = block
+  const run = async (first: Credentials): Promise<Identity> =>
+    await runIdentity(first, { ...options, block, file, evictions: await openReceivedEvictions(block, file, first) })
+  const { credentials: stored, formerRoots } = file.record()
+  if (stored === null) return await run(await joinAndSave(options, file, clock))
+  const mayJoin = options.token !== undefined && options.join !== undefined && options.trustBundle !== undefined
+  // An expired machine may have missed a root rotation. The cluster id of its next certificate shows that.
+  if (namesAnotherCa(options, stored, formerRoots) && !(mayJoin && clock.now() > stored.notAfter))
+    throw identityOfAnotherCa()
+  return await run(stored).catch(async (expiry: unknown) => {
+    if (!mayJoin || errorCodeOf(expiry) !== 'IDENTITY_EXPIRED') throw expiry
+    const joined = await joinAndSave(options, file, clock).catch((cause: unknown) => {
+      if (errorCodeOf(cause) === 'IDENTITY_OF_ANOTHER_CA') throw cause
+      throw new IdentityError(
+        'IDENTITY_EXPIRED',
+        `${asError(expiry).message} (this token has failed: ${asError(cause).message})`,
+        { cause },
+      )
+    })
+    process.emitWarning(
+      `the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`,
+    )
+    return await run(joined)
+  })
+}
+
+/**
+ * Opens the identity of this machine in a directory or a store. The first call joins. The identity then renews its
+ * certificate in time, and keeps the process alive until it is closed.
+ *
+ * @throws IdentityError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `IDENTITY_EXPIRED`,
+ * `IDENTITY_OF_ANOTHER_CA`. With `ca` also `NODE_EVICTED`. For a join also `TOKEN_NEEDED`, `TOKEN_MALFORMED`,
+ * `TRUST_BUNDLE_UNAVAILABLE`, `CA_DIGEST_MISMATCH`, and the error of `join`.
+ * @throws TypeError for an option that does not exist or has a wrong type.
+ */
+export async function openIdentity(
+  options: WithStorage<JoiningIdentityOptions> | WithStorage<CaIdentityOptions>,
+): Promise<Identity> {
+  const hasCa = 'ca' in (Object(options) as object)
+  checkOptions<object, keyof typeof TYPES>('openIdentity', options, hasCa ? CA_OPTIONS : JOINING_OPTIONS, TYPES)
+  if ('ca' in options) linkOf(options.ca as Ca)
+  return await openBlock('identity', options, IdentityError, async (block) => {
+    const file = await openIdentityFile(block)
+    return 'ca' in options
+      ? await openWithCa(block, file, options.ca as Ca, options)
+      : await openByJoin(block, file, options)
+  })
+}

@@ -1,0 +1,116 @@
+import { checkArray, checkNumberType, checkString, equalBytes } from '@leastwise/base'
+import { checkZone } from '../../argument-checks.ts'
+import type { Certificate } from '../../certificate/certificate.ts'
+import { isDnsName } from '../../certificate/certified-names.ts'
+import { encodeHolder } from '../../certificate/name.ts'
+import type { Validity } from '../../certificate/validity.ts'
+import { inWords } from '../../duration.ts'
+import { IdentityError } from '../../errors.ts'
+import { encodeIntermediateExtensions, INTERMEDIATE_UNIT } from '../../intermediate/intermediate-profile.ts'
+import type { Authority } from '../../issuing/authority.ts'
+import { type Csr, verifyCsr } from '../../issuing/csr.ts'
+import type { IssueOptions } from '../../issuing/issue.ts'
+import { KEY_ID_BYTES } from '../../issuing/leaf-template.ts'
+import { MIN_LIFETIME_MS, periodAround } from '../../issuing/lifetime.ts'
+import { drawSerial, signCertificate } from '../../issuing/new-certificate.ts'
+import { MAX_INTERMEDIATE_LIFETIME_MS } from '../../membership/membership.ts'
+import { type NodeSubject, parseNodeSubject } from '../../membership/node-identity.ts'
+import {
+  DEFAULT_INTERMEDIATE_LIFETIME_MS,
+  type IntermediateGrant,
+  MAX_INTERMEDIATE_ZONES,
+  rolesOf,
+} from './intermediate-grant.ts'
+
+/**
+ * Issues an intermediate CA certificate to a manager. For a few days, the intermediate can issue certificates for nodes
+ * of this cluster, in the granted roles and zones. It cannot issue CA certificates. The CSR supplies only the public
+ * key, and the proof that the sender has the private key.
+ *
+ * The root's key is needed only for this call, so it can stay offline or in a device behind a `Signer`. The manager
+ * then calls `openAuthority` with the result and its key, and also passes the result as the only entry of
+ * `intermediates`.
+ *
+ * @param root - An authority that is not itself a manager's intermediate.
+ * @returns The intermediate's certificate. Its times are rounded down to whole seconds.
+ * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the CSR is not signed by its own key,
+ *   `INTERMEDIATE_KEY_REUSED` if that key is the manager's TLS key or the root's key, `PEER_SUBJECT_INVALID` or
+ *   `PEER_WRONG_ROLE` if the certificate in the grant is not a manager's, `AUTHORITY_UNFIT` if the authority cannot
+ *   issue CA certificates, `LIFETIME_TOO_SHORT` below one hour, `LIFETIME_EXCEEDS_ISSUER` if the intermediate would
+ *   expire after the root.
+ * @throws TypeError if the trust domain is not a host name.
+ * @throws RangeError if a duration, a time or the number of zones is out of range.
+ * @see RFC 5280 section 4.2.1.10
+ */
+export async function issueIntermediate(
+  root: Authority,
+  csr: Csr,
+  grant: IntermediateGrant,
+  options: IssueOptions,
+): Promise<Certificate> {
+  const { zones = [], trustDomain = null } = grant
+  const issuerKeyId = checkRoot(root)
+  const { clusterId, nodeId } = managerOf(grant)
+  checkArray('zones', zones)
+  for (const zone of zones) checkZone('each of zones', zone)
+  if (trustDomain !== null) checkString('trustDomain', trustDomain)
+  if (grant.zones !== undefined && (zones.length === 0 || zones.length > MAX_INTERMEDIATE_ZONES))
+    throw new RangeError(`zones must be 1 to ${MAX_INTERMEDIATE_ZONES}, or absent for the whole cluster`)
+  // The name of a trust domain may contain underscores, but the host in a name constraint may not.
+  if (trustDomain !== null && !isDnsName(trustDomain)) throw new TypeError('trustDomain must be a host name')
+  const validity = validityOf(root, grant, options.now)
+  if (equalBytes(csr.publicKey, grant.manager.publicKey) || equalBytes(csr.publicKey, root.certificate.publicKey)) {
+    throw new IdentityError(
+      'INTERMEDIATE_KEY_REUSED',
+      'request has the key that the manager shows in tls, or that of the root; make a key for issuing alone',
+    )
+  }
+  await verifyCsr(csr, options.verifier)
+  const bounds = { clusterId, roles: rolesOf(grant), zones, trustDomain }
+  const keyId = options.digest.sha256(csr.keyBits).subarray(0, KEY_ID_BYTES)
+  return await signCertificate(
+    {
+      ...validity,
+      serial: drawSerial(options.random),
+      issuer: root.certificate.subject.der,
+      subject: encodeHolder({ organization: clusterId, unit: INTERMEDIATE_UNIT, common: nodeId }),
+      publicKey: csr.publicKey,
+      extensions: encodeIntermediateExtensions(bounds, { keyId, issuerKeyId }),
+    },
+    root.signer,
+  )
+}
+
+/** Returns the root's key identifier. Throws if the authority has name constraints, or cannot issue CA certificates. */
+function checkRoot({ certificate, intermediates }: Authority): Uint8Array {
+  const { nameConstraints, pathLength, subjectKeyId } = certificate
+  // Peers accept at most three certificates: the leaf, the intermediate, and one cross-signed root.
+  if (nameConstraints === null && pathLength !== 0 && subjectKeyId !== null && intermediates.length <= 1)
+    return subjectKeyId
+  throw new IdentityError(
+    'AUTHORITY_UNFIT',
+    'authority may have no ca below it; make intermediates with the root of the cluster',
+  )
+}
+
+function managerOf({ manager }: IntermediateGrant): NodeSubject {
+  const subject = parseNodeSubject(manager.subject)
+  if (subject.role === 'manager') return subject
+  throw new IdentityError('PEER_WRONG_ROLE', 'certificate in the grant is not that of a manager; only managers issue')
+}
+
+function validityOf({ certificate }: Authority, grant: IntermediateGrant, now: number): Validity {
+  const { lifetimeMs = DEFAULT_INTERMEDIATE_LIFETIME_MS } = grant
+  checkNumberType('now', now)
+  checkNumberType('lifetimeMs', lifetimeMs)
+  if (!Number.isFinite(now) || !(lifetimeMs > 0 && lifetimeMs <= MAX_INTERMEDIATE_LIFETIME_MS))
+    throw new RangeError(`now must be a number, and lifetimeMs between 0 and ${MAX_INTERMEDIATE_LIFETIME_MS}`)
+  if (lifetimeMs < MIN_LIFETIME_MS)
+    throw new IdentityError('LIFETIME_TOO_SHORT', `lifetime is under ${inWords(MIN_LIFETIME_MS)}; grant at least that`)
+  const validity = periodAround(now, lifetimeMs)
+  if (validity.notAfter <= certificate.notAfter) return validity
+  throw new IdentityError(
+    'LIFETIME_EXCEEDS_ISSUER',
+    'intermediate would outlive the root that signs it; grant less, or renew the root',
+  )
+}

@@ -1,0 +1,49 @@
+import type { Certificate } from '../../certificate/certificate.ts'
+import { isSelfIssued } from '../../certificate/issuer-rules.ts'
+import { IdentityError } from '../../errors.ts'
+import type { ClusterId } from '../../membership/node-identity.ts'
+import type { SyncSignatureVerifier } from '../../ports.ts'
+import { rootIdOf } from '../../rotation/root-id.ts'
+import type { RootObservation } from '../../rotation/rotation-messages.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../verifying/chain.ts'
+import { verifyPeerSync } from '../../verifying/verify.ts'
+
+/** Options of {@link observePresented}. */
+export interface ObserveOptions {
+  /**
+   * The result of {@link rotationRootsOf} for the authority. The first root against which the chain verifies is
+   * reported.
+   */
+  readonly roots: readonly Certificate[]
+  readonly clusterId: ClusterId
+  /** The current time in epoch milliseconds. */
+  readonly now: number
+  readonly verifier: SyncSignatureVerifier
+}
+
+/**
+ * Determines which root has issued a node's certificate, by verifying the node's chain against each root separately. It
+ * relies only on the chain from the TLS handshake, and not on the node's own report.
+ *
+ * @param chain - The chain as presented in TLS, leaf first.
+ * @throws {@link IdentityError} with the codes of {@link verifyPeer} if the chain leads to none of the roots.
+ */
+export function observePresented(chain: readonly Certificate[], options: ObserveOptions): RootObservation {
+  const { clusterId, now, verifier } = options
+  // TLS appends the root that it has found, which may differ from the root that is being tried.
+  const last = chain.at(-1)
+  const isRootAdded = chain.length > MAX_CHAIN_CERTIFICATES && last !== undefined && isSelfIssued(last)
+  const presented = isRootAdded ? chain.slice(0, -1) : chain
+  if (options.roots.length === 0)
+    throw new IdentityError('PEER_UNTRUSTED', 'there is no root to hold the chain against; pass one or two')
+  let refusal: unknown = null
+  for (const root of options.roots) {
+    try {
+      const { nodeId, notAfter } = verifyPeerSync(presented, { roots: [root], clusterId, now, verifier })
+      return { nodeId, rootId: rootIdOf(root), notAfter }
+    } catch (error) {
+      refusal = error
+    }
+  }
+  throw refusal
+}

@@ -1,0 +1,86 @@
+import { equalBytes } from '@leastwise/base'
+import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
+import { IdentityError } from '../../errors.ts'
+import type { SyncSignatureVerifier } from '../../ports.ts'
+import type { FoundedAuthority } from '../../rotation/founded.ts'
+import type { RotationEvent } from '../../rotation/rotation-messages.ts'
+import type { RotationTarget } from '../../rotation/rotation-state.ts'
+
+/** Runs a signature check. Unreadable data, which no correct writer produces, counts as not signed. */
+function whenReadable(prove: () => boolean): boolean {
+  try {
+    return prove()
+  } catch (error) {
+    if (error instanceof IdentityError || error instanceof TypeError) return false
+    throw error
+  }
+}
+
+/**
+ * Whether `twin` has the name and key of `root`, and is signed by `issuer`. A manager's intermediate is also signed by
+ * the root, but is excluded because it has name constraints.
+ */
+function hasSigned(
+  issuer: Certificate,
+  root: Certificate,
+  twin: Certificate,
+  verifier: SyncSignatureVerifier,
+): boolean {
+  return (
+    root.isCa &&
+    twin.isCa &&
+    twin.nameConstraints === null &&
+    equalBytes(twin.subject.der, root.subject.der) &&
+    equalBytes(twin.publicKey, root.publicKey) &&
+    equalBytes(twin.issuer.der, issuer.subject.der) &&
+    couldSign(issuer, twin) &&
+    verifier.verify(issuer, twin.signatureAlgorithm, twin.tbs, twin.signature)
+  )
+}
+
+/**
+ * Returns false for a log event that adds a root which the current root has not signed. An attacker who can write to
+ * the log can write any event, but may not have the root's key. `clusterAuthority` trusts every event. So check each
+ * event that another party may have written, and skip it if the result is false.
+ */
+export function isRootVouchedFor(
+  { roots }: FoundedAuthority,
+  event: RotationEvent,
+  verifier: SyncSignatureVerifier,
+): boolean {
+  let target: RotationTarget | null = null
+  if (event.type === 'rotation-started') target = event
+  if (event.type === 'rotation-restored') target = event.rotation?.target ?? null
+  if (target === null) return true
+  const { root, crossSigned } = target
+  return whenReadable(() => {
+    const [issuer, next, twin] = [roots[0].certificate, root.certificate, crossSigned].map((pem) =>
+      parseCertificate(pem),
+    )
+    return issuer !== undefined && next !== undefined && twin !== undefined && hasSigned(issuer, next, twin, verifier)
+  })
+}
+
+/**
+ * Whether the current root is one of the `trusted` roots, or is linked to one of them by a chain of cross-signed roots.
+ * Use it to check a state that was loaded as a whole, such as from a snapshot.
+ *
+ * @param trusted - The roots that the reader trusted before it loaded the state.
+ */
+export function comesFromRoots(
+  { roots, bridges }: FoundedAuthority,
+  trusted: readonly Certificate[],
+  verifier: SyncSignatureVerifier,
+): boolean {
+  return whenReadable(() => {
+    let root = parseCertificate(roots[0].certificate)
+    const isTrusted = (): boolean => trusted.some(({ der }) => equalBytes(der, root.der))
+    for (const { certificate, crossSigned } of bridges) {
+      if (isTrusted()) return true
+      const before = parseCertificate(certificate)
+      if (!hasSigned(before, root, parseCertificate(crossSigned), verifier)) return false
+      root = before
+    }
+    return isTrusted()
+  })
+}

@@ -1,0 +1,92 @@
+import { concatBytes, equalBytes } from '@leastwise/base'
+import { signatureAlgorithmOf } from '../../algorithms.ts'
+import type { SignatureVerifier, Signer, VerificationKey } from '../../ports.ts'
+
+// Table (key links):
+// - links | The links follow each other, the oldest first. A node keeps the last 16.
+// - link | Two fields, each behind a length of two bytes: a former public key of the node as SubjectPublicKeyInfo, and
+//   the signature by that key.
+// - signed bytes | `leastwise key link v1: this key names the next key of its node.` and an LF. Then the cluster's id,
+//   the node's id and the next public key, each behind a length of two bytes. The next key is that of the next link, or
+//   that of the node's certificate.
+
+/** The maximum number of key links that a node keeps. */
+// Limit (Members): renewals since a backup, after which a node returns by itself | $ | it waits for `node approve`
+const MAX_KEY_LINKS = 16
+
+/** The node that a series of key links belongs to. */
+interface LinkOwner {
+  readonly clusterId: string
+  readonly nodeId: string
+}
+
+interface KeyLink {
+  readonly formerKey: Uint8Array
+  readonly signature: Uint8Array
+}
+
+const utf8 = new TextEncoder()
+
+// A prefix of 64 bytes for domain separation, as for a recovery statement.
+const CONTEXT = utf8.encode('leastwise key link v1: this key names the next key of its node.\n')
+
+const withLengths = (fields: readonly Uint8Array[]): readonly Uint8Array[] =>
+  fields.flatMap((field) => [Uint8Array.of(field.length >>> 8, field.length & 0xff), field])
+
+const signedBytes = ({ clusterId, nodeId }: LinkOwner, nextKey: Uint8Array): Uint8Array =>
+  concatBytes([CONTEXT, ...withLengths([utf8.encode(clusterId), utf8.encode(nodeId), nextKey])])
+
+/** Returns no link for malformed bytes, because a node without links is safe. */
+function readKeyLinks(bytes: Uint8Array): readonly KeyLink[] {
+  const links: KeyLink[] = []
+  let at = 0
+  const readField = (): Uint8Array => {
+    const start = at + 2
+    at = start + (bytes[at] ?? 0) * 256 + (bytes[at + 1] ?? 0)
+    return bytes.subarray(start, at)
+  }
+  while (at < bytes.length && links.length < MAX_KEY_LINKS)
+    links.push({ formerKey: readField(), signature: readField() })
+  return at === bytes.length ? links : []
+}
+
+/**
+ * Lets the former key of a node sign its next key, and returns the node's key links with that link at the end. Call it
+ * after each renewal. With the links, {@link proveRecovery} accepts a node whose renewals the manager has lost.
+ *
+ * @param links - The result of the previous call, or no bytes.
+ */
+export async function addKeyLink(
+  links: Uint8Array,
+  renewal: LinkOwner & { readonly former: Signer; readonly nextKey: Uint8Array },
+): Promise<Uint8Array<ArrayBuffer>> {
+  const { former, nextKey } = renewal
+  const added = { formerKey: former.publicKey, signature: await former.sign(signedBytes(renewal, nextKey)) }
+  const kept = [...readKeyLinks(links), added].slice(-MAX_KEY_LINKS)
+  return concatBytes(kept.flatMap(({ formerKey, signature }) => withLengths([formerKey, signature])))
+}
+
+/** Whether key links name this public key as a former key of their node. No signature is verified. */
+export const hasKeyLink = (links: Uint8Array, formerKey: Uint8Array): boolean =>
+  readKeyLinks(links).some((link) => equalBytes(link.formerKey, formerKey))
+
+/** Whether the key `to` is the key `from`, or valid links lead from `from` to it. All keys have the type of `from`. */
+export async function isLinked(
+  links: Uint8Array,
+  path: LinkOwner & { readonly from: VerificationKey; readonly to: VerificationKey },
+  verifier: SignatureVerifier,
+): Promise<boolean> {
+  const { from, to } = path
+  if (from.keyType !== to.keyType) return false
+  if (equalBytes(from.publicKey, to.publicKey)) return true
+  const all = readKeyLinks(links)
+  const first = all.findIndex(({ formerKey }) => equalBytes(formerKey, from.publicKey))
+  if (first < 0) return false
+  const rest = all.slice(first)
+  for (const [at, { formerKey, signature }] of rest.entries()) {
+    const signed = signedBytes(path, rest[at + 1]?.formerKey ?? to.publicKey)
+    const key = { keyType: from.keyType, publicKey: formerKey }
+    if (!(await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature))) return false
+  }
+  return true
+}

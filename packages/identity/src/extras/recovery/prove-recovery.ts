@@ -1,0 +1,140 @@
+import type { Certificate } from '../../certificate/certificate.ts'
+import { IdentityError } from '../../errors.ts'
+import { type EvictionBook, findEviction } from '../../eviction/eviction-book.ts'
+import { parseCsr, verifyCsr } from '../../issuing/csr.ts'
+import { isEvicted, type Membership, nodeOf } from '../../membership/membership-state.ts'
+import type { ClusterId, NodeId } from '../../membership/node-identity.ts'
+import type { NodeRecord } from '../../membership/node-record.ts'
+import type { Digest, SignatureVerifier } from '../../ports.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import { isLinked } from './key-links.ts'
+import type { RecoveryChallenges } from './recovery-challenge.ts'
+import { verifyRecovery } from './recovery-statement.ts'
+
+declare const proven: unique symbol
+
+/** The request by which a node with an expired certificate asks for a new one. All fields are untrusted. */
+export interface RecoveryRequest {
+  readonly nodeId: string
+  /** The serial number of the node's last certificate in lower-case hex. */
+  readonly serial: string
+  /** The CSR for the node's new key in PEM, as received. */
+  readonly csr: string
+  readonly challenge: Uint8Array
+  /** The signature by the key of the node's last certificate; see {@link signRecovery}. */
+  readonly signature: Uint8Array
+  /**
+   * For a node whose renewals the manager has lost: the node's last certificate, and the links from
+   * {@link addKeyLink}. They count only if they lead from the newest recorded key to the key of that certificate.
+   */
+  readonly linked?: { readonly certificate: Certificate; readonly keyLinks: Uint8Array }
+}
+
+/**
+ * A recovery request that {@link proveRecovery} has verified. Its sender has the key of the node's last certificate.
+ */
+export interface ProvenRecovery {
+  readonly [proven]: true
+  readonly nodeId: NodeId
+  /** The serial number of the last certificate in the node's record. */
+  readonly serial: string
+  /** Present if the node has a newer certificate than its record, and has proven that by its key links. */
+  readonly isLinked?: true
+  readonly csr: string
+  /** DER SubjectPublicKeyInfo of the new key. */
+  readonly publicKey: Uint8Array<ArrayBuffer>
+}
+
+/** Options of {@link proveRecovery}. */
+export interface ProveRecoveryOptions {
+  readonly membership: Membership
+  readonly clusterId: ClusterId
+  readonly challenges: RecoveryChallenges
+  readonly verifier: SignatureVerifier
+  readonly digest: Digest
+  readonly now: number
+  /**
+   * The eviction book, if the application has one. A certificate that is evicted by its serial number cannot be used
+   * for a recovery.
+   */
+  readonly evictions?: EvictionBook
+}
+
+const superseded = (): IdentityError =>
+  new IdentityError(
+    'RECOVERY_KEY_SUPERSEDED',
+    'a newer certificate was issued to this node than the one whose key asks; join again as a new node, with a token',
+  )
+
+/**
+ * Whether the certificate is evicted. An eviction for a change of role does not count, because it only forces a
+ * renewal.
+ */
+function isRefused(evictions: EvictionBook, serial: string): boolean {
+  const target = { kind: 'certificate', serial, issuerKeyId: null, reason: 'unspecified', at: 0, until: 0 } as const
+  return (findEviction(evictions, target)?.reason ?? 'affiliation-changed') !== 'affiliation-changed'
+}
+
+/** Whether this CSR was already accepted for the node, and its certificate is pending or still valid. */
+export const isRepeated = (node: NodeRecord, csr: string, now: number): boolean =>
+  node.csr === csr && (node.certificate === null || now <= (node.notAfter ?? 0))
+
+/**
+ * Returns the record of a node that requests a recovery. Throws `NODE_EVICTED` or `NODE_UNKNOWN` if the node is not a
+ * member.
+ */
+export function recoverableNode(membership: Membership, nodeId: string): NodeRecord {
+  const node = nodeOf(membership, nodeId)
+  if (node !== null) return node
+  if (isEvicted(membership, nodeId))
+    throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster; join again as a new node')
+  throw new IdentityError('NODE_UNKNOWN', 'no node of this cluster has that id; join with a token')
+}
+
+/**
+ * Returns the node's last certificate from the cluster's own record. Its key must sign a recovery request. Throws
+ * `RECOVERY_KEY_SUPERSEDED` if it has another serial number or a newer CSR is pending, and `NODE_EVICTED` if it is
+ * evicted.
+ */
+export function lastCertificateOf(node: NodeRecord, serial: string, evictions: EvictionBook | undefined): Certificate {
+  const leaf = node.certificate === null ? undefined : parseCertificateChain(node.certificate)[0]
+  if (leaf === undefined || node.serial !== serial || leaf.serial !== serial) throw superseded()
+  if (evictions !== undefined && isRefused(evictions, serial))
+    throw new IdentityError('NODE_EVICTED', 'the last certificate of this node was evicted; join again as a new node')
+  return leaf
+}
+
+/**
+ * Verifies the recovery request of a node whose certificate has expired. The key of the node's last certificate must
+ * have signed it with a recent challenge, and the sender must have the new key.
+ *
+ * The verifying key comes from the membership, or from key links that begin there. A request that was already granted passes
+ * again, because its answer may have been lost. It then yields only the same certificate.
+ *
+ * @throws {@link IdentityError} `RECOVERY_CHALLENGE_EXPIRED`, `RECOVERY_PROOF_INVALID`, `RECOVERY_KEY_SUPERSEDED` if
+ *   the certificate is not the node's last one, `NODE_EVICTED` if the node or that certificate is evicted,
+ *   `NODE_UNKNOWN`, and the codes of {@link parseCsr} and {@link verifyCsr}.
+ */
+export async function proveRecovery(request: RecoveryRequest, options: ProveRecoveryOptions): Promise<ProvenRecovery> {
+  const { nodeId, serial, csr: pem, challenge, signature } = request
+  const { membership, clusterId, challenges, verifier, digest, now, evictions } = options
+  // The cheapest checks come first, so that an unauthorized request costs little.
+  challenges.check(challenge, now)
+  const node = recoverableNode(membership, nodeId)
+  const csr = parseCsr(pem)
+  const isNew = !isRepeated(node, pem, now)
+  // Managers and temporary nodes return only by their recorded key.
+  const mayLink = isNew && node.serial !== serial && node.role === 'worker' && node.removeAfterMs === undefined
+  const linked = mayLink ? request.linked : undefined
+  const recorded = linked === undefined ? serial : (node.serial ?? '')
+  if (isNew) {
+    const from = lastCertificateOf(node, recorded, evictions)
+    const key = linked?.certificate ?? from
+    if (linked !== undefined && !(await isLinked(linked.keyLinks, { clusterId, nodeId, from, to: key }, verifier)))
+      throw superseded()
+    await verifyRecovery({ clusterId, nodeId, serial, challenge, csr }, signature, { key, verifier, digest })
+  }
+  await verifyCsr(csr, verifier)
+  const facts = { nodeId: node.nodeId, serial: recorded, csr: pem, publicKey: csr.publicKey.slice() }
+  return (linked === undefined ? facts : { ...facts, isLinked: true }) as ProvenRecovery
+}

@@ -1,0 +1,75 @@
+import { checkBytes, checkString, concatBytes } from '@leastwise/base'
+import { signatureAlgorithmOf } from '../../algorithms.ts'
+import { IdentityError } from '../../errors.ts'
+import type { Csr } from '../../issuing/csr.ts'
+import type { Digest, SignatureVerifier, Signer, VerificationKey } from '../../ports.ts'
+import { RECOVERY_CHALLENGE_BYTES } from './recovery-challenge.ts'
+
+/** The data that a node signs with the key of its expired certificate, to request a new certificate. */
+export interface RecoveryStatement {
+  readonly clusterId: string
+  readonly nodeId: string
+  /** The serial number of the node's last certificate in lower-case hex. */
+  readonly serial: string
+  /** The challenge of {@link RECOVERY_CHALLENGE_BYTES} bytes, from the manager that gets the request. */
+  readonly challenge: Uint8Array
+  /** The CSR for the new key. The signature covers it, so only this key can get the new certificate. */
+  readonly csr: Csr
+}
+
+const utf8 = new TextEncoder()
+
+// A prefix of 64 bytes for domain separation. No certificate or request begins with it, and a TLS 1.2 client can choose
+// only the first 32 bytes that a server signs.
+const CONTEXT = utf8.encode('leastwise recovery statement v1: this key asks for its successor')
+
+/** Returns the bytes to sign: the fixed prefix of 64 bytes, then each field with a length prefix of two bytes. */
+function encodeStatement({ clusterId, nodeId, serial, challenge, csr }: RecoveryStatement, digest: Digest): Uint8Array {
+  checkString('clusterId', clusterId)
+  checkString('nodeId', nodeId)
+  checkString('serial', serial)
+  checkBytes('challenge', challenge)
+  if (challenge.length !== RECOVERY_CHALLENGE_BYTES)
+    throw new RangeError(`a challenge has ${RECOVERY_CHALLENGE_BYTES} bytes, got ${challenge.length}`)
+  const parts = [utf8.encode(clusterId), utf8.encode(nodeId), utf8.encode(serial), challenge, digest.sha256(csr.der)]
+  if (parts.some(({ length }) => length > 0xff_ff))
+    throw new RangeError('a part of a recovery statement is longer than 65535 bytes')
+  return concatBytes([
+    CONTEXT,
+    ...parts.flatMap((part) => [Uint8Array.of(part.length >>> 8, part.length & 0xff), part]),
+  ])
+}
+
+/**
+ * Signs a statement with the key whose certificate has expired.
+ *
+ * @throws RangeError if the challenge does not have {@link RECOVERY_CHALLENGE_BYTES} bytes.
+ */
+export async function signRecovery(
+  statement: RecoveryStatement,
+  options: { readonly signer: Signer; readonly digest: Digest },
+): Promise<Uint8Array<ArrayBuffer>> {
+  return await options.signer.sign(encodeStatement(statement, options.digest))
+}
+
+/**
+ * Verifies that `key` has signed this statement.
+ *
+ * @param key - The public key of the last certificate that the cluster recorded for the node, never one that came with
+ *   the request.
+ * @throws {@link IdentityError} `RECOVERY_PROOF_INVALID` if it did not.
+ * @throws RangeError if the challenge does not have {@link RECOVERY_CHALLENGE_BYTES} bytes.
+ */
+export async function verifyRecovery(
+  statement: RecoveryStatement,
+  signature: Uint8Array,
+  options: { readonly key: VerificationKey; readonly verifier: SignatureVerifier; readonly digest: Digest },
+): Promise<void> {
+  const { key, verifier, digest } = options
+  const signed = encodeStatement(statement, digest)
+  if (await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature)) return
+  throw new IdentityError(
+    'RECOVERY_PROOF_INVALID',
+    'recovery is not signed by the key of the last certificate of the node; use that key, or join again with a token',
+  )
+}

@@ -1,0 +1,193 @@
+import { checkEpochMs, checkString } from '@leastwise/base'
+import { checkCommand, checkTrustDomain } from '../../argument-checks.ts'
+import type { Certificate } from '../../certificate/certificate.ts'
+import { IdentityError } from '../../errors.ts'
+import type { Decider } from '../../ports.ts'
+import { mayVouchFor } from '../../spiffe/signing-rule.ts'
+import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
+import { formatSpiffeBundle, parseSpiffeBundle, type SpiffeBundle } from './bundle.ts'
+
+/** The current bundle of another trust domain. Its roots are trusted only for SPIFFE IDs of that domain. */
+export interface FederatedDomain {
+  readonly bundle: SpiffeBundle
+  /** The time at which this bundle was accepted, in epoch milliseconds. */
+  readonly updatedAt: number
+}
+
+/** Looks up the roots of each trusted SPIFFE trust domain. */
+export interface TrustDomainRoots {
+  /**
+   * Returns the roots of this trust domain, or `null` if the domain is not trusted. It must never return roots of
+   * another domain.
+   */
+  readonly rootsOf: (trustDomain: TrustDomain) => readonly Certificate[] | null
+}
+
+/** The other SPIFFE trust domains that a cluster trusts, each with its bundle. */
+export type Federation = ReadonlyMap<TrustDomain, FederatedDomain>
+
+/** Commands of {@link federationOf}. */
+export type FederationCommand =
+  /** Starts to trust a trust domain. An operator must have received this first bundle over a trusted channel. */
+  | {
+      readonly type: 'federate'
+      readonly trustDomain: TrustDomain
+      readonly document: string | Uint8Array
+      readonly now: number
+    }
+  /** Replaces the bundle of a trust domain that is already trusted with its currently published bundle. */
+  | {
+      readonly type: 'refresh'
+      readonly trustDomain: TrustDomain
+      readonly document: string | Uint8Array
+      readonly now: number
+    }
+  /** Stops trusting a trust domain, and removes all its data. */
+  | { readonly type: 'end'; readonly trustDomain: TrustDomain }
+
+/** Events of {@link federationOf}. The document is the canonical text of the bundle. */
+export type FederationEvent =
+  | {
+      readonly type: 'bundle-taken'
+      readonly trustDomain: TrustDomain
+      readonly document: string
+      readonly at: number
+    }
+  | { readonly type: 'federation-ended'; readonly trustDomain: TrustDomain }
+
+/**
+ * The maximum number of trust domains that a cluster can federate with. An operator sets up each of them, and the whole
+ * map is copied at each change.
+ */
+// Limit (Members): trust domains that are federated | $ | `FEDERATION_FULL`
+export const MAX_FEDERATED_DOMAINS = 256
+
+const unknown = (): IdentityError =>
+  new IdentityError(
+    'FEDERATION_UNKNOWN',
+    'there is no federation with this trust domain; an operator must begin it with its bundle',
+  )
+
+function checkNew(state: Federation, own: TrustDomain, trustDomain: TrustDomain): void {
+  if (trustDomain === own) {
+    throw new IdentityError(
+      'FEDERATION_OWN_DOMAIN',
+      'this is the own trust domain, whose roots only this cluster publishes; federate with another one',
+    )
+  }
+  if (state.has(trustDomain))
+    throw new IdentityError('FEDERATION_EXISTS', 'there is a federation with this trust domain; refresh its bundle')
+  if (state.size >= MAX_FEDERATED_DOMAINS) {
+    throw new IdentityError(
+      'FEDERATION_FULL',
+      `there are ${MAX_FEDERATED_DOMAINS} federated trust domains; end one that is not needed`,
+    )
+  }
+}
+
+/** The sequence number must increase with each change of the bundle (SPIFFE Trust Domain and Bundle section 4.1.1). */
+function checkNewer(known: SpiffeBundle, fresh: SpiffeBundle): void {
+  const { sequence } = known
+  if (sequence !== null && (fresh.sequence === null || fresh.sequence <= sequence)) {
+    throw new IdentityError(
+      'SPIFFE_BUNDLE_STALE',
+      'sequence number of the bundle is not above that of the one in use; fetch the current one, or end the federation and begin it again',
+    )
+  }
+}
+
+function taken(
+  trustDomain: TrustDomain,
+  bundle: SpiffeBundle,
+  { document, at }: { readonly document: string; readonly at: number },
+): readonly FederationEvent[] {
+  if (!bundle.roots.every((root) => mayVouchFor(trustDomain, root))) {
+    throw new IdentityError(
+      'SPIFFE_BUNDLE_FOREIGN',
+      'bundle has a root with a spiffe id other than that of the trust domain; take the bundle of that trust domain',
+    )
+  }
+  return [{ type: 'bundle-taken', trustDomain, document, at }]
+}
+
+function decide(own: TrustDomain, state: Federation, given: FederationCommand): readonly FederationEvent[] {
+  const withBundle = { trustDomain: checkTrustDomain, now: checkEpochMs }
+  const command = checkCommand(given, { federate: withBundle, refresh: withBundle, end: { trustDomain: checkString } })
+  const { type, trustDomain } = command
+  const known = state.get(trustDomain)
+  if (type === 'end') {
+    if (known === undefined) throw unknown()
+    return [{ type: 'federation-ended', trustDomain }]
+  }
+  if (type === 'federate') checkNew(state, own, trustDomain)
+  else if (known === undefined) throw unknown()
+  const bundle = parseSpiffeBundle(command.document)
+  const document = formatSpiffeBundle(bundle)
+  if (known !== undefined) {
+    if (formatSpiffeBundle(known.bundle) === document) return []
+    checkNewer(known.bundle, bundle)
+  }
+  return taken(trustDomain, bundle, { document, at: command.now })
+}
+
+function evolve(state: Federation, event: FederationEvent): Federation {
+  const next = new Map(state)
+  if (event.type === 'federation-ended') next.delete(event.trustDomain)
+  else next.set(event.trustDomain, { bundle: parseSpiffeBundle(event.document), updatedAt: event.at })
+  return next
+}
+
+/**
+ * Returns the state machine for SPIFFE federation, which records the other trust domains that a cluster trusts. An
+ * operator adds a domain with its first bundle. A refresh cannot add a domain, and needs a higher sequence number. So
+ * an old bundle that still contains a revoked root is refused.
+ *
+ * `decide` throws an {@link IdentityError}: `FEDERATION_OWN_DOMAIN`, `FEDERATION_EXISTS`, `FEDERATION_UNKNOWN`,
+ * `FEDERATION_FULL` above {@link MAX_FEDERATED_DOMAINS}, `SPIFFE_BUNDLE_STALE`, `SPIFFE_BUNDLE_FOREIGN`, or a code of
+ * {@link parseSpiffeBundle}.
+ *
+ * Fetch later bundles yourself, at `refreshHintMs` or every five minutes, and apply them with
+ * `{ type: 'refresh', trustDomain, document, now }`. An empty bundle revokes all roots. The command `end` removes the
+ * trust domain.
+ *
+ * ```ts
+ * const trustDomain = parseTrustDomain('ours.example')
+ * const { initial, decide, evolve } = federationOf(trustDomain)
+ * const theirs = { trustDomain: parseTrustDomain('theirs.example'), document, now: Date.now() }
+ * const events = decide(initial, { type: 'federate', ...theirs }) // keep them in your log
+ * const domains = federatedRoots({ trustDomain, roots }, events.reduce(evolve, initial))
+ * ```
+ *
+ * Get the first bundle over a channel that you trust, because a bundle does not name its trust domain. Its keys for
+ * JWT-SVIDs are ignored. If two trust domains share a root, the root's owner can issue identities in both.
+ *
+ * **Always call `svidOf`** for a connection, because TLS cannot keep trust domains apart.
+ *
+ * @param own - The trust domain of the cluster itself.
+ */
+export const federationOf = (own: TrustDomain): Decider<Federation, FederationCommand, FederationEvent> => ({
+  initial: new Map(),
+  decide: (state, command) => decide(own, state, command),
+  evolve,
+})
+
+/** Returns the fewest events that rebuild `state`. Use them as a snapshot. */
+export const federationEvents = (state: Federation): readonly FederationEvent[] =>
+  Array.from(state, ([trustDomain, { bundle, updatedAt }]) => ({
+    type: 'bundle-taken',
+    trustDomain,
+    document: formatSpiffeBundle(bundle),
+    at: updatedAt,
+  }))
+
+/**
+ * Returns a lookup of roots by trust domain. It has the cluster's roots for the cluster's own domain, and the bundle's
+ * roots for each federated domain.
+ */
+export const federatedRoots = (
+  own: { readonly trustDomain: TrustDomain; readonly roots: readonly Certificate[] },
+  state: Federation,
+): TrustDomainRoots => ({
+  rootsOf: (trustDomain) =>
+    trustDomain === own.trustDomain ? own.roots : (state.get(trustDomain)?.bundle.roots ?? null),
+})

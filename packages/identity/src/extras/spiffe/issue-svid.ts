@@ -1,0 +1,79 @@
+import { checkEpochMs, checkNumberType, checkString } from '@leastwise/base'
+import { checkSpiffeId } from '../../argument-checks.ts'
+import { URI } from '../../certificate/alt-names.ts'
+import type { Certificate } from '../../certificate/certificate.ts'
+import {
+  BASIC_CONSTRAINTS,
+  CLIENT_AUTH,
+  EXT_KEY_USAGE,
+  KEY_USAGE,
+  SERVER_AUTH,
+  SUBJECT_ALT_NAME,
+} from '../../certificate/extensions.ts'
+import { encodeRootName } from '../../certificate/name.ts'
+import { BIT_STRING } from '../../der/tags.ts'
+import { encodeElement, encodeOid, encodeSequence, encodeText } from '../../der/writer.ts'
+import { type Authority, compiledOf } from '../../issuing/authority.ts'
+import { type Csr, verifyCsr } from '../../issuing/csr.ts'
+import { type IssueOptions, withinIssuer } from '../../issuing/issue.ts'
+import { encodeCritical, encodeExtension, encodeSubjectKeyId, SIGNING_ALONE } from '../../issuing/leaf-profile.ts'
+import { KEY_ID_BYTES } from '../../issuing/leaf-template.ts'
+import { periodAround } from '../../issuing/lifetime.ts'
+import { drawSerial, signCertificate } from '../../issuing/new-certificate.ts'
+import { type SpiffeId, spiffePathOf } from '../../spiffe/spiffe-id.ts'
+
+/** The content of a workload's certificate. No part of it comes from the request. */
+export interface SvidGrant {
+  /** The workload's SPIFFE ID. It must have a path. */
+  readonly spiffeId: SpiffeId
+  /**
+   * The common name: 1 to 64 letters, digits, dots and hyphens. PostgreSQL and Vault refuse a certificate without one.
+   */
+  readonly commonName: string
+  /** The lifetime from now in milliseconds, at least one second. */
+  readonly lifetimeMs: number
+}
+
+const COMMON_NAME_PATTERN = /^[A-Za-z0-9.-]{1,64}$/u
+
+const EXTENSIONS: readonly Uint8Array[] = [
+  encodeCritical(KEY_USAGE, encodeElement(BIT_STRING, SIGNING_ALONE)),
+  encodeExtension(EXT_KEY_USAGE, encodeSequence(encodeOid(SERVER_AUTH), encodeOid(CLIENT_AUTH))),
+  encodeCritical(BASIC_CONSTRAINTS, encodeSequence()),
+]
+
+/**
+ * Issues an X509-SVID for a workload that is not a node. The request supplies only the public key. Use a separate
+ * authority for workloads, because a server that trusts the cluster's root would also accept every node.
+ *
+ * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID`, `LIFETIME_EXCEEDS_ISSUER`
+ * @throws RangeError if a field of the grant is invalid.
+ * @see X509-SVID sections 2 to 4
+ */
+export async function issueSvid(
+  authority: Authority,
+  csr: Csr,
+  { spiffeId, commonName, lifetimeMs }: SvidGrant,
+  { now, random, verifier, digest }: IssueOptions,
+): Promise<Certificate> {
+  checkSpiffeId('spiffeId', spiffeId)
+  checkString('commonName', commonName)
+  checkNumberType('lifetimeMs', lifetimeMs)
+  checkEpochMs('now', now)
+  if (!COMMON_NAME_PATTERN.test(commonName) || spiffePathOf(spiffeId) === '' || !(lifetimeMs >= 1000))
+    throw new RangeError('an svid needs a common name of 1 to 64 characters, an id with a path, and a second of life')
+  const { issuer, authorityKeyId } = compiledOf(authority)
+  const validity = withinIssuer(periodAround(now, lifetimeMs), authority, now)
+  await verifyCsr(csr, verifier)
+  const extensions = [
+    ...EXTENSIONS,
+    encodeSubjectKeyId(digest.sha256(csr.keyBits).subarray(0, KEY_ID_BYTES)),
+    authorityKeyId,
+    encodeExtension(SUBJECT_ALT_NAME, encodeSequence(encodeText(URI, spiffeId))),
+  ]
+  const subject = encodeRootName(undefined, commonName)
+  return await signCertificate(
+    { ...validity, serial: drawSerial(random), issuer, subject, publicKey: csr.publicKey, extensions },
+    authority.signer,
+  )
+}

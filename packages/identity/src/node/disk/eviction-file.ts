@@ -1,0 +1,83 @@
+import { systemDigest, systemRandom } from '@leastwise/base/node'
+import { IdentityError } from '../../errors.ts'
+import type { EvictionView } from '../../eviction/eviction-view.ts'
+import { decodeEvictionView, encodeEvictionView, MAX_EVICTION_VIEW_BYTES } from '../../eviction/view-codec.ts'
+import type { ClusterId } from '../../membership/node-identity.ts'
+import type { RandomSource } from '../../ports.ts'
+import { type Files, systemFiles } from './files.ts'
+import { heldPlace, removeLeftovers, replaceFile } from './replace-file.ts'
+
+/**
+ * The file in which a node stores the evictions that it knows. With it, the node refuses the same peers after a
+ * restart, even if no manager can be reached.
+ */
+export interface EvictionFile {
+  /**
+   * Reads the stored evictions, or returns `null` if the file does not exist. Rejects with `EVICTION_FILE_MALFORMED` if
+   * the file is damaged, and with `EVICTION_FILE_FAILED` if it cannot be read.
+   */
+  readonly load: () => Promise<EvictionView | null>
+  /**
+   * Replaces the file atomically. The content is durable when the promise resolves. Rejects with
+   * `EVICTION_FILE_FAILED`.
+   */
+  readonly save: (view: EvictionView) => Promise<void>
+}
+
+/** Options of {@link openEvictionFile}. `files` and `random` default to those of the system. */
+export interface EvictionFileOptions {
+  readonly clusterId: ClusterId
+  readonly files?: Files
+  readonly random?: RandomSource
+}
+
+const WRITABLE_BY_OTHERS = 0o022
+
+const failed = (cause: unknown): IdentityError =>
+  new IdentityError(
+    'EVICTION_FILE_FAILED',
+    'the kept evictions cannot be read or written; see the cause, and look at the disk and the rights of this user',
+    { cause },
+  )
+
+/**
+ * Opens the file in which a node keeps evictions. It need not exist. Put it beside the node's key file, in a directory
+ * that no other user may write to. An attacker who can replace this file can make the node forget an eviction until the
+ * next list comes.
+ *
+ * @throws {@link IdentityError} `EVICTION_FILE_FAILED` if the directory cannot be read.
+ */
+export async function openEvictionFile(path: string, options: EvictionFileOptions): Promise<EvictionFile> {
+  const { clusterId, files = systemFiles, random = systemRandom } = options
+  const place = heldPlace(files, path)
+  await place()
+    .then(async (opened) => {
+      await removeLeftovers(files, opened)
+    })
+    .catch((error: unknown) => {
+      throw failed(error)
+    })
+  return {
+    load: async () => {
+      const found = await files.read(await place(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
+        throw failed(error)
+      })
+      if (found === null) return null
+      const user = files.user()
+      const foreign = user !== null && (found.owner !== user || (found.mode & WRITABLE_BY_OTHERS) !== 0)
+      if (found.bytes === null || foreign) {
+        throw new IdentityError(
+          'EVICTION_FILE_MALFORMED',
+          'the kept evictions are no ordinary file of this user alone, or too large; remove them, and the next list of a manager brings all of them again',
+        )
+      }
+      return decodeEvictionView(found.bytes, clusterId, systemDigest)
+    },
+    save: async (view) => {
+      const bytes = encodeEvictionView(view, clusterId, systemDigest)
+      await replaceFile(files, await place(), bytes, random).catch((error: unknown) => {
+        throw failed(error)
+      })
+    },
+  }
+}

@@ -1,0 +1,90 @@
+import { lookup } from 'node:dns/promises'
+import type { AddressInfo, Server } from 'node:net'
+import { IdentityError } from '../../../errors.ts'
+import { classifyAddress, isClosedAddress } from '../../../extras/bind-guard/classify.ts'
+
+/**
+ * **Danger**: lets a manager listen on a public address. Its TLS is then the only barrier between the internet and the
+ * keys of the cluster. Without this option, a private network is a second barrier.
+ */
+export const dangerouslyExposeManagerToTheInternet: unique symbol = Symbol.for(
+  'leastwise.dangerouslyExposeManagerToTheInternet',
+)
+
+/** The host and the port on which {@link guardedListen} listens. */
+export interface ListenAddress {
+  /**
+   * An IP address, or a host name that resolves to one. It is required, because a missing host would mean all
+   * addresses.
+   */
+  readonly host: string
+  /** The TCP port. With 0, the system chooses a free port. */
+  readonly port: number
+  /** Allows a public or wildcard address. TLS is then the only barrier between the internet and the cluster's keys. */
+  readonly [dangerouslyExposeManagerToTheInternet]?: true
+}
+
+const isExposed = (address: string): boolean => {
+  const kind = classifyAddress(address)
+  // An address that cannot be parsed counts as exposed.
+  return kind === null || !isClosedAddress(kind)
+}
+
+async function addressOf(host: string): Promise<string> {
+  // The operating system treats an empty host as all addresses.
+  if (host === '') return '::'
+  if (classifyAddress(host) !== null) return host
+  try {
+    return (await lookup(host)).address
+  } catch (cause) {
+    throw new IdentityError('ADDRESS_UNKNOWN', 'the host name to listen on has no address; name an address', { cause })
+  }
+}
+
+/**
+ * Resolves the host to listen on, and refuses a public or wildcard address. It also refuses an address that it cannot
+ * classify.
+ *
+ * @param where - As for {@link guardedListen}.
+ * @returns The resolved IP address. Listen on this address, because a second DNS lookup could give another one.
+ * @throws {@link IdentityError} `ADDRESS_EXPOSED`, or `ADDRESS_UNKNOWN` if the name does not resolve.
+ */
+export async function guardAddress(where: ListenAddress): Promise<string> {
+  const address = await addressOf(where.host)
+  if (where[dangerouslyExposeManagerToTheInternet] !== true && isExposed(address)) {
+    throw new IdentityError(
+      'ADDRESS_EXPOSED',
+      'a manager does not listen on a public address or on all addresses at once; name a private address, or say that it shall be exposed',
+    )
+  }
+  return address
+}
+
+/**
+ * Starts a server on an address that cannot be reached from the internet. Loopback, private (RFC 1918, RFC 4193, RFC
+ * 6598) and link-local addresses are allowed.
+ *
+ * @param server - A server of `node:net`, `node:tls` or `node:http2` that is not listening yet.
+ * @returns The address on which the server listens.
+ * @throws {@link IdentityError} `ADDRESS_EXPOSED` or `ADDRESS_UNKNOWN`, before the server listens. Errors of the
+ *   operating system are passed on.
+ */
+export async function guardedListen(server: Server, where: ListenAddress): Promise<AddressInfo> {
+  const host = await guardAddress(where)
+  return await new Promise((resolve, reject) => {
+    server.once('error', reject)
+    server.listen({ host, port: where.port }, () => {
+      server.off('error', reject)
+      resolve(server.address() as AddressInfo)
+    })
+  })
+}
+
+/**
+ * Whether a connection has arrived on an address that {@link guardedListen} would refuse. Use it as a check for servers
+ * that the application has started itself.
+ *
+ * @param localAddress - The `localAddress` of the connection's socket.
+ */
+export const isExposedConnection = (localAddress: string | undefined): boolean =>
+  localAddress === undefined || isExposed(localAddress)

@@ -1,0 +1,176 @@
+import { IdentityError } from '../../../errors.ts'
+import type { Authority } from '../../../issuing/authority.ts'
+import type { RandomSource } from '../../../ports.ts'
+import { keyOfSigner } from '../../keys/signer.ts'
+import { type BatchRequest, type BatchResult, drawSerials, type Share } from './batch.ts'
+import { issueHere } from './issue-here.ts'
+import { createIssueQueue } from './issue-queue.ts'
+import { CHUNKS_IN_HAND, type IssueThread, startIssueThread } from './issue-thread.ts'
+
+/** Options of {@link createIssuePool}. */
+export interface IssuePoolOptions {
+  /**
+   * The number of worker threads, from 0 to {@link MAX_ISSUE_WORKERS}. With 0, or if the CA's key is not in this
+   * process, the calling thread issues the certificates.
+   */
+  readonly workers: number
+  readonly random: RandomSource
+  /** The maximum number of requests that are waiting or in progress. The default is {@link DEFAULT_MAX_QUEUED}. */
+  readonly maxQueued?: number
+}
+
+/** Issues certificates on several cores. */
+export interface IssuePool extends AsyncDisposable {
+  /** The number of running worker threads. With 0, the calling thread issues the certificates. */
+  readonly workers: number
+  /** The number of requests that are waiting or in progress. */
+  readonly queued: number
+  /**
+   * Issues one certificate for each request. All calls in the same turn of the event loop are processed together. So a
+   * server can call it with single requests, and need not collect batches itself.
+   *
+   * @param options - `now` is the current time in epoch milliseconds. If the signal aborts, requests that have not
+   *   started are dropped.
+   * @returns A result for each request, in the order of the requests.
+   * @throws {@link IdentityError} `ISSUER_BUSY` if the queue has no room for the batch. No certificate is issued in
+   *   that case.
+   * @throws The signal's reason.
+   */
+  readonly issue: (
+    requests: readonly BatchRequest[],
+    options: { readonly now: number; readonly signal: AbortSignal },
+  ) => Promise<readonly BatchResult[]>
+  /** Stops the worker threads. The calling thread issues the requests that are still queued. */
+  readonly close: () => Promise<void>
+}
+
+/** The maximum number of worker threads of an issue pool. More threads bring no gain on current machines. */
+export const MAX_ISSUE_WORKERS = 64
+/**
+ * The default limit of waiting requests in an issue pool. One core issues a few thousand certificates a second, so a
+ * full queue takes a few seconds.
+ */
+export const DEFAULT_MAX_QUEUED = 16_384
+
+// Smaller chunks need more messages, each of which briefly takes a core from a worker. Larger chunks waste more work
+// after a cancellation.
+const LARGEST_CHUNK = 128
+// With a larger minimum, the last thread works alone for longer at the end of a batch.
+const SMALLEST_CHUNK = 4
+
+/**
+ * Creates a pool of worker threads that issue certificates from `authority`. Each thread uses the same key, which never
+ * leaves the process, and calls {@link issueCertificate}. A thread that dies is not replaced, and the other threads
+ * take over its requests.
+ *
+ * @throws RangeError if a number is out of range.
+ */
+export function createIssuePool(authority: Authority, options: IssuePoolOptions): IssuePool {
+  const { workers, random, maxQueued = DEFAULT_MAX_QUEUED } = options
+  if (!Number.isInteger(workers) || workers < 0 || workers > MAX_ISSUE_WORKERS)
+    throw new RangeError(`workers must be a whole number from 0 to ${MAX_ISSUE_WORKERS}`)
+  if (!Number.isInteger(maxQueued) || maxQueued < 1) throw new RangeError('maxQueued must be a whole number above 0')
+
+  const key = keyOfSigner(authority.signer)
+  const threads = new Set<IssueThread>()
+  const queue = createIssueQueue()
+  let queued = 0
+  let alone: Promise<void> | null = null
+  let awaitsTurn = false
+
+  const freest = (): IssueThread | undefined => {
+    let found: IssueThread | undefined
+    for (const thread of threads) if (thread.inHand < (found?.inHand ?? CHUNKS_IN_HAND)) found = thread
+    return found
+  }
+  /** Returns the size of the next chunk. Chunks shrink with the queue, so that all threads finish together. */
+  const chunkSize = (): number =>
+    Math.min(LARGEST_CHUNK, Math.max(SMALLEST_CHUNK, Math.ceil(queue.size / (threads.size * 4))))
+  const pump = (): void => {
+    if (threads.size === 0 && queue.size > 0) {
+      alone ??= issueHere(authority, queue).finally(() => {
+        alone = null
+        pump()
+      })
+    }
+    for (let thread = freest(); thread !== undefined && queue.size > 0; thread = freest()) {
+      const shares = queue.take(chunkSize())
+      if (shares.length > 0) thread.issue(shares)
+    }
+  }
+  // All requests from one turn of the event loop are issued together.
+  const pumpNextTurn = (): void => {
+    if (awaitsTurn) return
+    awaitsTurn = true
+    setImmediate(() => {
+      awaitsTurn = false
+      pump()
+    })
+  }
+  const takeBack = (shares: readonly Share[]): void => {
+    queue.putBack(shares)
+    pump()
+  }
+
+  if (key !== null) {
+    const parts = {
+      key,
+      certificate: authority.certificate.der,
+      intermediates: authority.intermediates.map(({ der }) => der),
+    }
+    for (let index = 0; index < workers; index += 1) {
+      const thread: IssueThread = startIssueThread({
+        authority: parts,
+        onRoom: pump,
+        onEnd: (unfinished) => {
+          threads.delete(thread)
+          takeBack(unfinished)
+        },
+      })
+      threads.add(thread)
+    }
+  }
+
+  const close = async (): Promise<void> => {
+    const ending = [...threads]
+    threads.clear()
+    const unfinished = await Promise.all(ending.map(async (thread) => await thread.close()))
+    takeBack(unfinished.flat())
+  }
+
+  return {
+    get workers() {
+      return threads.size
+    },
+    get queued() {
+      return queued
+    },
+    issue: async (requests, { now, signal }) => {
+      signal.throwIfAborted()
+      const count = requests.length
+      if (queued + count > maxQueued) {
+        throw new IdentityError(
+          'ISSUER_BUSY',
+          `the queue of the issuer has room for ${maxQueued - queued} requests; send fewer at a time, or later`,
+          { retryable: true },
+        )
+      }
+      if (count === 0) return []
+      const serials = drawSerials(count, random)
+      const results: BatchResult[] = []
+      queued += count
+      try {
+        await new Promise<void>((done) => {
+          queue.add({ batch: { requests, now, signal, serials, results, open: count, done }, from: 0, to: count })
+          pumpNextTurn()
+        })
+        signal.throwIfAborted()
+        return results
+      } finally {
+        queued -= count
+      }
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}

@@ -1,0 +1,24 @@
+import { parentPort, workerData } from 'node:worker_threads'
+import { parseCertificate } from '../../../certificate/certificate.ts'
+import { openAuthority } from '../../../issuing/authority.ts'
+import { signerOfKey, systemVerifier } from '../../keys/signer.ts'
+import { issueChunk } from './issue-chunk.ts'
+import type { IssueAnswer, IssueChunk, ThreadAuthority } from './issue-message.ts'
+
+// The entry point of a worker thread. It opens the CA with `openAuthority`, and then answers each chunk of requests.
+const { key, certificate, intermediates } = workerData as ThreadAuthority
+const authority = await openAuthority(
+  {
+    certificate: parseCertificate(certificate),
+    signer: signerOfKey(key),
+    intermediates: intermediates.map((each) => parseCertificate(each)),
+  },
+  { verifier: systemVerifier },
+)
+
+parentPort?.on('message', (chunk: IssueChunk) => {
+  void issueChunk(authority, chunk).then((outcomes) => {
+    const answer: IssueAnswer = { id: chunk.id, ...outcomes }
+    parentPort?.postMessage(answer, [answer.certificates.buffer])
+  })
+})

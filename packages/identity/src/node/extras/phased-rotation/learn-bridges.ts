@@ -1,0 +1,65 @@
+import { once } from 'node:events'
+import { connect } from 'node:tls'
+import type { Certificate } from '../../../certificate/certificate.ts'
+import { IdentityError } from '../../../errors.ts'
+import { selfIssuedBridges } from '../../../extras/phased-rotation/self-issued-bridges.ts'
+import type { ClusterId } from '../../../membership/node-identity.ts'
+import { systemVerifier } from '../../keys/signer.ts'
+import { managerBehind } from '../../tls/manager-check.ts'
+import { certificateOf, presentedChain } from '../../tls/peer-of.ts'
+import { anonymousContextOptions, type ManagerServerName } from '../../tls/tls-options.ts'
+
+/** Options of {@link learnBridges}: the manager's address, and the roots that are already trusted. */
+export interface LearnBridgesOptions {
+  readonly host: string
+  readonly port: number
+  readonly servername: ManagerServerName
+  /** PEM of the trusted roots. */
+  readonly trustBundle: string
+  readonly roots: readonly Certificate[]
+  /** The expected cluster. `null` for a joining node that does not know the cluster id yet. */
+  readonly clusterId: ClusterId | null
+  /** The current time in epoch milliseconds. */
+  readonly now: number
+  /** Aborts the attempt. The function has no timeout of its own. */
+  readonly signal: AbortSignal
+}
+
+/**
+ * Fetches the cross-signed roots from the certificate chain of a manager that TLS has refused. It returns only those
+ * that a trusted root has signed.
+ *
+ * The connection is closed after the handshake, and carries no data. A later connection must still pass TLS with the
+ * returned roots, whichever server answered here.
+ *
+ * @returns An empty list if TLS refuses the chain for another reason than a missing cross-signed root.
+ * @throws {@link IdentityError} with the codes of {@link verifyPeer} if this package's verification also refuses the
+ *   chain, `PEER_WRONG_ROLE` if the peer is not a manager.
+ * @throws the reason of `signal`, or the error of the connection.
+ */
+export async function learnBridges(options: LearnBridgesOptions): Promise<readonly Certificate[]> {
+  const { host, port, servername, trustBundle, roots, clusterId, now, signal } = options
+  signal.throwIfAborted()
+  const socket = connect({
+    ...anonymousContextOptions(trustBundle, servername, {}, ['h2']),
+    host,
+    port,
+    // The chain is verified below, and no data is sent.
+    rejectUnauthorized: false,
+  })
+  // Errors after the handshake are ignored, because only the handshake is needed.
+  socket.on('error', () => undefined)
+  try {
+    await once(socket, 'secureConnect', { signal })
+    const presented = certificateOf(socket)
+    if (presented === null)
+      throw new IdentityError('PEER_CHAIN_INVALID', 'the peer presents no certificate; connect to a manager')
+    managerBehind(presented, { roots, clusterId, now })
+    return selfIssuedBridges(presentedChain(presented), { roots, now, verifier: systemVerifier })
+  } catch (error) {
+    signal.throwIfAborted()
+    throw error
+  } finally {
+    socket.destroy()
+  }
+}

@@ -1,0 +1,25 @@
+import type { TLSSocket } from 'node:tls'
+import { observePresented } from '../../../extras/phased-rotation/observe.ts'
+import type { RootObservation } from '../../../rotation/rotation-messages.ts'
+import { systemVerifier } from '../../keys/signer.ts'
+import { certificateOf, type PeerTrust, presentedChain, provenChainOf } from '../../tls/peer-of.ts'
+
+/**
+ * Returns under which root the peer of a connection has its certificate, for tracking a root rotation. It calls
+ * {@link observePresented} with the chain from the handshake.
+ *
+ * @param socket - A connection whose peer {@link peerOf} has verified.
+ * @param trust - Its `roots` must be the result of {@link rotationRootsOf} for the authority.
+ * @returns `null` if the peer has presented no certificate.
+ * @throws {@link IdentityError} with the codes of {@link verifyPeer} if the chain leads to none of the roots,
+ *   `PEER_DISCONNECTED` if the connection has closed.
+ */
+export function observePeer(
+  socket: TLSSocket,
+  { roots, clusterId, now, verifier = systemVerifier }: PeerTrust,
+): RootObservation | null {
+  const first = certificateOf(socket)
+  if (first === null) return null
+  const chain = provenChainOf(socket) ?? presentedChain(first)
+  return observePresented(chain, { roots, clusterId, now, verifier })
+}

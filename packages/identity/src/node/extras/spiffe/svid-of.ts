@@ -1,0 +1,63 @@
+import type { TLSSocket } from 'node:tls'
+import { systemDigest } from '@leastwise/base/node'
+import type { Certificate } from '../../../certificate/certificate.ts'
+import { listedIssuers, noEvictions, notEvicted } from '../../../eviction/eviction-view.ts'
+import type { HeldEvictions } from '../../../eviction/held-evictions.ts'
+import type { TrustDomainRoots } from '../../../extras/spiffe/federation.ts'
+import { type SvidIdentity, verifySvidSync } from '../../../extras/spiffe/verify-svid.ts'
+import { parseNodeSubject } from '../../../membership/node-identity.ts'
+import { systemVerifier } from '../../keys/signer.ts'
+import { admitUntilEnd, certificateOf, type PeerTrust, presentedChain } from '../../tls/peer-of.ts'
+
+/** Options of {@link svidOf}: the roots of each trust domain, and the time for verifying a connection's peer. */
+export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest' | 'isRevokedIssuer' | 'knownIssuers'> {
+  readonly domains: TrustDomainRoots
+  /**
+   * The evictions of the cluster whose nodes connect as workloads. Evicted nodes are refused, and so are certificates
+   * from the intermediates of evicted managers.
+   */
+  readonly evictions?: Pick<HeldEvictions, 'view'>
+}
+
+/**
+ * Verifies the X509-SVID of the workload at the other end of a TLS connection, and returns its SPIFFE identity.
+ *
+ * **Always call `svidOf` for a connection.** TLS has to be given the roots of all trust domains, and accepts any of
+ * them for any name. This function accepts only the roots of the trust domain in the peer's SPIFFE ID. Both checks must
+ * pass. The whole chain is verified at each call, so keep the result with the connection until the roots change.
+ *
+ * `verifySvid` does the same for a chain without a connection. Afterwards, use an authorizer: `inTrustDomain`,
+ * `allowSpiffeIds` or `underSpiffePath`.
+ *
+ * @param socket - A connection with a completed handshake.
+ * @returns The verified identity, or `null` if the peer has presented no certificate.
+ * @throws {@link IdentityError} with the codes of {@link verifySvid} and {@link parseCertificate}, `PEER_UNTRUSTED` if
+ *   only TLS refuses the chain, `PEER_EVICTED`, `PEER_DISCONNECTED` if the connection has closed. Destroy the socket
+ *   after an error.
+ */
+export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null {
+  const { now, isRevokedIssuer, evictions } = trust
+  const from = { readView: () => evictions?.view ?? noEvictions, now: () => now }
+  const isListed = listedIssuers(from)
+  const presented = certificateOf(socket)
+  if (presented === null) return null
+  const chain: readonly Certificate[] = presentedChain(presented, trust.knownIssuers)
+  const identity = verifySvidSync(chain, {
+    ...trust,
+    verifier: trust.verifier ?? systemVerifier,
+    digest: trust.digest ?? systemDigest,
+    isRevokedIssuer: (issuer) => isListed(issuer) || isRevokedIssuer?.(issuer) === true,
+  })
+  admitUntilEnd(socket, identity.notAfter, now, 'its trust domain')
+  notEvicted({ ...from, whenStale: 'pass' })({ nodeId: nodeIdOf(chain[0]), serial: identity.serial })
+  return identity
+}
+
+/** Returns the node id in the certificate, or an empty string if the workload is not a node. */
+function nodeIdOf(leaf: Certificate | undefined): string {
+  try {
+    return leaf === undefined ? '' : parseNodeSubject(leaf.subject).nodeId
+  } catch {
+    return ''
+  }
+}

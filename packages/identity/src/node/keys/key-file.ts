@@ -1,0 +1,253 @@
+import { dirname } from 'node:path'
+import { createSerialQueue, equalBytes } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node'
+import { IdentityError } from '../../errors.ts'
+import type { KeyWrapper, RandomSource } from '../../ports.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import { type FileFacts, type Files, isSystemError, systemFiles } from '../disk/files.ts'
+import { heldPlace, removeLeftovers, replaceFile } from '../disk/replace-file.ts'
+import { decodeKeyFile, FILE_KEY_BYTES, openSealedKeyFile, type SealedKeyFile, sealKeyFile } from './key-file-codec.ts'
+import { CLEAR_WRAPPER_ID, type KeyFileContent, type KeyFileFacts, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
+import { openSigner } from './signer.ts'
+
+/**
+ * A key wrapper that does not encrypt. Use it for a node whose key file is protected only by the security of its disk.
+ */
+export const clearWrapper: KeyWrapper = {
+  id: CLEAR_WRAPPER_ID,
+  wrap: (key) => Uint8Array.from(key),
+  unwrap: (wrapped) => Uint8Array.from(wrapped),
+}
+
+/**
+ * The file that stores a node's private key, certificate chain and trust bundle. Its operations run one at a time, in
+ * the order of the calls. Only one process may have the file open.
+ */
+export interface KeyFile {
+  /**
+   * Returns whether the file is locked and by which wrapper, without decrypting it. Returns `null` if the file does not
+   * exist.
+   */
+  readonly inspect: () => Promise<KeyFileFacts | null>
+  /**
+   * Decrypts the file and returns its content, or `null` if the file does not exist. Rejects with `KEY_FILE_LOCKED` if
+   * the file needs a key and `wrapper` is {@link clearWrapper}. Rejects with `KEY_FILE_WRONG_KEY` if the file was not
+   * saved with this key: either the key is wrong, or the file was replaced.
+   */
+  readonly load: (wrapper: KeyWrapper) => Promise<KeyFileContent | null>
+  /**
+   * Replaces the whole content, which is durable when the promise resolves. Rejects with `KEY_FILE_KEY_MISMATCH` if the
+   * chain is for another key. After `KEY_FILE_WRITE_FAILED`, the file has either the old or the new content.
+   */
+  readonly save: (content: KeyFileContent, wrapper: KeyWrapper) => Promise<void>
+  /**
+   * Loads the content, passes it to `change`, and saves the result, with no other operation in between. Give `next` to
+   * save it with another wrapper. It rejects like `load` and `save`, and with `KEY_FILE_MISSING` if the file does not
+   * exist.
+   */
+  readonly update: (
+    change: (content: KeyFileContent) => KeyFileContent | Promise<KeyFileContent>,
+    wrapper: KeyWrapper,
+    next?: KeyWrapper,
+  ) => Promise<void>
+}
+
+/** Options of {@link openKeyFile}. `files` and `random` default to those of the system. */
+export interface KeyFileOptions {
+  readonly files?: Files
+  readonly random?: RandomSource
+  /**
+   * Accepts a directory that its group can write, such as a Kubernetes volume with `fsGroup`. The group can then delete
+   * the file. A file of another user is still refused.
+   */
+  readonly allowGroupWrite?: boolean
+}
+
+const GROUP_AND_OTHERS = 0o077
+const WRITABLE_BY_OTHERS = 0o022
+const WRITABLE_BY_ALL = 0o002
+const STICKY = 0o1000
+const ROOT = 0
+
+const unsafe = (problem: string): IdentityError =>
+  new IdentityError('KEY_FILE_UNSAFE', `the key file is not safe to use: ${problem}`)
+
+function checkDirectory(facts: FileFacts, user: number | null, allowGroupWrite: boolean): void {
+  if (user === null) return
+  if (facts.owner !== user && facts.owner !== ROOT)
+    throw unsafe(
+      `its directory belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown)`,
+    )
+  if ((facts.mode & (allowGroupWrite ? WRITABLE_BY_ALL : WRITABLE_BY_OTHERS)) !== 0 && (facts.mode & STICKY) === 0) {
+    throw unsafe('others may write in its directory; take that right away (chmod go-w)')
+  }
+}
+
+function checkFile(facts: FileFacts, user: number | null): void {
+  if (facts.kind !== 'file') throw unsafe('it is no ordinary file; put the key file itself there')
+  if (user === null) return
+  if (facts.owner !== user)
+    throw unsafe(
+      `it belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown) and renew the key if the other user is not trusted`,
+    )
+  if ((facts.mode & GROUP_AND_OTHERS) !== 0)
+    throw unsafe('others may read it; take that right away (chmod 600) and let the node renew its key')
+}
+
+const REASONS: readonly (readonly [code: string, reason: string])[] = [
+  ['ENOSPC', 'no space is left on its disk; free some, then try again'],
+  ['EDQUOT', 'the disk quota of this user is used up; free some space, then try again'],
+  ['EACCES', 'this user has no right to it; give the directory and the file to the user who runs this process'],
+  ['EPERM', 'this user has no right to it; give the directory and the file to the user who runs this process'],
+  ['EROFS', 'its file system is read-only; choose a directory that can be written'],
+  ['ENOENT', 'its directory does not exist; create it first'],
+  ['ENOTDIR', 'its directory is no directory; choose another path'],
+  ['ELOOP', 'it is a symbolic link, which is not followed; name the file itself'],
+]
+
+const reasonOf = (cause: unknown): string =>
+  REASONS.find(([code]) => isSystemError(cause, code))?.[1] ??
+  'the system reported an error, which is the cause of this one'
+
+/**
+ * Creates the error `KEY_FILE_WRITE_FAILED`. After such an error, the file has either the old or the complete new
+ * content.
+ */
+const writeFailed = (cause: unknown): IdentityError =>
+  new IdentityError('KEY_FILE_WRITE_FAILED', `cannot write the key file: ${reasonOf(cause)}`, { cause })
+
+/** Creates the error `KEY_FILE_READ_FAILED`, for a key file that exists but cannot be read. */
+const readFailed = (cause: unknown): IdentityError =>
+  new IdentityError('KEY_FILE_READ_FAILED', `cannot read the key file: ${reasonOf(cause)}`, { cause })
+
+async function readSealed(files: Files, path: string): Promise<SealedKeyFile | null> {
+  const found = await files.read(path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
+    throw isSystemError(error, 'ELOOP') ? unsafe('it is a symbolic link; put the file itself there') : readFailed(error)
+  })
+  if (found === null) return null
+  checkFile(found, files.user())
+  if (found.bytes === null) {
+    throw new IdentityError(
+      'KEY_FILE_MALFORMED',
+      `the key file has more than ${MAX_KEY_FILE_BYTES} bytes, so it is none; restore it from a backup`,
+    )
+  }
+  return decodeKeyFile(found.bytes)
+}
+
+async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
+  const clear = wrapper.id === CLEAR_WRAPPER_ID
+  if (clear && file.wrapperId !== CLEAR_WRAPPER_ID) {
+    throw new IdentityError(
+      'KEY_FILE_LOCKED',
+      'the key file is locked; unlock it with the key under which it was saved',
+    )
+  }
+  // A caller that supplies a key expects a file that this key protects, so an unencrypted file is refused.
+  const wrapped = clear === (file.wrapperId === CLEAR_WRAPPER_ID)
+  const key = wrapped ? await wrapper.unwrap(file.wrappedFileKey) : null
+  const content = key?.length === FILE_KEY_BYTES ? openSealedKeyFile(file, key) : null
+  key?.fill(0)
+  if (content !== null) return content
+  if (clear)
+    throw new IdentityError(
+      'KEY_FILE_MALFORMED',
+      'the key file was changed after it was saved; restore it from a backup; a worker can also get a new identity with a join token, after you delete the file',
+    )
+  throw new IdentityError(
+    'KEY_FILE_WRONG_KEY',
+    'this unlock key does not open the key file; use the one that was set last',
+  )
+}
+
+function checkKeyPair({ privateKey, certificateChain }: KeyFileContent): void {
+  const { publicKey } = openSigner(privateKey)
+  if (certificateChain === null) return
+  const [leaf] = parseCertificateChain(certificateChain)
+  if (leaf === undefined || !equalBytes(leaf.publicKey, publicKey)) {
+    throw new IdentityError(
+      'KEY_FILE_KEY_MISMATCH',
+      'the certificate is for another key; save the key and the chain of one renewal together',
+    )
+  }
+}
+
+async function sealed(content: KeyFileContent, wrapper: KeyWrapper, random: RandomSource): Promise<Uint8Array> {
+  const clear = random.bytes(FILE_KEY_BYTES)
+  try {
+    const wrapped = await wrapper.wrap(clear)
+    return sealKeyFile(content, { wrapperId: wrapper.id, wrapped, clear }, random)
+  } finally {
+    clear.fill(0)
+  }
+}
+
+/**
+ * Opens a node's key file, which need not exist yet. It removes the temporary files of interrupted writes.
+ *
+ * In the example file below, the private key is the Ed25519 key of RFC 8410 section 10.3. The random source returns
+ * `00 01 02 …` at each call. The trust bundle is a placeholder, and the companion `raftlog` is the text `LWKR`. The
+ * real file is one line of 386 characters and an LF. Its SHA-256 is
+ * `3c13fbc342ac72ce0d8f7de5b8167783295c04f60b696f747db7db8b3d7364bf`.
+ *
+ * @throws {@link IdentityError} `KEY_FILE_UNSAFE` if other users could replace the file, `KEY_FILE_READ_FAILED` if its
+ *   directory cannot be read.
+ *
+ * @example
+ * ```json
+ * {"format":"leastwise-key-file","version":1,"wrapper":"clear",
+ * "fileKey":"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=","certificateChain":null,
+ * "trustBundle":"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+ * "companion":{"raftlog":"TFdLUg=="},"nonce":"AAECAwQFBgcICQoL",
+ * "sealedKey":"dyzUGsXVxx2OavL7tct8TVc49e8JaAc27dE9dOoA+B877tLUZDDGY5Qz12LM8nB6j08QYBbzdn8bp8H5fB8Sjw=="}
+ * ```
+ */
+export async function openKeyFile(path: string, options: KeyFileOptions = {}): Promise<KeyFile> {
+  const { files = systemFiles, random = systemRandom, allowGroupWrite = false } = options
+  const place = heldPlace(files, path)
+  const opened = await place().catch((error: unknown) => {
+    throw readFailed(error)
+  })
+  const directory = await files.facts(dirname(opened)).catch((error: unknown) => {
+    throw readFailed(error)
+  })
+  if (directory !== null) {
+    checkDirectory(directory, files.user(), allowGroupWrite)
+    await removeLeftovers(files, opened).catch((error: unknown) => {
+      throw readFailed(error)
+    })
+  }
+
+  const load = async (wrapper: KeyWrapper): Promise<KeyFileContent | null> => {
+    const file = await readSealed(files, await place())
+    return file === null ? null : await open(file, wrapper)
+  }
+  const save = async (content: KeyFileContent, wrapper: KeyWrapper): Promise<void> => {
+    checkKeyPair(content)
+    const bytes = await sealed(content, wrapper, random)
+    await replaceFile(files, await place(), bytes, random).catch((error: unknown) => {
+      throw writeFailed(error)
+    })
+  }
+  const inTurn = createSerialQueue()
+  return {
+    inspect: async () =>
+      await inTurn(async () => {
+        const file = await readSealed(files, await place())
+        return file === null ? null : { locked: file.wrapperId !== CLEAR_WRAPPER_ID, wrapperId: file.wrapperId }
+      }),
+    load: async (wrapper) => await inTurn(async () => await load(wrapper)),
+    save: async (content, wrapper) => {
+      await inTurn(async () => {
+        await save(content, wrapper)
+      })
+    },
+    update: async (change, wrapper, next = wrapper) => {
+      await inTurn(async () => {
+        const content = await load(wrapper)
+        if (content === null) throw new IdentityError('KEY_FILE_MISSING', 'there is no key file yet; save one first')
+        await save(await change(content), next)
+      })
+    },
+  }
+}

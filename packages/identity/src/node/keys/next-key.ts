@@ -1,0 +1,96 @@
+import { equalBytes, errorCodeOf } from '@leastwise/base'
+import { createCsr } from '../../issuing/csr.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import { createNodeKey, exportPrivateKey } from './signer.ts'
+
+/** A key that has no certificate yet, and its certificate request. */
+export interface PendingKey {
+  /** The private key, as PKCS #8 in DER. */
+  readonly privateKey: Uint8Array
+  /** The public key, as SubjectPublicKeyInfo in DER. */
+  readonly publicKey: Uint8Array
+  /** The certificate request, in PEM. */
+  readonly csr: Uint8Array
+}
+
+/**
+ * Creates a P-256 key and its certificate request. Store both the key and the request, because a second request for the
+ * same key has a different signature.
+ */
+export async function createPendingKey(): Promise<PendingKey> {
+  const signer = createNodeKey()
+  const csr = await createCsr(signer)
+  return { privateKey: exportPrivateKey(signer), publicKey: signer.publicKey, csr: new TextEncoder().encode(csr.pem) }
+}
+
+/** Options of {@link createPendingKeyStore}. */
+export interface PendingKeyStoreOptions {
+  /** The key that an earlier run saved. */
+  readonly kept: PendingKey | null
+  /** Saves the key. It must be durable when the promise resolves. */
+  readonly save: (key: PendingKey) => Promise<void>
+  /** Returns the node's current certificate chain in PEM. */
+  readonly own: () => { readonly certificateChain: string }
+}
+
+/**
+ * The key for a node's next certificate. All attempts use the same key, because the previous certificate may stop
+ * working as soon as the manager has granted the request.
+ */
+export interface PendingKeyStore {
+  /** True if a manager may already have granted an earlier certificate request for this key. */
+  readonly wasAsked: () => boolean
+  /** Returns the key for the request. A new key is saved before it is returned. */
+  readonly take: () => Promise<PendingKey>
+  /**
+   * Prevents the key from being discarded until the next {@link take}. The previous certificate no longer works, so the
+   * node cannot request a certificate for another key.
+   */
+  readonly hold: () => void
+  /** Records a failed attempt. If the failure is final for this request, the next attempt uses a new key. */
+  readonly failed: (error: unknown) => void
+  /** Discards the key, after a certificate was issued for it. */
+  readonly drop: () => void
+}
+
+/**
+ * The error codes after which a certificate request is not repeated. The request's result is unusable, and the same
+ * request would give the same result.
+ */
+const NON_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
+  'CERTIFICATE_FAILED',
+  'CERTIFICATE_UNACCEPTABLE',
+  'TRUST_BUNDLE_UNRELATED',
+])
+
+export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOptions): PendingKeyStore {
+  let current = kept
+  let held = false
+  const drop = (): void => {
+    current = null
+  }
+  const pendingKey = (): PendingKey | null => {
+    // The saved key is no longer pending if the node's current certificate was issued for that key.
+    const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
+    return current === null || equalBytes(current.publicKey, certified) ? null : current
+  }
+  return {
+    wasAsked: () => pendingKey() !== null,
+    take: async () => {
+      held = false
+      const known = pendingKey()
+      if (known !== null) return known
+      const fresh = await createPendingKey()
+      await save(fresh)
+      current = fresh
+      return fresh
+    },
+    hold: () => {
+      held = true
+    },
+    failed: (error) => {
+      if (!held && NON_RETRYABLE_ERROR_CODES.has(errorCodeOf(error) ?? '')) drop()
+    },
+    drop,
+  }
+}

@@ -1,0 +1,117 @@
+import { asError, raceJobs } from '@leastwise/base'
+import type { Validity } from '../../certificate/validity.ts'
+import { MAX_SLEEP_MS, type RenewalOptions, renewals } from '../../renewal/renewal.ts'
+import { createTrigger } from '../../renewal/trigger.ts'
+import { createPendingKeyStore, type PendingKey, type PendingKeyStore } from './next-key.ts'
+
+/** The key of the next certificate, as one attempt of a {@link Renewer} uses it. */
+export type NextKey = Pick<PendingKeyStore, 'hold' | 'take' | 'wasAsked'>
+
+/** Options of {@link createRenewer}. */
+export interface RenewerOptions<Held extends Validity>
+  extends Pick<RenewalOptions<Held>, 'clock' | 'isNeeded' | 'issuerClock' | 'jitter' | 'onState'> {
+  /** Returns the credentials in use. */
+  readonly current: () => Held & { readonly certificateChain: string }
+  /** The key that an earlier run has saved with `saveKey`. */
+  readonly savedKey: PendingKey | null
+  /** Saves the key of the next certificate. It must be durable when the promise resolves. */
+  readonly saveKey: (key: PendingKey) => Promise<void>
+  /** Gets a certificate for the result of `nextKey.take`, and stores and adopts it. */
+  readonly renew: (nextKey: NextKey, signal: AbortSignal) => Promise<Held>
+  /** May return a shorter pause before the next attempt, in milliseconds. */
+  readonly shortPauseMs?: () => number | null
+}
+
+/** Renews the certificate of a machine. Each attempt uses the same stored key until one succeeds. */
+export interface Renewer<Held> extends Pick<PendingKeyStore, 'wasAsked'> {
+  /** Renews in time until the signal aborts, and then rejects with its reason. */
+  readonly run: (signal: AbortSignal) => Promise<void>
+  /** Lets `run` renew now. The promise may be ignored. It rejects if that attempt fails. */
+  readonly renewNow: () => Promise<void>
+  /** Makes one attempt. Call it only before `run`. */
+  readonly renewOnce: (signal: AbortSignal) => Promise<Held>
+}
+
+/** Timers stand still while a machine is suspended. So the clock is read this often, to renew within a minute. */
+const CLOCK_CHECK_MS = 45_000
+
+/** The next attempt, which a caller of `renewNow` waits for. */
+interface Awaited {
+  readonly promise: Promise<void>
+  readonly settle: (error: Error | null) => void
+}
+
+function createAwaited(): Awaited {
+  let settle: Awaited['settle'] = () => undefined
+  const promise = new Promise<void>((resolve, reject) => {
+    settle = (error) => (error === null ? resolve() : reject(error))
+  })
+  // The caller may ignore the promise.
+  promise.catch(() => undefined)
+  return { promise, settle }
+}
+
+/** Creates the driver of renewals that `openIdentity`, agents and workers share. */
+export function createRenewer<Held extends Validity>(options: RenewerOptions<Held>): Renewer<Held> {
+  const { current, savedKey, saveKey, renew, shortPauseMs, ...schedule } = options
+  const { clock } = schedule
+  const nextKey = createPendingKeyStore({ kept: savedKey, save: saveKey, own: current })
+  const trigger = createTrigger()
+  let next: Awaited | null = null
+  let endedBy: Error | null = null
+
+  const renewOnce = async (signal: AbortSignal): Promise<Held> => {
+    const awaited = next
+    next = null
+    try {
+      const renewed = await renew(nextKey, signal)
+      nextKey.drop()
+      awaited?.settle(null)
+      return renewed
+    } catch (error) {
+      nextKey.failed(error)
+      awaited?.settle(asError(error))
+      throw error
+    }
+  }
+  const wake = async ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
+    const pauseMs = shortPauseMs?.() ?? null
+    if (pauseMs === null) await trigger.wake({ signal })
+    else
+      await raceJobs(signal, [
+        async (waiting) => await trigger.wake({ signal: waiting }),
+        async (waiting) => await clock.sleep(pauseMs, { signal: waiting }),
+      ])
+  }
+
+  return {
+    wasAsked: nextKey.wasAsked,
+    renewOnce,
+    run: async (signal) => {
+      endedBy = null
+      // The steady clock of a testbed is never suspended, and skips days.
+      const maxSleepMs = Reflect.get(clock, 'isSteady') === true ? MAX_SLEEP_MS : CLOCK_CHECK_MS
+      const attempt = async (): Promise<Held> => await renewOnce(signal)
+      try {
+        for await (const _renewed of renewals<Held>(current(), {
+          ...schedule,
+          renew: attempt,
+          signal,
+          wake,
+          maxSleepMs,
+        }));
+      } catch (error) {
+        endedBy = asError(error)
+        next?.settle(endedBy)
+        throw error
+      }
+    },
+    // This function is not async, because its own promise would be an unhandled rejection if the caller ignores it.
+    renewNow: () => {
+      next ??= createAwaited()
+      if (endedBy !== null) next.settle(endedBy)
+      trigger.request()
+      return next.promise
+    },
+  }
+}

@@ -1,0 +1,182 @@
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type JsonWebKey,
+  type JsonWebKeyInput,
+  type KeyObject,
+  sign,
+  verify,
+} from 'node:crypto'
+import {
+  canSign,
+  type KeyType,
+  type NodeKeyType,
+  type SignatureAlgorithm,
+  signatureAlgorithmOf,
+} from '../../algorithms.ts'
+import { IdentityError } from '../../errors.ts'
+import type { Signer, SyncSignatureVerifier, VerificationKey } from '../../ports.ts'
+import { encodePublicJwk, importPoint, importPublicKey, publicKeyInput } from './public-key.ts'
+
+/** A {@link Signer} whose key is in this process, so that it signs synchronously. */
+export interface LocalSigner extends Signer {
+  readonly sign: (data: Uint8Array) => Uint8Array<ArrayBuffer>
+}
+
+const CURVES = { p256: 'P-256', p384: 'P-384' } as const
+const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map([
+  ['prime256v1', 'p256'],
+  ['secp384r1', 'p384'],
+  ['secp521r1', 'p521'],
+])
+const HASHES: Readonly<Record<SignatureAlgorithm, string | null>> = {
+  'ecdsa-sha256': 'sha256',
+  'ecdsa-sha384': 'sha384',
+  'ecdsa-sha512': 'sha512',
+  ed25519: null,
+  'rsa-sha256': 'sha256',
+  'rsa-sha384': 'sha384',
+  'rsa-sha512': 'sha512',
+}
+const MIN_RSA_BITS = 2048
+
+const privateKeys = new WeakMap<Signer, KeyObject>()
+
+// Node can also return the public key as a JWK, but its types declare only PEM and DER.
+const generatePair = generateKeyPairSync as unknown as (
+  type: 'ec' | 'ed25519',
+  options: { readonly namedCurve?: string; readonly publicKeyEncoding: { readonly format: 'jwk' } },
+) => { readonly privateKey: KeyObject; readonly publicKey: JsonWebKey }
+
+/** Generates a new private key for a node. The default is P-256, as in Docker. */
+export function createNodeKey(keyType: NodeKeyType = 'p256'): LocalSigner {
+  // The public key is requested as part of the generation. Exporting it afterwards can deadlock on Node 20: the export
+  // allocates while it holds the key's lock, and a garbage collection that frees the generation job waits for the same
+  // lock.
+  const publicKeyEncoding = { format: 'jwk' } as const
+  const { privateKey, publicKey } =
+    keyType === 'ed25519'
+      ? generatePair('ed25519', { publicKeyEncoding })
+      : generatePair('ec', { namedCurve: CURVES[keyType], publicKeyEncoding })
+  return signerOf(privateKey, encodePublicJwk(publicKey, keyType), keyType)
+}
+
+/**
+ * Creates a signer from an unencrypted private key in PKCS #8 DER.
+ *
+ * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED` if the bytes are not such a key, `PRIVATE_KEY_UNSUPPORTED` if
+ *   its type or size is not accepted.
+ */
+export const openSigner = (pkcs8: Uint8Array): LocalSigner => signerOfKey(openPrivateKey(pkcs8))
+
+/**
+ * Imports a private key from PKCS #8 DER as a `KeyObject`, for APIs that take no {@link Signer}. Throws
+ * `PRIVATE_KEY_MALFORMED` like {@link openSigner}.
+ */
+export function openPrivateKey(pkcs8: Uint8Array): KeyObject {
+  try {
+    return createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' })
+  } catch {
+    // The error has no cause, because the original error may reveal something about the key.
+    throw new IdentityError(
+      'PRIVATE_KEY_MALFORMED',
+      'private key is not PKCS #8 DER without a password; restore it or make a new one',
+    )
+  }
+}
+
+/** Creates a signer from a private `KeyObject`, such as one from another thread. */
+export function signerOfKey(key: KeyObject): LocalSigner {
+  const publicKey = createPublicKey(key).export({ format: 'der', type: 'spki' })
+  return signerOf(key, new Uint8Array(publicKey), keyTypeOf(key))
+}
+
+/**
+ * Returns the private key of a signer that this module has created. Returns `null` for any other signer, such as one in
+ * an HSM.
+ */
+export const keyOfSigner = (signer: Signer): KeyObject | null => privateKeys.get(signer) ?? null
+
+function keyTypeOf(key: KeyObject): KeyType {
+  const details = key.asymmetricKeyDetails
+  const keyType = key.asymmetricKeyType === 'ec' ? KEY_TYPES.get(details?.namedCurve ?? '') : key.asymmetricKeyType
+  const accepted = keyType === 'p256' || keyType === 'p384' || keyType === 'p521' || keyType === 'ed25519'
+  if (accepted) return keyType
+  if (keyType === 'rsa' && (details?.modulusLength ?? 0) >= MIN_RSA_BITS) return keyType
+  throw new IdentityError(
+    'PRIVATE_KEY_UNSUPPORTED',
+    'private key is of a kind that is not accepted; use P-256, P-384, Ed25519, or for an authority also P-521 or RSA of 2048 bits and more',
+  )
+}
+
+function signerOf(key: KeyObject, publicKey: Uint8Array<ArrayBuffer>, keyType: KeyType): LocalSigner {
+  const hash = HASHES[signatureAlgorithmOf(keyType)]
+  const signer: LocalSigner = {
+    keyType,
+    publicKey,
+    sign: (data) => {
+      const { buffer, byteOffset, length } = sign(hash, data, key)
+      return new Uint8Array(buffer, byteOffset, length)
+    },
+  }
+  privateKeys.set(signer, key)
+  return signer
+}
+
+/**
+ * Exports the private key of a signer as unencrypted PKCS #8 DER, so that it can be saved in a key file.
+ *
+ * @throws TypeError if the signer was not made by {@link createNodeKey} or {@link openSigner}.
+ */
+export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer> {
+  const key = privateKeys.get(signer)
+  if (key === undefined) throw new TypeError('signer was not made by createNodeKey or openSigner')
+  return new Uint8Array(key.export({ format: 'der', type: 'pkcs8' }))
+}
+
+// A cache of imported public keys. An import costs as much as a verification, and the same few roots verify every peer.
+// But the key of a CSR is used only once, and caching it would cost more in garbage collection than it saves. So a key
+// is cached from its second use on.
+const imported = new WeakMap<Uint8Array, KeyObject>()
+const RECENT = 16
+const recent: (Uint8Array | null)[] = new Array<Uint8Array | null>(RECENT).fill(null)
+let next = 0
+
+function keyOf(key: VerificationKey): KeyObject | JsonWebKeyInput {
+  const known = imported.get(key.publicKey)
+  if (known !== undefined) return known
+  if (!recent.includes(key.publicKey)) {
+    recent[next] = key.publicKey
+    next = (next + 1) % RECENT
+    return publicKeyInput(key)
+  }
+  const fresh = importPublicKey(key)
+  imported.set(key.publicKey, fresh)
+  return fresh
+}
+
+const onceKeyOf = (key: VerificationKey): Promise<KeyObject> | KeyObject | JsonWebKeyInput =>
+  key.keyType === 'rsa' || key.keyType === 'ed25519' ? publicKeyInput(key) : importPoint(key.keyType, key.publicKey)
+
+/** A synchronous signature verifier that uses `node:crypto`. */
+export const systemVerifier: SyncSignatureVerifier = {
+  verify: (key, algorithm, data, signature) => {
+    // Without this check, Node would verify with its default hash if the key is for ECDSA and the algorithm is Ed25519.
+    if (!canSign(key.keyType, algorithm)) return false
+    try {
+      return verify(HASHES[algorithm], data, keyOf(key), signature)
+    } catch {
+      // The key is invalid, for example a point that is not on its curve. Such a key has no valid signatures.
+      return false
+    }
+  },
+  verifyOnce: async (key, algorithm, data, signature) => {
+    if (!canSign(key.keyType, algorithm)) return false
+    try {
+      return verify(HASHES[algorithm], data, await onceKeyOf(key), signature)
+    } catch {
+      return false
+    }
+  },
+}

@@ -1,0 +1,99 @@
+import type { PeerIdentity } from '../../verifying/verify.ts'
+
+/**
+ * A connection that a {@link ConnectionRegistry} can close: a socket of `node:tls`, or a session of `node:http2`. A
+ * session is destroyed in a later turn of the event loop, because resetting its streams while Node processes the peer's
+ * data could hang the process.
+ */
+export interface Connection {
+  readonly destroyed: boolean
+  destroy: () => unknown
+  once: (event: 'close', listener: () => void) => unknown
+}
+
+/** Options of a {@link ConnectionRegistry}. */
+export interface ConnectionRegistryOptions<Peer> {
+  /** Throws for a peer that must be disconnected. */
+  readonly authorize: (peer: Peer) => void
+  /** Caches that `recheck` clears before it checks the peers, such as a {@link DecisionCache}. */
+  readonly caches?: readonly { readonly clear: () => void }[]
+}
+
+/**
+ * Tracks the open connections of a process with their verified peers, so that it can close those that lose their
+ * authorization.
+ */
+export interface ConnectionRegistry<Peer> {
+  /**
+   * Tracks a connection with its peer until it closes. If `authorize` refuses the peer, the connection is destroyed at
+   * once.
+   *
+   * @throws The error of `authorize`.
+   */
+  readonly bind: (connection: Connection, peer: Peer) => void
+  /**
+   * Clears the caches, authorizes every peer again, and destroys the connections of refused peers with all their
+   * streams. Call it when the membership, the evictions or the trusted roots change.
+   *
+   * @returns The peers that were disconnected, one for each connection.
+   */
+  readonly recheck: () => readonly Peer[]
+  /** The peers of the open connections, one for each connection. */
+  readonly peers: () => readonly Peer[]
+  readonly size: number
+}
+
+const cut = (connection: Connection): void => {
+  if ('goaway' in connection)
+    setImmediate(() => {
+      connection.destroy()
+    })
+  else connection.destroy()
+}
+
+/** Creates an empty {@link ConnectionRegistry}. */
+export function createConnectionRegistry<Peer = PeerIdentity>(
+  options: ConnectionRegistryOptions<Peer>,
+): ConnectionRegistry<Peer> {
+  const { authorize, caches = [] } = options
+  const open = new Map<Connection, Peer>()
+  const mayStay = (peer: Peer): boolean => {
+    try {
+      authorize(peer)
+      return true
+    } catch {
+      return false
+    }
+  }
+  return {
+    bind: (connection, peer) => {
+      try {
+        authorize(peer)
+      } catch (error) {
+        cut(connection)
+        throw error
+      }
+      if (connection.destroyed) return
+      open.set(connection, peer)
+      connection.once('close', () => {
+        open.delete(connection)
+      })
+    },
+    recheck: () => {
+      // The caches are cleared first, because the authorizer may use one of them.
+      for (const cache of caches) cache.clear()
+      const gone: Peer[] = []
+      for (const [connection, peer] of open) {
+        if (mayStay(peer)) continue
+        gone.push(peer)
+        open.delete(connection)
+        cut(connection)
+      }
+      return gone
+    },
+    peers: () => [...open.values()],
+    get size() {
+      return open.size
+    },
+  }
+}

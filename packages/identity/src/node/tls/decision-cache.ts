@@ -1,0 +1,72 @@
+import { LRUCache } from 'lru-cache'
+import type { Clock } from '../../ports.ts'
+
+/** Options of {@link createDecisionCache}. */
+export interface DecisionCacheOptions<Decision> {
+  /** The maximum number of cached decisions. The least recently used decision is dropped first. */
+  readonly max: number
+  /** The longest time for which a decision is reused, in milliseconds. */
+  readonly ttlMs: number
+  readonly clock: Pick<Clock, 'now'>
+  /**
+   * Returns the time at which a decision expires, in epoch milliseconds. An example is the expiry of the peer's
+   * certificate.
+   */
+  readonly expiresAt?: (decision: Decision) => number
+}
+
+/**
+ * Caches the results of checking peers. Each result belongs to an epoch (a version number of the trust state), and is
+ * never returned for another epoch.
+ */
+export interface DecisionCache<Decision> {
+  /**
+   * Returns the cached decision for `key` and `epoch`, or calls `decide` and caches its result. An error of `decide` is
+   * passed on and is not cached.
+   *
+   * @param key - The fingerprint of the peer's certificate, combined with any other input of the decision.
+   * @param epoch - A number that the application changes whenever the trusted roots, the roles or the membership
+   *   change.
+   */
+  readonly recall: (key: string, epoch: number, decide: () => Decision) => Decision
+  /** Removes all cached decisions. */
+  readonly clear: () => void
+  readonly size: number
+}
+
+interface Kept<Decision> {
+  readonly epoch: number
+  readonly decision: Decision
+  /** The decision is valid from `from` to `to`, inclusive. So it also becomes invalid if the clock is set back. */
+  readonly from: number
+  readonly to: number
+}
+
+/**
+ * Creates a {@link DecisionCache} of limited size. A decision can be any value except `undefined`, and is returned
+ * without copying.
+ */
+export function createDecisionCache<Decision>(options: DecisionCacheOptions<Decision>): DecisionCache<Decision> {
+  const { max, ttlMs, clock, expiresAt } = options
+  // The cache's own expiry is not used, because it is based on a monotonic clock.
+  const kept = new LRUCache<string, Kept<Decision>>({ max })
+  return {
+    recall: (key, epoch, decide) => {
+      const found = kept.get(key)
+      const now = clock.now()
+      if (found?.epoch === epoch && found.from <= now && now <= found.to) return found.decision
+      // The old entry is deleted first, so that it cannot be used again if `decide` throws.
+      if (found !== undefined) kept.delete(key)
+      const decision = decide()
+      const leftMs = expiresAt === undefined ? ttlMs : Math.min(ttlMs, expiresAt(decision) - now)
+      if (leftMs > 0) kept.set(key, { epoch, decision, from: now, to: now + leftMs })
+      return decision
+    },
+    clear: () => {
+      kept.clear()
+    },
+    get size() {
+      return kept.size
+    },
+  }
+}

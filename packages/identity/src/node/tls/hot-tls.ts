@@ -1,0 +1,200 @@
+import { X509Certificate } from 'node:crypto'
+import type { Duplex } from 'node:stream'
+import {
+  connect,
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  Server,
+  type TLSSocket,
+} from 'node:tls'
+import { systemClock } from '@leastwise/base/node'
+import { attendServer } from './attend-server.ts'
+import { endWithCertificate } from './end-with-certificate.ts'
+import type { HotTlsOptions, OwnedHotTls, SwappablePool, SwappableServer } from './hot-tls-types.ts'
+import { createLiveConnections } from './live-connections.ts'
+import { managerCheck } from './manager-check.ts'
+import { refusalBy } from './refusal.ts'
+import { secureWithin } from './secure-within.ts'
+import { shownBy } from './shown-by.ts'
+import { contextSettingsOf, withSettings } from './stock-settings.ts'
+import { clientChecks, patientConnect, secureContextOptions, serverChecks, type TlsIdentity } from './tls-options.ts'
+
+// Table (TLS of libraries):
+// - `node:tls` | `createServer(hot.serverOptions())`, `hot.serve(server)` | `hot.dial({ host, port })`
+// - `node:https` | `createServer(hot.serverOptions(['http/1.1']))`, `hot.serve(server)` | `hotAgent(hot).agent`, for each request
+// - `node:http2` | `createSecureServer(hot.serverOptions())`, `hot.serve(server)` | `hotHttp2(hot, url)`: `session()` for each request, or `request(…)`
+// - `undici` | | `hotDispatcher(hot, (connect) => new Agent({ connect })).dispatcher`
+// - `@grpc/grpc-js` | a server of `node:tls`, `serveGrpc(hot, server, () => grpcServer.createConnectionInjector(insecure))` | `new Client(target, any, {
+//   channelOverride: hotGrpcChannel(hot, grpc, { target }) })`
+// - connect-node | `createSecureServer(hot.serverOptions(), connectNodeAdapter(…))`, `hot.serve(server)` | `createGrpcTransport({ baseUrl, sessionManager:
+//   hotHttp2(hot, baseUrl) })`
+export const HANDSHAKE_TIMEOUT_MS = 10_000
+/** The assumed upper limit for the duration of a handshake. By default, servers abort one after two minutes. */
+const LONGEST_HANDSHAKE_MS = 600_000
+
+/**
+ * Creates a {@link HotTls}, which lets servers and clients switch to a new certificate without a restart.
+ *
+ * A client loses no request when its identity changes. Its idle connections close at once, and busy ones after their
+ * requests. Each connection is also drained 10 minutes before the peer's certificate expires.
+ *
+ * - **Timeouts.** Only TCP detects a peer that has vanished, so give each request a timeout.
+ * - **Draining.** A server keeps its connections until you call `drain`. With `drains: true`, it drains them at each
+ *   new certificate.
+ * - **Managers.** A client validates the whole chain of a manager. Pass `managers: { evictions }` to refuse evicted
+ *   managers too.
+ * - **Resetting streams.** HTTP/2 code that resets a stream from an event handler needs `resetsApart(stream)`, or the
+ *   process can hang.
+ *
+ * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
+ *   chain is for another key.
+ */
+export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): OwnedHotTls {
+  const { admit = () => undefined, managers, drains = false } = options
+  let current = identity
+  let context = secureContextOptions(identity)
+  let check = managerCheck(identity, managers)
+  // One context is shared by all connections, because creating it takes as long as half a handshake.
+  let shared: SecureContext | null = null
+  let generation = 0
+  let changedAt = -Infinity
+  let leaf = leafOf(new X509Certificate(identity.certificateChain))
+  /** The first generation with the current leaf. A change of only the roots also starts a new generation. */
+  let leafSince = 0
+  const servers = new Set<SwappableServer>()
+  const pools = new Set<SwappablePool>()
+  const live = createLiveConnections()
+  const dialled = new WeakSet<Duplex>()
+
+  const refusalOf = (socket: TLSSocket, side: 'server' | 'client', own: Leaf): Error | undefined => {
+    // `getPeerX509Certificate` is not used, because it removes the rest of the chain for later callers.
+    const end = shownBy(socket)?.valid_to
+    const plan = { latest: drains ? own.notAfter : Infinity, finish: live.finish }
+    if (end !== undefined || drains)
+      endWithCertificate(socket, end === undefined ? Infinity : Date.parse(end), systemClock.now, plan)
+    return refusalBy(admit, socket, side)
+  }
+  // The handshake may have begun with the previous identity, so the presented certificate is read. That is slow, and is
+  // done only shortly after a change.
+  const leafShownOn = (socket: TLSSocket): Leaf => {
+    const shown = performance.now() - changedAt > LONGEST_HANDSHAKE_MS ? undefined : socket.getX509Certificate()
+    return shown === undefined ? leaf : leafOf(shown)
+  }
+  const show = (server: SwappableServer): void => {
+    server.setSecureContext(withSettings(context, contextSettingsOf(server)))
+  }
+  const contextFor = (settings: SecureContextOptions): SecureContext =>
+    Object.keys(settings).length > 0
+      ? createSecureContext(withSettings(context, settings))
+      : (shared ??= createSecureContext(withSettings(context, {})))
+
+  return {
+    get identity() {
+      return current
+    },
+    get generation() {
+      return generation
+    },
+    serverOptions: (protocols) => ({ ...context, ...serverChecks(protocols) }),
+    clientOptions: (servername, protocols) => ({
+      ...context,
+      ...clientChecks(servername, protocols),
+      checkServerIdentity: check,
+    }),
+    dial: ({ servername, protocols, handshakeTimeoutMs = options.handshakeTimeoutMs, ...where }) => {
+      const [isManager, own] = [check, leaf]
+      const { autoSelectFamilyAttemptTimeout } = { ...patientConnect, ...where }
+      const socket: TLSSocket = connect({
+        ...where,
+        ...clientChecks(servername, protocols),
+        ...{ autoSelectFamilyAttemptTimeout, secureContext: contextFor(contextSettingsOf(where)) },
+        // This is the last check of a handshake with a verified chain, and the last moment before other code gets the
+        // connection. HTTP/2 fails on a socket that is already destroyed during `secureConnect`. No session is ever
+        // resumed, so this check always runs.
+        checkServerIdentity: (host, certificate): Error | undefined => {
+          const mismatch = isManager(host, certificate) ?? where.checkServerIdentity?.(host, certificate)
+          if (mismatch) return mismatch
+          socket.authorized = true
+          return refusalOf(socket, 'client', own)
+        },
+      })
+      // The connection is tracked before its handshake, because its identity is already fixed.
+      live.add(withRoom(socket), generation)
+      dialled.add(socket)
+      return secureWithin(handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS, socket)
+    },
+    serve: (server) => {
+      if (options.admit !== undefined && !(server instanceof Server))
+        throw new TypeError('server must be one of node:tls, node:https or node:http2 when connections are admitted')
+      // The server may have been made from options that are older than the last update.
+      show(server)
+      servers.add(server)
+      const arrived = (socket: TLSSocket): boolean => {
+        const own = leafShownOn(withRoom(socket))
+        const refusal = refusalOf(socket, 'server', own)
+        if (refusal === undefined) live.add(socket, own.fingerprint === leaf.fingerprint ? generation : leafSince - 1)
+        else socket.destroy()
+        return refusal === undefined
+      }
+      const leave =
+        server instanceof Server ? attendServer(server, { arrived, finishWith: live.finishWith }) : () => undefined
+      return () => {
+        servers.delete(server)
+        leave()
+      }
+    },
+    follow: (pool) => {
+      pools.add(pool)
+      return () => {
+        pools.delete(pool)
+      }
+    },
+    finishWith: live.finishWith,
+    finish: live.finish,
+    isCurrent: (connection) => live.generationOf(connection) === generation,
+    connections: () => ({ open: live.size, former: live.below(generation).length }),
+    update: (next) => {
+      context = secureContextOptions(next)
+      check = managerCheck(next, managers)
+      current = next
+      shared = null
+      generation += 1
+      const before = leaf
+      leaf = leafOf(new X509Certificate(next.certificateChain))
+      if (leaf.fingerprint !== before.fingerprint) leafSince = generation
+      changedAt = performance.now()
+      for (const server of servers) show(server)
+      for (const pool of [...pools]) pool.swap()
+      if (drains) live.finishBelow(leafSince)
+    },
+    drain: async (drainOptions) => await live.drainBelow(generation, drainOptions),
+    cut: (reason, socket) => {
+      for (const connection of socket === undefined ? live.below(Infinity) : [socket]) {
+        // gRPC would report an error of the socket as `INTERNAL`, which clients do not retry.
+        const isTold = dialled.has(connection) && Reflect.get(connection, 'alpnProtocol') !== 'h2'
+        // A socket that was handed to the host, as after an upgrade, may have no listener for errors.
+        connection.on('error', () => undefined).destroy(isTold ? reason : undefined)
+      }
+    },
+  }
+}
+
+/** The maximum number of listeners that this package adds for the end of one connection. */
+const OWN_LISTENERS = 8
+
+/** Raises the socket's listener limit, so that the host can add the usual number before Node warns of a leak. */
+const withRoom = (socket: TLSSocket): TLSSocket =>
+  socket.getMaxListeners() === 0 ? socket : socket.setMaxListeners(socket.getMaxListeners() + OWN_LISTENERS)
+
+/** A leaf certificate that this process presents. */
+interface Leaf {
+  readonly fingerprint: string
+  /** Epoch milliseconds. */
+  readonly notAfter: number
+}
+
+const leafOf = ({ fingerprint256, validTo }: X509Certificate): Leaf => ({
+  fingerprint: fingerprint256,
+  notAfter: Date.parse(validTo),
+})

@@ -1,0 +1,150 @@
+import type { TLSSocket } from 'node:tls'
+import { errorCodeOf } from '@leastwise/base'
+import type { Certificate } from '../../certificate/certificate.ts'
+import { IdentityError } from '../../errors.ts'
+import { evictionHitting } from '../../eviction/eviction-set.ts'
+import { listedIssuers, notEvicted } from '../../eviction/eviction-view.ts'
+import type { EvictionFollower, HeldEvictions } from '../../eviction/held-evictions.ts'
+import type { LeafAuthorizer } from '../../verifying/authorizer.ts'
+import type { PeerIdentity } from '../../verifying/verify.ts'
+import { createConnectionRegistry } from './connection-registry.ts'
+import { endWithCertificate } from './end-with-certificate.ts'
+import { type PeerTrust, peerOf, provenChainOf } from './peer-of.ts'
+import { refusalBy } from './refusal.ts'
+
+/** The part of {@link HeldEvictions} that {@link createPeerGate} needs. */
+export type GateEvictions = Pick<HeldEvictions, 'clusterId' | 'follow' | 'view'>
+
+/** Options of {@link createPeerGate}. */
+export interface PeerGateOptions {
+  /**
+   * Returns the currently trusted roots. It is called for each check, and must return the same array until the roots
+   * change.
+   */
+  readonly roots: () => PeerTrust['roots']
+  readonly evictions: HeldEvictions
+  /** Returns the current time in epoch milliseconds. */
+  readonly now: () => number
+  /**
+   * What to do when no list has arrived for too long. `refuse` refuses all peers and closes open connections, so an
+   * attacker gains nothing by blocking lists. `pass` accepts peers that are not known to be evicted. Use it if the
+   * managers push no lists, or if their outage must not stop the service.
+   */
+  readonly whenStale: 'refuse' | 'pass'
+  /** Returns intermediates that complete a peer's chain if Node reports only the leaf; see {@link PeerTrust}. */
+  readonly knownIssuers?: PeerTrust['knownIssuers']
+  /** An additional check for peers that are not evicted, for example of their role. It throws to refuse a peer. */
+  readonly authorize?: LeafAuthorizer
+}
+
+/** Decides which peers may connect to a service on a node, and closes the connections of evicted peers. */
+export interface PeerGate extends EvictionFollower, Disposable {
+  /**
+   * Verifies and authorizes the peer of a new connection, and tracks the connection for later evictions. It throws to
+   * refuse the peer. Pass it as `admit` in {@link HotTlsOptions}.
+   */
+  readonly admit: (socket: TLSSocket) => void
+  /**
+   * Verifies the peer of a connection again, and returns it. Call it for each request on a long-lived connection.
+   *
+   * @param trust - Verifies with these roots and issuers instead of the present ones, such as for a connection that
+   * drains.
+   * @throws {@link IdentityError} `PEER_UNKNOWN` for a peer without a certificate, `PEER_EVICTED`,
+   * `PEER_ISSUER_REVOKED`, `EVICTIONS_STALE`, the codes of {@link peerOf}, or whatever
+   * {@link PeerGateOptions.authorize} throws.
+   */
+  readonly peerOf: (socket: TLSSocket, trust?: Pick<PeerTrust, 'knownIssuers' | 'roots'> | number) => PeerIdentity
+  /**
+   * Checks all peers again, and disconnects those that are refused. New eviction lists trigger it automatically. Call
+   * it when trust changes.
+   *
+   * @returns The peers that were disconnected, one for each connection.
+   */
+  readonly recheck: () => readonly PeerIdentity[]
+  /** The peers of the open connections, one for each connection. */
+  readonly peers: () => readonly PeerIdentity[]
+}
+
+interface Guest {
+  readonly socket: TLSSocket
+  readonly peer: PeerIdentity
+}
+
+/**
+ * Creates a {@link PeerGate}, which enforces evictions on direct connections between nodes until it is disposed. An
+ * evicted node is refused at its next handshake. Its open connections are closed as soon as the eviction list arrives.
+ */
+export function createPeerGate(
+  options: Omit<PeerGateOptions, 'evictions'> & { readonly evictions: GateEvictions },
+): PeerGate {
+  return createGate(options)
+}
+
+/** The further rules of the gate of `openIdentity`. */
+export interface GateRules extends Omit<PeerGateOptions, 'evictions'> {
+  readonly evictions: GateEvictions
+  /** If true, a node with an evicted certificate counts as a worker, so that it can renew after a change of role. */
+  readonly demotes?: boolean
+  /** May verify a peer that leads to no root. It returns null to refuse the peer. */
+  readonly verifyUnknown?: (socket: TLSSocket) => Proven | null
+}
+
+/** A verified peer with its certificate. */
+export interface Proven {
+  readonly peer: PeerIdentity
+  readonly leaf: Certificate
+}
+
+export function createGate(options: GateRules): PeerGate {
+  const { roots, evictions, now, whenStale, knownIssuers = () => [], authorize = () => undefined } = options
+  const from = { readView: () => evictions.view, now }
+  const isRevokedIssuer = listedIssuers(from)
+  const isWelcome = notEvicted({ ...from, whenStale })
+  const prove = (socket: TLSSocket, trust: Pick<PeerTrust, 'roots'>): Proven | null => {
+    const { clusterId } = evictions
+    try {
+      const peer = peerOf(socket, { knownIssuers, ...trust, clusterId, now: now(), isRevokedIssuer })
+      const [leaf] = provenChainOf(socket) ?? []
+      return peer === null || leaf === undefined ? null : { peer, leaf }
+    } catch (error) {
+      const proven = errorCodeOf(error) === 'PEER_UNTRUSTED' ? options.verifyUnknown?.(socket) : null
+      if (!proven) throw error
+      return proven
+    }
+  }
+  const judged: PeerGate['peerOf'] = (socket, given) => {
+    // As a callback of `map` or `forEach`, this function gets an index or the socket in place of the roots.
+    const proven = prove(socket, typeof given === 'object' && 'roots' in given ? given : { roots: roots() })
+    if (proven === null)
+      throw new IdentityError('PEER_UNKNOWN', 'the peer shows no certificate; it must come as a node of this cluster')
+    const { leaf } = proven
+    const isDemoted =
+      options.demotes === true && evictionHitting(evictions.view.set, proven.peer, now()) === 'certificate'
+    const peer = isDemoted ? { ...proven.peer, role: 'worker' as const } : proven.peer
+    isWelcome(isDemoted ? { ...peer, serial: '' } : peer)
+    const refusal = refusalBy(authorize, peer, leaf)
+    if (refusal !== undefined) throw refusal
+    return peer
+  }
+  const registry = createConnectionRegistry<Guest>({
+    authorize: ({ socket, peer }) => {
+      if (judged(socket).role !== peer.role)
+        throw new IdentityError('PEER_WRONG_ROLE', 'the peer was demoted; it must renew')
+    },
+  })
+  const gate: PeerGate = {
+    admit: (socket) => {
+      const peer = judged(socket)
+      registry.bind(socket, { socket, peer })
+      endWithCertificate(socket, peer.notAfter, now)
+    },
+    peerOf: judged,
+    recheck: () => registry.recheck().map(({ peer }) => peer),
+    peers: () => registry.peers().map(({ peer }) => peer),
+    [Symbol.dispose]: () => {
+      leave()
+    },
+  }
+  const leave = evictions.follow(gate)
+  return gate
+}

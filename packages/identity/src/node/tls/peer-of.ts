@@ -1,0 +1,181 @@
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import { equalBytes } from '@leastwise/base'
+import { systemDigest } from '@leastwise/base/node'
+import { type Certificate, ownCertificate, parseCertificate } from '../../certificate/certificate.ts'
+import { IdentityError } from '../../errors.ts'
+import type { ClusterId } from '../../membership/node-identity.ts'
+import type { SyncSignatureVerifier } from '../../ports.ts'
+import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
+import { MAX_CHAIN_CERTIFICATES } from '../../verifying/chain.ts'
+import { names } from '../../verifying/path.ts'
+import { type PeerIdentity, type VerifyPeerOptions, verifyPeerSync } from '../../verifying/verify.ts'
+import { systemVerifier } from '../keys/signer.ts'
+import { clockAt, endWithCertificate } from './end-with-certificate.ts'
+import { shownBy } from './shown-by.ts'
+
+/** Options of {@link peerOf}: the trusted roots, the cluster id and the time for verifying a connection's peer. */
+export interface PeerTrust extends Omit<VerifyPeerOptions, 'verifier'> {
+  /**
+   * The trusted roots. Pass the same array until the roots change, because a new array invalidates the cached
+   * verification.
+   */
+  readonly roots: readonly Certificate[]
+  readonly verifier?: SyncSignatureVerifier
+  /**
+   * Returns true for a revoked intermediate; see {@link VerifyPeerOptions}. It is called at each check, also for a
+   * chain that was already verified.
+   */
+  readonly isRevokedIssuer?: (issuer: Certificate) => boolean
+  /**
+   * Returns locally known intermediates and cross-signed roots, such as those that this cluster has issued. Some
+   * versions of Node give a server only the client's first certificate, and the rest of the chain is then taken from
+   * this list. These certificates are verified like any others, and are not trusted as roots.
+   */
+  readonly knownIssuers?: (leaf: Certificate) => readonly Certificate[]
+}
+
+interface Bound {
+  readonly chain: readonly Certificate[]
+  readonly roots: readonly Certificate[]
+  readonly clusterId: ClusterId
+  readonly trustDomain: TrustDomain | undefined
+  readonly from: number
+  readonly to: number
+  readonly peer: PeerIdentity
+}
+
+const bound = new WeakMap<TLSSocket, Bound>()
+
+/** The length of the longest valid chain of a cluster: a leaf, two intermediates, and the root that TLS adds. */
+const MAX_PRESENTED = 4
+
+/**
+ * Builds the chain above a leaf from the `known` certificates, starting with the leaf's issuer. Each signature is
+ * verified. If several certificates have the issuer's key, the one that expires last is chosen.
+ */
+function issuersAbove(leaf: Certificate, known: readonly Certificate[]): readonly Certificate[] {
+  const above: Certificate[] = []
+  for (let lower: Certificate | undefined = leaf; lower !== undefined && above.length < MAX_CHAIN_CERTIFICATES - 1; ) {
+    const certificate: Certificate = lower
+    lower = known
+      .filter((issuer) => issuer !== certificate && !above.includes(issuer) && names(certificate, issuer))
+      .toSorted((a, b) => b.notAfter - a.notAfter)
+      .find((issuer) =>
+        systemVerifier.verify(issuer, certificate.signatureAlgorithm, certificate.tbs, certificate.signature),
+      )
+    if (lower !== undefined) above.push(lower)
+  }
+  return above
+}
+
+/**
+ * Parses the certificate chain that a peer has presented, leaf first. If Node reports only the leaf, the chain is
+ * completed from {@link PeerTrust.knownIssuers}.
+ */
+export function presentedChain(
+  first: DetailedPeerCertificate,
+  knownIssuers: PeerTrust['knownIssuers'] = () => [],
+): readonly Certificate[] {
+  const chain: Certificate[] = []
+  const seen = new Set<object>()
+  // Node reports a root as its own issuer. So the loop ends at a certificate that it has seen already.
+  for (let at: DetailedPeerCertificate | undefined = first; at !== undefined && !seen.has(at); at = issuerOf(at)) {
+    if (chain.length === MAX_PRESENTED) {
+      throw new IdentityError(
+        'PEER_CHAIN_INVALID',
+        'peer presents more certificates than a chain of this cluster has; present the chain that was issued',
+      )
+    }
+    seen.add(at)
+    chain.push(parseCertificate(at.raw))
+  }
+  const [leaf] = chain
+  return leaf === undefined || chain.length > 1 ? chain : [leaf, ...issuersAbove(leaf, knownIssuers(leaf))]
+}
+
+/** Returns the issuer. At the end of an incomplete chain it is `undefined`, although Node's types do not say so. */
+const issuerOf = (certificate: DetailedPeerCertificate): DetailedPeerCertificate | undefined =>
+  certificate.issuerCertificate
+
+/**
+ * Returns the certificate that the peer has presented, or `null` if it has presented none. Throws `PEER_DISCONNECTED`
+ * if the connection has closed.
+ */
+export function certificateOf(socket: TLSSocket): DetailedPeerCertificate | null {
+  const certificate = shownBy(socket)
+  if (certificate === null || certificate === undefined) {
+    throw new IdentityError(
+      'PEER_DISCONNECTED',
+      'the connection is closed, so who was there cannot be asked any more; drop it',
+    )
+  }
+  return 'raw' in certificate ? (certificate as DetailedPeerCertificate) : null
+}
+
+/**
+ * Completes the check of a peer whose chain this package has verified. It requires that TLS has accepted the chain too,
+ * and schedules the connection to close when the certificate expires.
+ *
+ * @throws {@link IdentityError} `PEER_UNTRUSTED` if TLS has not accepted the chain.
+ */
+export function admitUntilEnd(socket: TLSSocket, notAfter: number, now: number, whose = 'this cluster'): void {
+  if (!socket.authorized) {
+    throw new IdentityError(
+      'PEER_UNTRUSTED',
+      `TLS does not vouch for the certificate of the peer; connect again with a chain to a root of ${whose}`,
+    )
+  }
+  endWithCertificate(socket, notAfter, clockAt(now))
+}
+
+/** Returns the chain that {@link peerOf} has verified for this socket, or `null` if it has verified none. */
+export const provenChainOf = (socket: TLSSocket): readonly Certificate[] | null => bound.get(socket)?.chain ?? null
+
+/**
+ * Returns the chain in the form that each connection keeps in memory. Roots are shared, and the leaf is parsed again on
+ * demand.
+ */
+const keptOf = (chain: readonly Certificate[], roots: readonly Certificate[]): readonly Certificate[] =>
+  chain.map((one, at) =>
+    at === 0 ? ownCertificate(one.der) : (roots.find(({ der }) => equalBytes(der, one.der)) ?? one),
+  )
+
+/**
+ * Verifies the node at the other end of a TLS connection, and returns its identity. Use an {@link Authorizer} to decide
+ * what the node may do.
+ *
+ * Both this package and TLS must accept the presented chain. The result is cached for the socket while the roots are
+ * the same and the certificates are valid. So a change of the roots takes effect at the next call. The connection is
+ * closed when the peer's certificate expires.
+ *
+ * Node 24.21 gives a server only the client's own certificate. So pass `knownIssuers` to `peerOf`, `svidOf` and
+ * `createPeerGate`. `issuersOf` returns the issuers of an authority.
+ *
+ * @param socket - A connection with a completed handshake, of a client or of a server with
+ *   {@link serverContextOptions}.
+ * @returns The verified identity, or `null` if the peer has presented no certificate.
+ * @throws {@link IdentityError} with the codes of {@link verifyPeer} and {@link parseCertificate}, `PEER_UNTRUSTED` if
+ *   only TLS refuses the chain, `PEER_DISCONNECTED` if the connection has closed. Destroy the socket after an error.
+ */
+export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null {
+  const { roots, clusterId, trustDomain, now, isRevokedIssuer } = trust
+  const known = bound.get(socket)
+  const same = known?.roots === roots && known.clusterId === clusterId && known.trustDomain === trustDomain
+  const withdrawn = isRevokedIssuer !== undefined && known?.chain.slice(1).some(isRevokedIssuer) === true
+  if (same && !withdrawn && known.from <= now && now <= known.to) return known.peer
+
+  const certificate = certificateOf(socket)
+  if (certificate === null) return null
+  const chain = presentedChain(certificate, trust.knownIssuers)
+  const peer = verifyPeerSync(chain, {
+    ...trust,
+    verifier: trust.verifier ?? systemVerifier,
+    digest: trust.digest ?? systemDigest,
+  })
+  admitUntilEnd(socket, peer.notAfter, now)
+  const all = [...chain, ...roots]
+  const from = Math.max(...all.map(({ notBefore }) => notBefore))
+  const to = Math.min(...all.map(({ notAfter }) => notAfter))
+  bound.set(socket, { chain: keptOf(chain, roots), roots, clusterId, trustDomain, from, to, peer })
+  return peer
+}

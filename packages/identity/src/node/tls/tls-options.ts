@@ -1,0 +1,171 @@
+import { constants } from 'node:crypto'
+import { type ConnectionOptions, createSecureContext, type SecureContextOptions, type TlsOptions } from 'node:tls'
+import { IdentityError } from '../../errors.ts'
+import { openPrivateKey } from '../keys/signer.ts'
+import { type ManagerTrust, managerCheck } from './manager-check.ts'
+
+/** The key and the certificate chain that a node presents in TLS, and the roots that it trusts. */
+export interface TlsIdentity {
+  /** The private key in PKCS #8 DER. */
+  readonly privateKey: Uint8Array
+  /** The certificate chain in PEM, leaf first. */
+  readonly certificateChain: string
+  /** The trusted roots in PEM. */
+  readonly trustBundle: string
+}
+
+// Table (connections of a node):
+// - trust bundle | none | none | the digest in the join token, which proves the answer
+// - first certificate | `swarm-ca` | none | trust bundle
+// - everything else | `swarm-manager` | the node's | trust bundle; our agent also wants `O` = its cluster and `OU` = `swarm-manager`
+/**
+ * The server name that a TLS client expects. As in Docker Swarm, a manager is `swarm-ca` for a client without a
+ * certificate, and `swarm-manager` otherwise. `swarm-worker` means any worker, and `swarm-node` means a node of either
+ * role.
+ */
+export type ManagerServerName = 'swarm-ca' | 'swarm-manager' | 'swarm-node' | 'swarm-worker'
+
+/**
+ * All cipher suites of TLS 1.3, followed by those of TLS 1.2 that have forward secrecy and authenticated encryption.
+ */
+const CIPHERS = [
+  'TLS_AES_256_GCM_SHA384',
+  'TLS_CHACHA20_POLY1305_SHA256',
+  'TLS_AES_128_GCM_SHA256',
+  'ECDHE-ECDSA-AES256-GCM-SHA384',
+  'ECDHE-ECDSA-CHACHA20-POLY1305',
+  'ECDHE-ECDSA-AES128-GCM-SHA256',
+  'ECDHE-RSA-AES256-GCM-SHA384',
+  'ECDHE-RSA-CHACHA20-POLY1305',
+  'ECDHE-RSA-AES128-GCM-SHA256',
+].join(':')
+
+// Session tickets are off, so each peer proves its key and presents its chain on every connection. An eviction then
+// needs no change of ticket keys. The chain, which a ticket does not store, is also always available for verification.
+const SECURE_OPTIONS = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
+
+/**
+ * How long each IP address of a host name is tried before the next one, in milliseconds. With Node's default of 250 ms,
+ * the attempts to reach a distant manager time out.
+ */
+const ATTEMPT_TIMEOUT_MS = 2000
+
+/**
+ * Connection options that try each IP address of a host name for 2 seconds. Node's default of 250 ms is too short for a
+ * distant server.
+ */
+export const patientConnect: { readonly autoSelectFamilyAttemptTimeout: number } = {
+  autoSelectFamilyAttemptTimeout: ATTEMPT_TIMEOUT_MS,
+}
+
+const PROTOCOLS = { minVersion: 'TLSv1.2', ciphers: CIPHERS, secureOptions: SECURE_OPTIONS } as const
+
+/** The application protocol of a TLS connection: HTTP/2 or HTTP/1.1. */
+export type AlpnProtocol = 'h2' | 'http/1.1'
+
+/** By default, only HTTP/2 is offered. */
+const ALPN_PROTOCOLS: readonly AlpnProtocol[] = ['h2']
+
+/** A client offers both protocols, so that its options fit `node:http2` and `node:https`. The server chooses one. */
+const CLIENT_PROTOCOLS: readonly AlpnProtocol[] = ['h2', 'http/1.1']
+
+/**
+ * Converts an identity to the options of a TLS context, for example for {@link Server.setSecureContext}.
+ *
+ * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
+ *   chain is for another key.
+ */
+export function secureContextOptions({ privateKey, certificateChain, trustBundle }: TlsIdentity): SecureContextOptions {
+  const key = openPrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString()
+  const options: SecureContextOptions = {
+    ...PROTOCOLS,
+    honorCipherOrder: true,
+    key,
+    cert: certificateChain,
+    ca: trustBundle,
+  }
+  try {
+    createSecureContext(options)
+  } catch {
+    // The error has no cause, because the original error may quote the key or the certificates.
+    throw new IdentityError(
+      'TLS_IDENTITY_INVALID',
+      'key, chain and trust bundle do not go together; pass those of one saved identity',
+    )
+  }
+  return options
+}
+
+/**
+ * Returns the options of a node's TLS or HTTP/2 server.
+ *
+ * The server requests a client certificate, but also accepts connections without a valid one, because a joining node
+ * has none yet. So call {@link peerOf} to verify the client, and destroy the connection if that throws.
+ *
+ * The options offer only HTTP/2. For `node:https`, add `ALPNProtocols: ['http/1.1']`.
+ *
+ * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
+ *   chain is for another key.
+ */
+export function serverContextOptions(identity: TlsIdentity): TlsOptions {
+  return { ...secureContextOptions(identity), ...serverChecks() }
+}
+
+/**
+ * Returns the options of a node's TLS or HTTP/2 client. The server must present a certificate for `servername` that
+ * chains to the trust bundle. In addition, this package verifies that the server belongs to the client's cluster, and
+ * has the role that `servername` stands for. Otherwise the connection fails with an error of {@link verifyPeer}.
+ *
+ * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
+ *   chain is for another key.
+ */
+export function clientContextOptions(
+  identity: TlsIdentity,
+  servername: ManagerServerName = 'swarm-manager',
+  trust: ManagerTrust = {},
+  protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
+): ConnectionOptions {
+  const checkServerIdentity = managerCheck(identity, trust)
+  return { ...secureContextOptions(identity), ...clientChecks(servername, protocols), checkServerIdentity }
+}
+
+/**
+ * Returns the options of a TLS client that has no certificate yet, such as a joining node.
+ *
+ * @param trustBundle - The roots in PEM, already verified against the join token's digest.
+ * @param protocols - The default offers HTTP/2 and HTTP/1.1. Pass `['http/1.1']` for `node:https` if the server also
+ *   speaks HTTP/2.
+ */
+export function anonymousContextOptions(
+  trustBundle: string,
+  servername: ManagerServerName = 'swarm-ca',
+  trust: ManagerTrust = {},
+  protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
+): ConnectionOptions {
+  const checkServerIdentity = managerCheck({ trustBundle, certificateChain: null }, trust)
+  return { ...PROTOCOLS, ca: trustBundle, ...clientChecks(servername, protocols), checkServerIdentity }
+}
+
+/**
+ * Returns the server options that do not depend on the identity. The server requests a client certificate, but does not
+ * require one.
+ */
+export const serverChecks = (protocols: readonly AlpnProtocol[] = ALPN_PROTOCOLS): TlsOptions => ({
+  requestCert: true,
+  rejectUnauthorized: false,
+  ALPNProtocols: [...protocols],
+})
+
+/**
+ * Returns the client options that do not depend on the identity. The client requires a trusted certificate for
+ * `servername`. {@link managerCheck} adds the check of the role and the cluster.
+ */
+export const clientChecks = (
+  servername: ManagerServerName = 'swarm-manager',
+  protocols: readonly AlpnProtocol[] = ALPN_PROTOCOLS,
+): ConnectionOptions => ({
+  ...patientConnect,
+  servername,
+  rejectUnauthorized: true,
+  ALPNProtocols: [...protocols],
+})

@@ -1,0 +1,23 @@
+import { planAdvance } from '../../anchor/advance-rule.ts'
+import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '../../anchor/anchor-head.ts'
+import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
+
+/**
+ * Creates a rollback anchor in the memory of this process, for tests and simulations. Its content survives when the log
+ * is closed and reopened, and is lost when the process ends.
+ */
+export function memoryAnchor(): RollbackAnchor {
+  let stored: AnchorHead | null = null
+  return {
+    read: async (options) => {
+      options?.signal?.throwIfAborted()
+      return await Promise.resolve(stored)
+    },
+    advance: async (head, after, options) => {
+      options?.signal?.throwIfAborted()
+      // Encoding and decoding makes a deep copy, so the caller cannot change the stored head later.
+      if (planAdvance(stored, head, after).write) stored = decodeAnchorHead(encodeAnchorHead(head))
+      await Promise.resolve()
+    },
+  }
+}

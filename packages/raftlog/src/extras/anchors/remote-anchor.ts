@@ -1,0 +1,68 @@
+import { equalBytes } from '@leastwise/base'
+import { checkOwner } from '../../anchor/advance-rule.ts'
+import { type AnchorHead, isSameHead } from '../../anchor/anchor-head.ts'
+import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
+import { RaftLogError } from '../../errors.ts'
+import type { RandomSource } from '../../ports.ts'
+import {
+  ANCHOR_NONCE_BYTES,
+  type AnchorAnswer,
+  type AnchorRequest,
+  decodeAnchorAnswer,
+  encodeAnchorRequest,
+} from './anchor-messages.ts'
+
+/** Options of {@link remoteAnchor}. */
+export interface RemoteAnchorParts {
+  readonly clusterId: string
+  readonly logId: string
+  readonly random: RandomSource
+  /**
+   * Sends a request to the peer's `HeadStore`, and returns the answer. The connection must authenticate both sides. The
+   * function needs its own time limit. After a rejection, the peer may or may not have handled the request.
+   */
+  readonly exchange: (request: Uint8Array<ArrayBuffer>, options: AnchorOptions) => Promise<Uint8Array>
+}
+
+/**
+ * Creates a rollback anchor that stores the log's head in another process. That process answers with `headStore`. The
+ * anchor is safe from an attacker who has only this machine's disk.
+ */
+export function remoteAnchor({ clusterId, logId, random, exchange }: RemoteAnchorParts): RollbackAnchor {
+  const ask = async (request: AnchorRequest, options: AnchorOptions): Promise<AnchorAnswer> => {
+    options.signal?.throwIfAborted()
+    let bytes: Uint8Array
+    try {
+      bytes = await exchange(encodeAnchorRequest(request), options)
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      throw new RaftLogError('ANCHOR_UNREACHABLE', 'the peer that keeps the head cannot be reached; bring it back', {
+        cause: error,
+      })
+    }
+    const answer = decodeAnchorAnswer(bytes)
+    if (!equalBytes(answer.nonce, request.nonce)) {
+      throw new RaftLogError('ANCHOR_MALFORMED', 'answer belongs to another request; bring each answer to its request')
+    }
+    if (answer.stored !== null) checkOwner(answer.stored, { clusterId, logId })
+    return answer
+  }
+  const nonce = (): Uint8Array<ArrayBuffer> => random.bytes(ANCHOR_NONCE_BYTES)
+  return {
+    read: async (options = {}): Promise<AnchorHead | null> =>
+      (await ask({ kind: 'read', nonce: nonce(), clusterId, logId }, options)).stored,
+    advance: async (head, after, options = {}) => {
+      checkOwner(head, { clusterId, logId })
+      const { kind, stored } = await ask({ kind: 'advance', nonce: nonce(), head, after }, options)
+      if (kind === 'full') {
+        throw new RaftLogError('ANCHOR_UNREACHABLE', 'the peer keeps as many heads as it may; choose another peer')
+      }
+      if (kind === 'conflict' || !isSameHead(stored, head)) {
+        throw new RaftLogError(
+          'ANCHOR_CONFLICT',
+          'the peer keeps a head that this process did not write; run one process on one copy of the log',
+        )
+      }
+    },
+  }
+}

@@ -1,0 +1,142 @@
+import { concatBytes, formatHex, readFields, shortText, u8, u16, u32 } from '@leastwise/base'
+import { RaftLogError } from '../../errors.ts'
+import { ANY_OF_PREFIX, isClear } from '../../keys/key-wrapper.ts'
+import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
+import type { KeyWrapper } from '../../ports.ts'
+import { labelledHash } from './labelled-hash.ts'
+
+/**
+ * The maximum number of key wrappers that {@link anyOf} combines. It is enough for a few people, a service and a
+ * machine. For more people, split an unlock key into shares.
+ */
+export const MAX_WRAPPERS = 8
+
+const MARK = 0x4c574b41 // "LWKA"
+const VERSION = 1
+const ID = /^[\x21-\x7e]{1,128}$/
+const ID_LABEL = 'leastwise any of keepers id v1'
+const ID_BYTES = 8
+
+interface Wrapping {
+  readonly id: string
+  readonly wrapped: Uint8Array<ArrayBuffer>
+}
+
+// Table (key wrappers):
+// - any of several | `any-of-` and 16 hex digits: the first 8 bytes of H(`leastwise any of keepers id v1`, their ids in
+//   ascending order, with LF between them) | `LWKA` ‖ version(1) ‖ number(1), 1 to 8 ‖ for each length(1) id ‖
+//   length(2) wrapped key
+function encode(wrappings: readonly Wrapping[]): Uint8Array<ArrayBuffer> {
+  const parts = wrappings.flatMap(({ id, wrapped }) => [shortText(id), u16(wrapped.length), wrapped])
+  const bytes = concatBytes([u32(MARK), u8(VERSION), u8(wrappings.length), ...parts])
+  if (bytes.length > MAX_WRAPPED_BYTES || wrappings.some(({ wrapped }) => wrapped.length === 0)) {
+    throw new RaftLogError(
+      'KEEPER_WRAPPING_TOO_LARGE',
+      `wrappings have ${bytes.length} bytes, but each must have some and all at most ${MAX_WRAPPED_BYTES}; use fewer wrappers`,
+    )
+  }
+  return bytes
+}
+
+/** Decodes a result of {@link encode}. Returns null for other bytes. */
+function decode(bytes: Uint8Array): readonly Wrapping[] | null {
+  if (bytes.length > MAX_WRAPPED_BYTES) return null
+  return readFields(bytes, (cursor) => {
+    if (cursor.u32() !== MARK || cursor.u8() !== VERSION) return null
+    const count = cursor.u8()
+    if (count === 0 || count > MAX_WRAPPERS) return null
+    const wrappings = Array.from(
+      { length: count },
+      (): Wrapping => ({ id: cursor.text(), wrapped: cursor.bytes(cursor.u16()) }),
+    )
+    const proper = wrappings.every(({ id, wrapped }) => ID.test(id) && wrapped.length > 0)
+    return proper && cursor.remaining() === 0 ? wrappings : null
+  })
+}
+
+/**
+ * Returns the ids of the key wrappers that can decrypt a key that {@link anyOf} has wrapped. Returns null for other
+ * wrapped keys. An application can use the ids to tell its operator which keys would unlock the log.
+ */
+export const wrapperIdsOf = (wrapped: Uint8Array): readonly string[] | null =>
+  decode(wrapped)?.map(({ id }) => id) ?? null
+
+/**
+ * Combines several key wrappers into one, so that any single one of them can unlock. An example is a passphrase
+ * together with a key management service.
+ *
+ * `wrap` calls every wrapper, and fails if one of them fails. Otherwise a missing copy of the key would be noticed only
+ * when it is needed. `unwrap` tries the wrappers whose ids are in the wrapped key, in the given order. It rejects only
+ * if none of them decrypts the key and at least one has failed.
+ *
+ * To open a log, a part of the list is enough. But `wrap` encrypts only for the given wrappers. So pass all of them
+ * when you rotate the key, or the others lose access. To add or remove a wrapper, call `rewrap` with the new list.
+ *
+ * @param wrappers - 1 to {@link MAX_WRAPPERS} wrappers. Two of them may have the same id.
+ * @returns The combined wrapper. Its id depends only on the ids of `wrappers`, and not on their order.
+ * @throws TypeError if one of them is `clearWrapper`. RangeError if their number is out of range, or if an id is not 1
+ *   to 128 visible ASCII characters.
+ *
+ * @example
+ * ```ts
+ * import { anyOf, clearWrapper, combineShares, splitUnlockKey, unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, openLog, passphraseWrapper, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const place = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * const log = await createLog({ ...place, wrapper: clearWrapper })
+ *
+ * const unlockKey = systemRandom.bytes(32)
+ * const shares = splitUnlockKey(unlockKey, { k: 2, n: 3, random: systemRandom }) // give them away before you lock
+ * const passphrase = passphraseWrapper('six words that a machine has chosen')
+ * await log.lock(anyOf([passphrase, unlockKeyWrapper(unlockKey, systemRandom)]), {
+ *   snapshot: (atLeast) => ({ index: atLeast, term: log.lastTerm, data: new TextEncoder().encode('state') }),
+ * })
+ * await log.close()
+ *
+ * await assert.rejects(openLog({ ...place, wrapper: clearWrapper }), { code: 'KEYS_LOCKED' })
+ * const together = unlockKeyWrapper(combineShares([shares[2]!, shares[0]!]), systemRandom)
+ * await (await openLog({ ...place, wrapper: anyOf([together]) })).close()
+ * ```
+ */
+export function anyOf(wrappers: readonly KeyWrapper[]): KeyWrapper {
+  const all = [...wrappers]
+  if (all.length === 0 || all.length > MAX_WRAPPERS) throw new RangeError(`wrappers must be 1 to ${MAX_WRAPPERS}`)
+  for (const { id } of all) {
+    if (isClear(id))
+      throw new TypeError('a wrapper must have a lock; the clear wrapper would leave the keys open to any reader')
+    if (!ID.test(id)) throw new RangeError('id of a wrapper must be 1 to 128 visible ASCII characters')
+  }
+  const ids = new TextEncoder().encode(
+    all
+      .map(({ id }) => id)
+      .sort()
+      .join('\n'),
+  )
+  return {
+    id: `${ANY_OF_PREFIX}${formatHex(labelledHash(ID_LABEL, [ids], ID_BYTES))}`,
+    // `unwrap` trusts a key that any single wrapper decrypts. So one public wrapper makes the combination public.
+    ...(all.some(({ isPublic }) => isPublic) ? { isPublic: true } : {}),
+    wrap: async (key) => {
+      const wrappings: Wrapping[] = []
+      for (const wrapper of all) wrappings.push({ id: wrapper.id, wrapped: await wrapper.wrap(key) })
+      return encode(wrappings)
+    },
+    unwrap: async (wrapped) => {
+      const failures: { readonly error: unknown }[] = []
+      const wrappings = decode(wrapped) ?? []
+      for (const wrapper of all) {
+        for (const wrapping of wrappings.filter(({ id }) => id === wrapper.id)) {
+          try {
+            const key = await wrapper.unwrap(wrapping.wrapped)
+            if (key !== null) return key
+          } catch (error) {
+            failures.push({ error })
+          }
+        }
+      }
+      const [first] = failures
+      if (first !== undefined) throw first.error
+      return null
+    },
+  }
+}

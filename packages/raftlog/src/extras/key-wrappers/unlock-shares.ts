@@ -1,0 +1,179 @@
+import { concatBytes, equalBytes } from '@leastwise/base'
+import { RaftLogError } from '../../errors.ts'
+import { UNLOCK_KEY_BYTES } from '../../keys/key-wrapper.ts'
+import type { RandomSource } from '../../ports.ts'
+import { labelledHash } from './labelled-hash.ts'
+import { polynomialThrough, splitBytes } from './polynomial.ts'
+import {
+  formatSetId,
+  formatShare,
+  MAX_SHARES,
+  parseShare,
+  SET_ID_BYTES,
+  type Share,
+  type ShareLabel,
+} from './share-text.ts'
+
+/** Options of {@link splitUnlockKey}. */
+export interface SplitOptions {
+  /** How many shares are needed to recover the key: 2 to `n`. */
+  readonly k: number
+  /** How many shares to make: at most {@link MAX_SHARES}. */
+  readonly n: number
+  /** The source of the random polynomial coefficients. It is asked for `32 * (k - 1)` bytes. */
+  readonly random: RandomSource
+}
+
+const SET_LABEL = 'leastwise unlock share set v1'
+// Limits for the search for forged shares when more than `k` shares are given. `MAX_TRIES` limits the combinations of
+// `k` shares, and `MAX_PRODUCTS` limits the multiplications in GF(2^8). The search is only a convenience, so the limits
+// keep it under about a second.
+const MAX_TRIES = 256
+const MAX_PRODUCTS = 2 ** 24
+
+/**
+ * Returns the id of a set of shares: a hash of the shares 1 to `k`, which determine the polynomials completely.
+ *
+ * A hash of only the key would not be enough. Two holders could change their shares so that the changes cancel out in
+ * the key. The valid shares of other holders would then be reported as forged.
+ */
+function setIdOf(values: readonly Uint8Array[], { k, n }: { readonly k: number; readonly n: number }): string {
+  const bytes = concatBytes(values)
+  const id = labelledHash(SET_LABEL, [Uint8Array.of(k, n), bytes], SET_ID_BYTES)
+  bytes.fill(0)
+  return formatSetId(id)
+}
+
+/**
+ * Splits an unlock key into `n` shares, of which any `k` recover it (Shamir's secret sharing over GF(2^8)).
+ *
+ * The values of fewer than `k` shares reveal nothing about the key. But every share also contains a set id, which is a
+ * hash of the key and the random coefficients. An attacker could use it to test guesses of the key. So split only keys
+ * of 32 random bytes, which cannot be guessed.
+ *
+ * @param key - 32 random bytes. The caller may wipe them afterwards.
+ * @returns The shares, in the form `LWSHARE-1-3of5-2-…`. Keep each one secret. Shares from different calls cannot be
+ *   combined.
+ * @throws TypeError or RangeError if the key is not 32 bytes, or if `k` or `n` is out of range.
+ */
+export function splitUnlockKey(key: Uint8Array, { k, n, random }: SplitOptions): readonly string[] {
+  if (!(key instanceof Uint8Array)) throw new TypeError('unlock key must be a Uint8Array')
+  if (key.length !== UNLOCK_KEY_BYTES) {
+    throw new RangeError(`unlock key must have ${UNLOCK_KEY_BYTES} bytes, got ${key.length}`)
+  }
+  if (!Number.isInteger(n) || n < 2 || n > MAX_SHARES) throw new RangeError(`n must be 2 to ${MAX_SHARES}`)
+  if (!Number.isInteger(k) || k < 2 || k > n) throw new RangeError(`k must be 2 to ${n}`)
+  const points = splitBytes(key, { k, n, random })
+  const setId = setIdOf(
+    points.slice(0, k).map(({ y }) => y),
+    { k, n },
+  )
+  return points.map((point) => {
+    const text = formatShare({ label: { setId, k, n, index: point.x }, point })
+    point.y.fill(0)
+    return text
+  })
+}
+
+/**
+ * Returns the public fields of one share of an unlock key. An application that collects shares can use them to show how
+ * many are still needed.
+ *
+ * @throws {@link RaftLogError} `SHARE_MALFORMED`, `SHARE_UNSUPPORTED_VERSION` or `SHARE_DAMAGED`.
+ */
+export function describeShare(text: string): ShareLabel {
+  const { label, point } = parseShare(text, 1)
+  point.y.fill(0)
+  return label
+}
+
+/**
+ * Recovers an unlock key from the shares that {@link splitUnlockKey} has made.
+ *
+ * All given shares are verified, including those beyond the required number. A forged share is always refused. The
+ * error can identify it only if there are enough valid shares to recover the key without it.
+ *
+ * @param texts - Shares from one split, each once, in any order.
+ * @returns The 32 bytes of the key, verified against the set id in the shares.
+ * @throws {@link RaftLogError} `SHARE_MALFORMED`, `SHARE_UNSUPPORTED_VERSION` or `SHARE_DAMAGED` if a text is not a
+ *   valid share; `SHARES_MIXED`, `SHARES_REPEATED` or `SHARES_TOO_FEW` if the shares cannot be combined; `SHARES_WRONG`
+ *   if a share is forged. The error's field `shares` lists the faulty shares.
+ */
+export function combineShares(texts: readonly string[]): Uint8Array<ArrayBuffer> {
+  if (texts.length > MAX_SHARES) throw new RangeError(`at most ${MAX_SHARES} shares can be combined`)
+  const shares = texts.map((text, at) => parseShare(text, at + 1))
+  try {
+    return combine(shares)
+  } finally {
+    for (const { point } of shares) point.y.fill(0)
+  }
+}
+
+/**
+ * Yields up to `limit` combinations of `size` items, in lexicographic order of their positions. So the first
+ * combination is the first `size` items.
+ */
+export function* subsets<T>(items: readonly T[], size: number, limit: number): Generator<readonly T[], void, void> {
+  const places = Array.from({ length: size }, (_, at) => at)
+  for (let made = 0; made < limit; made += 1) {
+    yield places.flatMap((place) => items.slice(place, place + 1))
+    // Find the last position that can still increase. Increase it, and put the later positions directly after it.
+    const moving = places.findLastIndex((place, at) => place < items.length - size + at)
+    if (moving < 0) return
+    const from = (places[moving] ?? 0) + 1
+    for (let at = moving; at < size; at += 1) places[at] = from + at - moving
+  }
+}
+
+function combine(shares: readonly Share[]): Uint8Array<ArrayBuffer> {
+  const label = oneSet(shares)
+  const points = shares.map(({ point }) => point)
+  const tries = Math.min(MAX_TRIES, Math.ceil(MAX_PRODUCTS / (label.k * label.k * UNLOCK_KEY_BYTES)))
+  for (const chosen of subsets(points, label.k, tries)) {
+    const valueAt = polynomialThrough(chosen)
+    if (!leadsTo(label, valueAt)) continue
+    const wrong = points.flatMap(({ x, y }, at) => (equalBytes(valueAt(x), y) ? [] : [at + 1]))
+    if (wrong.length === 0) return valueAt(0)
+    throw new RaftLogError('SHARES_WRONG', `not what was made: share ${wrong.join(', ')}; leave it out`, {
+      shares: wrong,
+    })
+  }
+  throw new RaftLogError('SHARES_WRONG', 'one share or more is not what was made; add a good share to find out which')
+}
+
+/** Whether `valueAt` evaluates the original polynomials of the split. It compares their hash with the set id. */
+function leadsTo(label: ShareLabel, valueAt: (x: number) => Uint8Array<ArrayBuffer>): boolean {
+  const values = Array.from({ length: label.k }, (_, at) => valueAt(at + 1))
+  const found = setIdOf(values, label) === label.setId
+  for (const value of values) value.fill(0)
+  return found
+}
+
+/** Checks that the shares belong to one set, are not repeated, and are enough. Returns the label of one share. */
+function oneSet(shares: readonly Share[]): ShareLabel {
+  const sets = new Map<string, number[]>()
+  shares.forEach(({ label: { setId, k, n } }, at) => {
+    const set = `${k}of${n}-${setId}`
+    sets.set(set, [...(sets.get(set) ?? []), at + 1])
+  })
+  const [largest = [], ...others] = [...sets.values()].sort((a, b) => b.length - a.length)
+  const foreign = others.flat().sort((a, b) => a - b)
+  if (foreign.length > 0) {
+    throw new RaftLogError('SHARES_MIXED', `of another set: share ${foreign.join(', ')}; give shares of one set only`, {
+      shares: foreign,
+    })
+  }
+  const seen = new Set<number>()
+  const repeated = shares.flatMap(({ label: { index } }, at) => (seen.size === seen.add(index).size ? [at + 1] : []))
+  if (repeated.length > 0) {
+    throw new RaftLogError('SHARES_REPEATED', `given before: share ${repeated.join(', ')}; give each share once`, {
+      shares: repeated,
+    })
+  }
+  const label = shares[(largest[0] ?? 1) - 1]?.label
+  if (label === undefined || shares.length < label.k) {
+    const needed = label === undefined ? 'two or more are' : `${label.k} are`
+    throw new RaftLogError('SHARES_TOO_FEW', `got ${shares.length} shares, but ${needed} needed; ask for more`)
+  }
+  return label
+}

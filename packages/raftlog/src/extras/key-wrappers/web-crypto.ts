@@ -1,0 +1,110 @@
+import { checkBytes, checkString, equalBytes } from '@leastwise/base'
+import { RaftLogError } from '../../errors.ts'
+import { MAX_WRAPPED_BYTES } from '../../keys/keyring.ts'
+import type { KeyWrapper, RandomSource } from '../../ports.ts'
+import { decodeTokenWrapping, encodeTokenHead, encodeTokenWrapping, IV_BYTES, TAG_BYTES } from './token-form.ts'
+
+/** The AES-GCM parameters that are passed to Web Crypto's `encrypt` and `decrypt`. */
+export interface AesGcmParameters {
+  readonly name: 'AES-GCM'
+  readonly iv: Uint8Array<ArrayBuffer>
+  readonly additionalData: Uint8Array<ArrayBuffer>
+  readonly tagLength: 128
+}
+
+/**
+ * The two methods of Web Crypto's `SubtleCrypto` that `webCryptoWrapper` uses. Pass `crypto.subtle`, or the
+ * implementation for a hardware security module (HSM).
+ */
+export interface SubtleWrapping<Key> {
+  readonly encrypt: (algorithm: AesGcmParameters, key: Key, data: Uint8Array<ArrayBuffer>) => Promise<ArrayBuffer>
+  readonly decrypt: (algorithm: AesGcmParameters, key: Key, data: Uint8Array<ArrayBuffer>) => Promise<ArrayBuffer>
+}
+
+/** Options of {@link webCryptoWrapper}. */
+export interface WebCryptoWrapperOptions<Key> {
+  readonly subtle: SubtleWrapping<Key>
+  /** A 256-bit AES-GCM key with the usages `encrypt` and `decrypt`. It should not be extractable. */
+  readonly key: Key
+  /**
+   * A name that distinguishes this key from others: 1 to 63 characters of `a-z`, `0-9` and `-`. It is stored and
+   * authenticated with each wrapped key, so it must never change. The key's id in the HSM is a good choice.
+   */
+  readonly name: string
+  /** The source of random bytes. Default: the platform's secure generator. */
+  readonly random?: RandomSource
+}
+
+const NAME = /^[a-z0-9-]{1,63}$/
+const PROBE_BYTES = 32
+
+const unreachable = (error: unknown): RaftLogError =>
+  new RaftLogError('KEEPER_UNREACHABLE', 'key holder did not do its work; see that the token is there and open', {
+    cause: error,
+  })
+
+/** Implements `webCryptoWrapper` for Node and for browsers. The two differ only in their default random source. */
+export function createWebCryptoWrapper<Key>(
+  options: WebCryptoWrapperOptions<Key>,
+  defaultRandom: RandomSource,
+): KeyWrapper {
+  const { subtle, key, name, random = defaultRandom } = options
+  checkString('name', name)
+  if (!NAME.test(name)) throw new RangeError('name must be 1 to 63 of a-z, 0-9 and -')
+  const head = encodeTokenHead(name)
+
+  const parameters = (iv: Uint8Array<ArrayBuffer>): AesGcmParameters => ({
+    name: 'AES-GCM',
+    iv,
+    additionalData: head.slice(),
+    tagLength: 128,
+  })
+  const decrypt = async (iv: Uint8Array<ArrayBuffer>, sealed: Uint8Array): Promise<Uint8Array<ArrayBuffer>> =>
+    new Uint8Array(await subtle.decrypt(parameters(iv), key, new Uint8Array(sealed)))
+
+  const wrap = async (plain: Uint8Array): Promise<Uint8Array<ArrayBuffer>> => {
+    checkBytes('key', plain)
+    if (head.length + IV_BYTES + plain.length + TAG_BYTES > MAX_WRAPPED_BYTES)
+      throw new RaftLogError(
+        'KEEPER_WRAPPING_TOO_LARGE',
+        'wrapped key does not fit into a key ring; wrap a shorter one',
+      )
+    const own = new Uint8Array(plain)
+    let again: Uint8Array | null = null
+    try {
+      const iv = random.bytes(IV_BYTES)
+      const sealed = new Uint8Array(await subtle.encrypt(parameters(iv), key, own))
+      again = await decrypt(iv, sealed)
+      if (sealed.length !== own.length + TAG_BYTES || !equalBytes(again, own)) {
+        throw new RaftLogError(
+          'KEEPER_ANSWER_INVALID',
+          'key holder does not give back what it wrapped; see that its key is an aes key for gcm',
+        )
+      }
+      return encodeTokenWrapping({ head, iv, sealed })
+    } catch (error) {
+      throw error instanceof RaftLogError ? error : unreachable(error)
+    } finally {
+      own.fill(0)
+      again?.fill(0)
+    }
+  }
+
+  return {
+    id: `web-crypto-${name}`,
+    wrap,
+    unwrap: async (wrapped) => {
+      const wrapping = decodeTokenWrapping(wrapped, head)
+      if (wrapping === null) return null
+      try {
+        const plain = await decrypt(wrapping.iv, wrapping.sealed)
+        if (plain.length === wrapping.sealed.length - TAG_BYTES) return plain
+      } catch {
+        // Either the data is not authentic, or the provider has failed. The test `wrap` below throws in the second
+        // case.
+      }
+      await wrap(random.bytes(PROBE_BYTES))
+      return null
+    },
+  }
+}

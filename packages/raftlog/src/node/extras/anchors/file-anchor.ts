@@ -1,0 +1,35 @@
+import { createSerialQueue } from '@leastwise/base'
+import { planAdvance } from '../../../anchor/advance-rule.ts'
+import { decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'
+import type { RollbackAnchor } from '../../../anchor/rollback-anchor.ts'
+import { headFile } from './head-file.ts'
+
+/**
+ * Creates a rollback anchor in a file of mode 0600. Put the file on another disk, or on a network share. An attacker
+ * who can roll back the disk of the log must not be able to roll back this file.
+ *
+ * @param path - The path of the file. Its directory must exist.
+ * @returns The anchor. Its methods can also reject with `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL` or
+ *   `LOG_FAILED`.
+ */
+export function fileAnchor(path: string): RollbackAnchor {
+  const file = headFile(path, MAX_HEAD_BYTES)
+  const inOrder = createSerialQueue()
+  const load = async () => {
+    const bytes = await file.load()
+    return bytes === null ? null : decodeAnchorHead(bytes)
+  }
+  return {
+    read: async (options) => {
+      options?.signal?.throwIfAborted()
+      return await inOrder(load)
+    },
+    advance: async (head, after, options) => {
+      options?.signal?.throwIfAborted()
+      await inOrder(async () => {
+        // Read the file each time, because another process may have advanced the anchor.
+        if (planAdvance(await load(), head, after).write) await file.save(encodeAnchorHead(head))
+      })
+    },
+  }
+}

@@ -1,0 +1,33 @@
+import { checkString } from '@leastwise/base'
+import { hasModeBits } from '@leastwise/base/node'
+import { RaftLogError } from '../../../errors.ts'
+import type { HeadFile } from '../../../extras/anchors/counter-anchor.ts'
+import { readSmallFile, replaceFile } from '../../small-file.ts'
+
+const OTHERS_WRITE = 0o022
+// Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.
+const MAX_FILE_BYTES = 1024
+
+/**
+ * Creates the `file` that `counterAnchor` needs: a small file of mode 0600 that is replaced atomically.
+ *
+ * @param path - The path of the file. Its directory must exist.
+ * @param maxBytes - A longer file is refused with `ANCHOR_MALFORMED`. Default: 1024.
+ */
+export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadFile {
+  checkString('path', path)
+  return {
+    load: async () =>
+      await readSmallFile(path, (found) => {
+        if (!found.isFile() || found.size > maxBytes) {
+          throw new RaftLogError('ANCHOR_MALFORMED', 'the anchor is not a file of its size; give the right path')
+        }
+        if (hasModeBits(found, OTHERS_WRITE)) {
+          throw new RaftLogError('DIRECTORY_UNSAFE', 'the anchor can be written by other users; set its mode to 0600')
+        }
+      }),
+    save: async (bytes) => {
+      await replaceFile(path, bytes)
+    },
+  }
+}

@@ -1,0 +1,94 @@
+import { constants } from 'node:fs'
+import { open, rename, unlink } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { syncDirectory, syncFile } from '@leastwise/base/node'
+import { RaftLogError } from '../../../errors.ts'
+import type { BackupReceipt } from '../../../extras/backup/create-backup.ts'
+import { guarded, ifThere, isPresent } from '../../system-error.ts'
+
+const PRIVATE_FILE = 0o600
+const READ_BYTES = 256 * 1024
+
+/**
+ * Writes a backup to a new file of mode 0600. The file appears under `path` only when it is complete and durable.
+ *
+ * @param path - The path of the file, which must not exist. Its directory must exist.
+ * @param pieces - The generator that `createBackup` returns.
+ * @returns The receipt of the backup.
+ * @throws {@link RaftLogError} `LOG_EXISTS` if the file, or an unfinished backup for this path, exists; `DISK_FULL`,
+ *   `DIRECTORY_UNWRITABLE`, `LOG_FAILED`, and the errors of `createBackup`.
+ */
+export async function writeBackupFile(
+  path: string,
+  pieces: AsyncGenerator<Uint8Array, BackupReceipt, void>,
+): Promise<BackupReceipt> {
+  const temporary = `${path}.part`
+  try {
+    const handle = await guarded(async () => {
+      // Create the temporary file exclusively, so that two backups cannot write to the same file.
+      const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
+      const found = await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW))
+      await found?.close()
+      if (found !== null) throw exists()
+      return await open(temporary, flags, PRIVATE_FILE).catch((error: unknown) => {
+        throw isPresent(error) ? unfinished() : error
+      })
+    })
+    try {
+      for (;;) {
+        const { done, value } = await pieces.next()
+        if (done === true) {
+          await guarded(async () => {
+            await syncFile(handle)
+            await rename(temporary, path)
+            await syncDirectory(dirname(path))
+          })
+          return value
+        }
+        await guarded(async () => {
+          await handle.writeFile(value)
+        })
+      }
+    } catch (error) {
+      await unlink(temporary).catch(() => undefined)
+      throw error
+    } finally {
+      await handle.close()
+    }
+  } finally {
+    await pieces.return(undefined as never)
+  }
+}
+
+const exists = (): RaftLogError =>
+  new RaftLogError('LOG_EXISTS', 'there is a file with this name already; give another name')
+
+const unfinished = (): RaftLogError =>
+  new RaftLogError(
+    'LOG_EXISTS',
+    'there is an unfinished backup with this name and .part added; if no backup is running, remove that file',
+  )
+
+/**
+ * Reads a backup file in chunks, as the input of `restoreLog` or `verifyBackup`.
+ *
+ * @throws {@link RaftLogError} `LOG_MISSING` if the file does not exist; `DIRECTORY_UNWRITABLE` or `LOG_FAILED`.
+ */
+export async function* readBackupFile(path: string): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {
+  const handle = await guarded(async () => {
+    const found = await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW))
+    if (found === null)
+      throw new RaftLogError('LOG_MISSING', 'there is no file with this name; give the path of the backup')
+    return found
+  })
+  try {
+    for (;;) {
+      const piece = new Uint8Array(READ_BYTES)
+      const { bytesRead } = await guarded(async () => await handle.read(piece, 0, READ_BYTES, null))
+      if (bytesRead === 0) return
+      yield piece.subarray(0, bytesRead)
+    }
+  } finally {
+    await handle.close()
+  }
+}

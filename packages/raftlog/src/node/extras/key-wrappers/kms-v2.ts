@@ -1,0 +1,193 @@
+import { checkString, equalBytes, formatHex } from '@leastwise/base'
+import { systemClock, systemRandom } from '@leastwise/base/node'
+import { RaftLogError } from '../../../errors.ts'
+import { isKmsCiphertext, type KmsCiphertext } from '../../../extras/key-wrappers/kms-ciphertext.ts'
+import {
+  decodeKmsWrapping,
+  fitsWrapping,
+  KMS_SEED_BYTES,
+  openWithSeed,
+  sealWithSeed,
+} from '../../../extras/key-wrappers/kms-form.ts'
+import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
+import type { Clock, KeyWrapper, RandomSource } from '../../../ports.ts'
+import type { KmsAnswer, KmsCall } from './kms-client.ts'
+
+/** Options of {@link kmsWrapper}. */
+export interface KmsWrapperOptions {
+  /**
+   * The path of the plug-in's Unix socket, at most 103 bytes. Other users must not be able to write to its directory.
+   */
+  readonly socketPath: string
+  /**
+   * A name that distinguishes this service from others in listings and in `anyOf`: 1 to 63 characters of `a-z`, `0-9`
+   * and `-`. It is stored with the keys, so it must never change. By default there is no name.
+   */
+  readonly name?: string
+  /** How long one call may take, in milliseconds, 1 to 60,000. Default is 3000 (3 seconds), as in Kubernetes. */
+  readonly timeoutMs?: number
+  /**
+   * Called by `unwrap` if the service now encrypts with another key (`to`) than the one that it used for this data
+   * (`from`). Call `rewrap` on the log before the old key is destroyed, or the log can never be opened again.
+   */
+  readonly onKeyChange?: (change: { readonly from: string; readonly to: string }) => void
+  /** Aborts running calls, and refuses later calls. Both reject with the signal's reason. */
+  readonly signal?: AbortSignal
+  /** The clock for the time limit of calls. Default: {@link systemClock}. */
+  readonly clock?: Clock
+  /** The source of random bytes. Default: {@link systemRandom}. */
+  readonly random?: RandomSource
+}
+
+const DEFAULT_TIMEOUT_MS = 3000
+const MAX_TIMEOUT_MS = 60_000
+// The longest path of a Unix socket that all systems accept. Some systems silently truncate a longer path.
+const MAX_SOCKET_PATH_BYTES = 103
+const NAME = /^[a-z0-9-]{1,63}$/
+const UID_BYTES = 16
+const VERSIONS: readonly string[] = ['v2', 'v2beta1']
+
+// gRPC status codes. The KMS API does not define their meaning, so only the unambiguous codes are interpreted.
+const INVALID_ARGUMENT = 3
+const DEADLINE_EXCEEDED = 4
+const NOT_FOUND = 5
+const UNIMPLEMENTED = 12
+const UNAVAILABLE = 14
+
+function failure(method: string, status: number): RaftLogError {
+  const said = `key service answered ${method} with status ${status}`
+  if (status === DEADLINE_EXCEEDED || status === UNAVAILABLE) {
+    return new RaftLogError('KEEPER_UNREACHABLE', `${said}; see that what stands behind it can be reached`)
+  }
+  if (status === UNIMPLEMENTED) {
+    return new RaftLogError('KEEPER_ANSWER_INVALID', `${said}; use a plug-in for version 2 of the API`)
+  }
+  return new RaftLogError('KEEPER_REFUSED', `${said}; its own log says why`)
+}
+
+function messageOf<Message>(method: string, answer: KmsAnswer<Message>): Message {
+  if (typeof answer === 'number') throw failure(method, answer)
+  return answer
+}
+
+const invalid = (what: string): RaftLogError =>
+  new RaftLogError('KEEPER_ANSWER_INVALID', `key service ${what}; see that it is a plug-in for version 2 of the API`)
+
+const statusOf = async (call: KmsCall) => messageOf('Status', await call(async (kms) => await kms.status({})))
+
+async function proveHealthy(call: KmsCall): Promise<void> {
+  const status = await statusOf(call)
+  if (!VERSIONS.includes(status.version)) throw invalid('names another version')
+  if (status.healthz !== 'ok') {
+    throw new RaftLogError('KEEPER_REFUSED', 'key service says that it is not healthy; its own log says why')
+  }
+}
+
+/**
+ * Creates a key wrapper that uses a key management service (KMS). It talks to a Kubernetes KMS v2 plug-in on a Unix
+ * socket of this machine.
+ *
+ * The service encrypts a random seed for each key, and never sees the key itself. `wrap` has the seed decrypted again
+ * as a test, so that it never returns a key that cannot be unwrapped. Each `wrap` and `unwrap` opens its own
+ * connection.
+ *
+ * `unwrap` returns null for a key that this service did not wrap. That is the case if the format is wrong, if the
+ * plug-in answers "invalid argument" or "not found", or if the returned seed does not decrypt the key.
+ *
+ * `wrap` and `unwrap` reject with a {@link RaftLogError}:
+ *
+ * - `KEEPER_UNREACHABLE`: no plug-in listens, or it does not answer in time.
+ * - `KEEPER_REFUSED`: the plug-in refuses the call, or reports that it is not healthy.
+ * - `KEEPER_ANSWER_INVALID`: the answer is not gRPC or not this API, or the test decryption gives another seed.
+ * - `KEEPER_WRAPPING_TOO_LARGE`: the result of `wrap` does not fit in a key ring.
+ *
+ * @throws TypeError or RangeError if an option is invalid.
+ * @see Kubernetes, `k8s.io/kms/apis/v2`
+ */
+export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
+  const { socketPath, name, timeoutMs = DEFAULT_TIMEOUT_MS, clock = systemClock, random = systemRandom } = options
+  const { onKeyChange } = options
+  const pathBytes = new TextEncoder().encode(socketPath).length
+  if (pathBytes === 0 || pathBytes > MAX_SOCKET_PATH_BYTES || socketPath.includes('\0')) {
+    throw new RangeError(`socket path must have 1 to ${MAX_SOCKET_PATH_BYTES} bytes, none of them zero`)
+  }
+  if (name !== undefined) checkString('name', name)
+  if (name !== undefined && !NAME.test(name)) throw new RangeError('name must be 1 to 63 of a-z, 0-9 and -')
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
+    throw new RangeError(`timeoutMs must be 1 to ${MAX_TIMEOUT_MS}`)
+  }
+  const signal = options.signal ?? new AbortController().signal
+  const withCalls = async <T>(use: (call: KmsCall) => Promise<T>): Promise<T> => {
+    const { withKmsClient } = await import('./kms-client.ts')
+    return await withKmsClient({ socketPath, timeoutMs, clock, signal }, use)
+  }
+  const uid = (): string => formatHex(random.bytes(UID_BYTES))
+
+  const decrypt = async (call: KmsCall, sealed: KmsCiphertext): Promise<Uint8Array<ArrayBuffer> | null> => {
+    const annotations = Object.fromEntries(sealed.annotations.map(({ key, value }) => [key, value]))
+    const answer = await call(async (kms) => await kms.decrypt({ ...sealed, annotations, uid: uid() }))
+    if (answer === INVALID_ARGUMENT || answer === NOT_FOUND) return null
+    const { plaintext } = messageOf('Decrypt', answer)
+    const seed = new Uint8Array(plaintext)
+    plaintext.fill(0)
+    return seed
+  }
+
+  const encrypt = async (call: KmsCall, seed: Uint8Array): Promise<KmsCiphertext> => {
+    const answer = messageOf('Encrypt', await call(async (kms) => await kms.encrypt({ plaintext: seed, uid: uid() })))
+    const annotations = Object.entries(answer.annotations)
+      .map(([key, value]) => ({ key, value: new Uint8Array(value) }))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    const sealed = { ciphertext: new Uint8Array(answer.ciphertext), keyId: answer.keyId, annotations }
+    if (!isKmsCiphertext(sealed)) throw invalid('answered Encrypt with something else')
+    const again = await decrypt(call, sealed)
+    const same = again !== null && equalBytes(again, seed)
+    again?.fill(0)
+    if (!same) throw invalid('does not decrypt what it encrypted')
+    return sealed
+  }
+
+  return {
+    id: name === undefined ? 'kms-v2' : `kms-v2-${name}`,
+    wrap: async (key) => {
+      const seed = random.bytes(KMS_SEED_BYTES)
+      try {
+        const sealed = await withCalls(async (call) => {
+          await proveHealthy(call)
+          return await encrypt(call, seed)
+        })
+        if (!fitsWrapping(sealed, key.length)) {
+          throw new RaftLogError(
+            'KEEPER_WRAPPING_TOO_LARGE',
+            'annotations of the key service do not fit; let it annotate less',
+          )
+        }
+        return sealWithSeed(key, { sealed, seed, nonce: random.bytes(BOX_NONCE_BYTES) })
+      } finally {
+        seed.fill(0)
+      }
+    },
+    unwrap: async (wrapped) => {
+      const wrapping = decodeKmsWrapping(wrapped)
+      if (wrapping === null) {
+        signal.throwIfAborted()
+        return null
+      }
+      const { keyId: from } = wrapping.sealed
+      let to = from
+      const seed = await withCalls(async (call) => {
+        const opened = await decrypt(call, wrapping.sealed)
+        // The decrypted seed is still used if the service fails to report its current key id.
+        if (opened !== null && onKeyChange !== undefined) {
+          const keyId = (await statusOf(call).catch(() => null))?.keyId ?? ''
+          if (keyId !== '') to = keyId
+        }
+        return opened
+      })
+      const key = seed === null ? null : openWithSeed(wrapping, seed)
+      seed?.fill(0)
+      if (key !== null && to !== from) onKeyChange?.({ from, to })
+      return key
+    },
+  }
+}

@@ -1,7 +1,0 @@
-import { webRandom } from '@leastwise/base/web'
-import { createWebCryptoWrapper, type WebCryptoWrapperOptions } from '../keepers/web-crypto.ts'
-import type { KeyWrapper } from '../ports.ts'
-
-/** Creates a key wrapper that encrypts keys with an AES-GCM key of Web Crypto. That key need not be extractable. */
-export const webCryptoWrapper = <Key>(options: WebCryptoWrapperOptions<Key>): KeyWrapper =>
-  createWebCryptoWrapper(options, webRandom)

@@ -1,0 +1,130 @@
+import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
+import { isError } from '@leastwise/base'
+import { SecretsError } from '../../../errors.ts'
+import { Secret } from '../../../secret.ts'
+import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from '../../isolation-capabilities.ts'
+import { findProgram, PROGRAM_DIRECTORIES } from '../../system-programs.ts'
+import { type IsolationRequest, planIsolation } from '../../task-isolation.ts'
+import type { TmpfsMount } from '../../tmpfs-mount.ts'
+import { startTask } from './start-task.ts'
+import { drawTaskUser } from './task-user.ts'
+
+/** Options of {@link probeIsolation}. */
+export interface ProbeIsolationOptions {
+  readonly signal: AbortSignal
+}
+
+/** A level passes the probe only if the task can read its own file, and cannot read the file of the other task. */
+const PROBE = 'test "$(cat "$LEASTWISE_SECRETS_DIR/own")" = own || exit 1; cat "$1" >/dev/null 2>&1 && exit 2; exit 0'
+
+const probeUser = (): { readonly uid: number; readonly gid: number } => {
+  const id = drawTaskUser()
+  return { uid: id, gid: id }
+}
+
+/** Whether an error means that a level is unavailable on this machine. Other errors mean that the mount is broken. */
+const isRefusal = (error: unknown): boolean =>
+  error instanceof SecretsError
+    ? error.code === 'OWNER_REFUSED' || error.code === 'ISOLATION_UNAVAILABLE'
+    : isError(error) && 'syscall' in error
+
+/** Tests one level. It places a file for each of two tasks, and starts the first task, which tries to read both. */
+async function attempt(
+  mount: TmpfsMount,
+  capabilities: IsolationCapabilities,
+  level: IsolationLevel,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const [own, other] = [`probe-${randomUUID()}`, `probe-${randomUUID()}`]
+  const { root } = capabilities
+  const sh = capabilities.programs.sh
+  if (sh === null) return false
+  const [first, second] = [probeUser(), probeUser()]
+  try {
+    for (const [taskId, taskUser] of [
+      [own, first],
+      [other, second],
+    ] as const) {
+      const user = root ? taskUser : { uid: null, gid: null }
+      const directory = { uid: null, gid: user.gid, mode: root ? 0o550 : 0o500 }
+      using value = Secret.copyOf(new TextEncoder().encode('own'))
+      await mount.place(taskId, directory, [{ name: 'own', ...user, mode: 0o400, value }], { signal })
+    }
+    const request: IsolationRequest = {
+      deliveryRoot: mount.root,
+      taskId: own,
+      command: sh,
+      args: ['-c', PROBE, 'sh', `${mount.root}/${other}/own`],
+      env: { PATH: PROGRAM_DIRECTORIES.join(':') },
+      level,
+      // `share` selects the restricted view of the file system. If that view works, the open view works too.
+      share: [],
+      ...(root ? { user: first } : {}),
+    }
+    const task = await startTask(planIsolation(capabilities, request), { stdio: ['ignore', 'pipe', 'pipe'] })
+    const stop = (): void => {
+      task.signal('SIGKILL')
+    }
+    signal.addEventListener('abort', stop, { once: true })
+    if (signal.aborted) stop()
+    const outputs = [task.child.stdout, task.child.stderr].flatMap((stream) =>
+      stream === null ? [] : [buffer(stream)],
+    )
+    const [{ code }] = await Promise.all([task.exited, ...outputs])
+    signal.removeEventListener('abort', stop)
+    signal.throwIfAborted()
+    return code === 0
+  } catch (error) {
+    signal.throwIfAborted()
+    if (isRefusal(error)) return false
+    throw error
+  } finally {
+    await mount.withdraw(own)
+    await mount.withdraw(other)
+  }
+}
+
+/**
+ * Tests which isolation levels work on this machine. For each level, it starts a task that must be able to read its own
+ * secret file, and unable to read that of another task.
+ *
+ * It does not rely on versions or settings, because a container, a security module or a sysctl may forbid a feature
+ * that the kernel has. As root, it creates the mount point `/run/secrets` if that is missing.
+ *
+ * @param mount - The mount that will hold the tasks' files. The test removes its own files from it.
+ * @returns The levels that work. `directory` is always included. It keeps out other users, but not other tasks of the
+ *   same user.
+ * @throws {@link SecretsError} if an operation of the mount fails.
+ */
+export async function probeIsolation(
+  mount: TmpfsMount,
+  { signal }: ProbeIsolationOptions,
+): Promise<IsolationCapabilities> {
+  const root = process.geteuid?.() === 0
+  const programs: Readonly<Record<IsolationProgram, string | null>> = {
+    unshare: findProgram('unshare'),
+    setpriv: findProgram('setpriv'),
+    mount: findProgram('mount'),
+    sh: findProgram('sh'),
+  }
+  const assume = (levels: readonly IsolationLevel[], runSecrets: boolean): IsolationCapabilities => ({
+    root,
+    levels,
+    runSecrets,
+    programs,
+  })
+  const levels: IsolationLevel[] = []
+  let runSecrets = false
+  if (Object.values(programs).every((path) => path !== null)) {
+    for (const shown of root || existsSync('/run/secrets') ? [true, false] : [false]) {
+      if (!(await attempt(mount, assume(['namespace'], shown), 'namespace', signal))) continue
+      levels.push('namespace')
+      runSecrets = shown
+      break
+    }
+  }
+  if (root && (await attempt(mount, assume(['uid'], false), 'uid', signal))) levels.push('uid')
+  return assume([...levels, 'directory'], runSecrets)
+}

@@ -1,0 +1,139 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { parseProcessGroup } from '../../../proc-text.ts'
+import { startKeeper } from '../../process-watch.ts'
+import { systemCode } from '../../system-error.ts'
+import { findProgram } from '../../system-programs.ts'
+import { watchGroupSignals } from './group-signals.ts'
+import { flatten, programsOf, type TaskProcess } from './process-tree.ts'
+import { createReload } from './reload-signal.ts'
+import type { RunningTask, TaskExit } from './start-task.ts'
+import { sendSignal, startOf, systemProcesses, until } from './task-processes.ts'
+
+/** A program that {@link startProgram} has started. */
+export interface RunningProgram extends Pick<RunningTask, 'pid' | 'reload'> {
+  /** Resolves when the program has ended, and its remaining processes are gone. */
+  readonly exited: Promise<TaskExit>
+  /** Sends a signal to the program. SIGKILL also goes to its other processes. */
+  readonly signal: (name: NodeJS.Signals) => void
+  /** Passes on a signal that this process has received, unless a terminal has also sent it to the program. */
+  readonly forward: (name: NodeJS.Signals) => void
+}
+
+/**
+ * This script reads the pid of the program, and exits at a second line. If its input closes instead, this process has
+ * ended. The script then kills the program, its descendants and its process group. It stops each process first, so
+ * that the process starts no further child.
+ */
+const KILL_SCRIPT = `trap '' HUP INT TERM
+end() {
+  kill -STOP "$1" || return
+  for child in $(cat /proc/"$1"/task/*/children); do end "$child"; done
+  kill -KILL "$1"
+}
+read -r program && [ -n "$program" ] || exit 0
+read -r over && exit 0
+end "$program"
+kill -KILL "-$program"`
+
+/** Skips a process that this user may not inspect or signal, such as a child of `sudo`. */
+function ifPermitted<Result>(act: () => Result): Result | null {
+  try {
+    return act()
+  } catch (error) {
+    if (systemCode(error) === 'EPERM' || systemCode(error) === 'EACCES') return null
+    throw error
+  }
+}
+
+/** Whether a process group has a member. This is much cheaper than to read the state of each process. */
+function hasMembers(groupId: number): boolean {
+  try {
+    return process.kill(-groupId, 0)
+  } catch (error) {
+    return systemCode(error) !== 'ESRCH'
+  }
+}
+
+const groupOf = (pid: number) => parseProcessGroup(ifPermitted(() => systemProcesses.read(pid, 'stat')) ?? '')
+
+function send(pids: readonly number[], name: NodeJS.Signals): void {
+  for (const pid of pids) ifPermitted(() => sendSignal(systemProcesses, pid, name))
+}
+
+/**
+ * Starts a program with the user, the standard streams and the terminal of this process. It is not isolated. If the
+ * system has `sh`, the program is killed when this thread ends or this process is killed.
+ *
+ * When the program ends, its remaining processes get SIGTERM, and SIGKILL after `graceMs`. Without a terminal, those
+ * are the processes of its group. With a terminal, they are the descendants that it had at a signal.
+ *
+ * @throws Error of `node:child_process` if the program cannot be started.
+ */
+export async function startProgram(
+  [command = '', ...args]: readonly string[],
+  { env, graceMs }: { readonly env: NodeJS.ProcessEnv; readonly graceMs: number },
+): Promise<RunningProgram> {
+  // Node can create a process group only together with a session, and a new session has no terminal.
+  const { hasTerminal } = groupOf(process.pid)
+  const sh = findProgram('sh')
+  const keeper = sh === null ? null : startKeeper(sh, ['-c', KILL_SCRIPT])
+  const groupSignals = hasTerminal ? watchGroupSignals(sh) : null
+  const release = (): void => {
+    keeper?.stdin?.end('\n')
+    groupSignals?.close()
+  }
+  const start = async () => {
+    const started = spawn(command, args, { env, stdio: 'inherit', detached: !hasTerminal })
+    if (started.pid !== undefined) keeper?.stdin?.write(`${started.pid}\n`)
+    await once(started, 'spawn')
+    return started
+  }
+  const child = await start().catch((error: unknown) => {
+    release()
+    throw error
+  })
+  const { pid = 0 } = child
+  const isRunning = (): boolean => child.exitCode === null && child.signalCode === null
+  const look = (): readonly TaskProcess[] =>
+    (isRunning() ? ifPermitted(() => programsOf(systemProcesses, { pid, level: 'directory' })) : null) ?? []
+  /** The start times of the program's known processes. They tell a process from a later one with the same pid. */
+  const known = new Map<number, number | null>()
+  const remember = (pids: readonly number[]): void => {
+    for (const one of pids) known.set(one, startOf(systemProcesses, one))
+  }
+  const remaining = (): readonly number[] => {
+    if (hasMembers(pid)) remember(systemProcesses.list().filter((one) => groupOf(one).groupId === pid))
+    return [...known].flatMap(([one, at]) => (at !== null && at === startOf(systemProcesses, one) ? [one] : []))
+  }
+  let isOver = false
+  const signal = (name: NodeJS.Signals): void => {
+    if (hasTerminal) remember(flatten(look()).map((one) => one.pid))
+    if (isRunning()) send([pid], name)
+    if (name === 'SIGKILL' && !isOver) send(remaining(), name)
+  }
+  const awaitEnd = async (): Promise<TaskExit> => {
+    await once(child, 'exit')
+    const deadline = performance.now() + graceMs
+    send(remaining(), 'SIGTERM')
+    await until(systemProcesses, () => performance.now() >= deadline || remaining().length === 0)
+    signal('SIGKILL')
+    isOver = true
+    release()
+    return { code: child.exitCode, signal: child.signalCode }
+  }
+  const forward = async (name: NodeJS.Signals): Promise<void> => {
+    if (isOver) return
+    if ((await groupSignals?.hasReachedGroup(name)) !== true) signal(name)
+    // A program such as `timeout` makes a group of its own. The terminal sends nothing to that group.
+    else if (isRunning() && groupOf(pid).groupId === pid)
+      ifPermitted(() => sendSignal(systemProcesses, pid, name, 'group'))
+  }
+  return {
+    pid,
+    exited: awaitEnd(),
+    signal,
+    forward: (name) => void forward(name),
+    reload: (name) => createReload(systemProcesses, look, name),
+  }
+}

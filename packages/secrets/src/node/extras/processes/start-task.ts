@@ -1,0 +1,170 @@
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
+import { constants } from 'node:os'
+import { isMainThread } from 'node:worker_threads'
+import { withoutInheritedFiles, withoutInheritedRights } from '../../inheritance.ts'
+import { endWithProcess } from '../../process-watch.ts'
+import type { IsolationPlan } from '../../task-isolation.ts'
+import { programsOf, type TaskProcess } from './process-tree.ts'
+import { createReload, tellPrograms } from './reload-signal.ts'
+import { sendSignal, systemProcesses, watchChildren } from './task-processes.ts'
+import { isDrawn } from './task-user.ts'
+import { terminate } from './terminate.ts'
+import { holdSharedUser, holdUser } from './user-end.ts'
+
+/** Options of {@link startTask}. */
+export interface StartTaskOptions {
+  /**
+   * The task's standard streams, as in `node:child_process`. By default its input is empty and its output discarded.
+   */
+  readonly stdio?: StdioOptions
+}
+
+/** How a task ended: with an exit code, or by a signal. The other field is `null`. */
+export interface TaskExit {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+}
+
+/** A task that {@link startTask} has started. It may have ended since. */
+export interface RunningTask {
+  readonly pid: number
+  /** The task's child process, for access to its standard streams. */
+  readonly child: ChildProcess
+  /**
+   * Resolves when the task has ended, and its remaining processes are gone. At level `namespace`, these are all
+   * processes that it started. At level `uid` with a user from {@link drawTaskUser}, they are all processes of that
+   * user. Otherwise they are the processes in its process group.
+   */
+  readonly exited: Promise<TaskExit>
+  /**
+   * Sends a signal to the task and its children. It does nothing after the task has ended.
+   *
+   * SIGTERM lets a program stop gracefully, even if a wrapper such as a shell or `npm start` has started it. The
+   * wrapper gets the signal only after the program has ended, and `exited` then has the exit code of the program. Root
+   * needs `CAP_SYS_PTRACE` to read that code. Without it, `exited` reports how the wrapper ended.
+   */
+  readonly signal: (name: NodeJS.Signals) => void
+  /**
+   * Sends a signal, such as SIGHUP for a reload, only to the programs of the task that handle it. It skips wrappers,
+   * such as `npm start`, `timeout` or a shell without a trap for the signal.
+   *
+   * @returns Whether any process got the signal.
+   */
+  readonly tell: (name: NodeJS.Signals) => boolean
+  /**
+   * Returns a function that sends a reload signal to the same programs as `tell`, but to each only once. That function
+   * returns the reason why the reload is incomplete. Call it repeatedly until it returns `null`.
+   */
+  readonly reload: (name: NodeJS.Signals) => () => string | null
+}
+
+/** For a child that a signal has killed, a shell reports this number plus the number of the signal. */
+const SIGNALLED = 128
+
+const isByTerm = ({ code, signal }: TaskExit): boolean =>
+  signal === 'SIGTERM' || code === SIGNALLED + constants.signals.SIGTERM
+
+/**
+ * Turns off the parent-death signal in the arguments of `setpriv`. The kernel would send that signal when the thread
+ * that started the task ends. Only the first `--pdeathsig` is changed, because a later one may be an argument of the
+ * task.
+ */
+function withoutDeathSignal(args: readonly string[]): string[] {
+  const at = args.indexOf('--pdeathsig')
+  return args.map((word, index) => (at >= 0 && index === at + 1 ? 'clear' : word))
+}
+
+/**
+ * Starts a task from the result of {@link planIsolation}, as the leader of a new process group. The task inherits no
+ * open file of the worker. If Perl is installed, it does not inherit the session keyring either. It cannot gain
+ * privileges through a setuid program.
+ *
+ * The task's processes are killed when the task ends, and when the worker is killed. Level `directory` gives less: the
+ * task's end kills only its process group, and the worker's death kills only its first process.
+ *
+ * A worker runs a task with its secrets in these steps:
+ *
+ * ```ts
+ * const mount = chooseTmpfs({ name: nodeId, reach: 'tasks' }) // `owner` if the worker is not root
+ * const capabilities = await probeIsolation(mount, { signal })
+ * await deliver(mount, planDelivery(taskId, references, user), hold.reader(taskId), { signal })
+ * const request = { deliveryRoot: mount.root, taskId, command: '/usr/bin/job', args: [], env: {}, user }
+ * const task = await startTask(planIsolation(capabilities, request))
+ * await task.exited
+ * await withdraw(mount, taskId)
+ * ```
+ *
+ * `completeSet` and `incrementalSet` create the messages that a manager sends to a node. On the node, `createHold`
+ * keeps the values until the last task that needs them has ended.
+ *
+ * @returns The task, as soon as its process exists. At level `namespace`, a command that cannot be executed gives the
+ *   exit code 126 or 127.
+ * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` if a program of util-linux that level `uid` needs is missing.
+ * @throws Error of `node:child_process` or `node:fs` if the process cannot be started.
+ */
+export async function startTask(plan: IsolationPlan, options?: StartTaskOptions): Promise<RunningTask> {
+  const { command, args, env } = withoutInheritedRights(plan)
+  const uid = plan.uid !== undefined && isDrawn(plan.uid) ? plan.uid : null
+  const endUser = uid === null ? null : plan.sharesUser === true ? await holdSharedUser(uid) : holdUser(uid)
+  const child = withoutInheritedFiles(options?.stdio ?? 'ignore', (stdio) => {
+    try {
+      return spawn(command, isMainThread ? [...args] : withoutDeathSignal(args), {
+        env: { ...env },
+        cwd: plan.cwd,
+        detached: true,
+        stdio,
+        ...(plan.uid === undefined ? {} : { uid: plan.uid }),
+        ...(plan.gid === undefined ? {} : { gid: plan.gid }),
+      })
+    } catch (error) {
+      void endUser?.()
+      throw error
+    }
+  })
+  const over = isMainThread || child.pid === undefined ? null : endWithProcess(child.pid)
+  let ended = false
+  let childrenAreOver: () => Promise<void> = async () => {
+    await Promise.resolve()
+  }
+  let programCode: number | null = null
+  const signal = (name: NodeJS.Signals): void => {
+    if (ended || child.pid === undefined) return
+    if (name === 'SIGTERM') {
+      const onExit = (code: number): void => {
+        programCode ??= code
+      }
+      void terminate(systemProcesses, { pid: child.pid, level: plan.level }, { isOver: () => ended, onExit })
+      return
+    }
+    // Process 1 of a namespace ends only after all other processes in it. SIGKILL also kills its parent, which would
+    // have waited for it. So wait for process 1 here.
+    if (name === 'SIGKILL' && plan.level === 'namespace' && child.exitCode === null && child.signalCode === null)
+      childrenAreOver = watchChildren(systemProcesses, child.pid)
+    sendSignal(systemProcesses, child.pid, name, 'group')
+  }
+  const exited = new Promise<TaskExit>((resolve) => {
+    child.once('exit', (code, name) => {
+      // Kill the processes that the main process has left in its process group.
+      signal('SIGKILL')
+      ended = true
+      over?.()
+      resolve({ code, signal: name })
+    })
+  }).then(async (exit) => {
+    await childrenAreOver()
+    await endUser?.()
+    return programCode !== null && isByTerm(exit) ? { code: programCode, signal: null } : exit
+  })
+  await new Promise<void>((resolve, reject) => {
+    child.once('spawn', resolve)
+    child.once('error', (error) => {
+      void endUser?.()
+      reject(error)
+    })
+  })
+  const look = (): readonly TaskProcess[] =>
+    ended || child.pid === undefined ? [] : programsOf(systemProcesses, { pid: child.pid, level: plan.level })
+  const tell: RunningTask['tell'] = (name) => tellPrograms(systemProcesses, look(), name)
+  const reload: RunningTask['reload'] = (name) => createReload(systemProcesses, look, name)
+  return { pid: child.pid ?? 0, child, exited, signal, tell, reload }
+}

@@ -1,0 +1,247 @@
+import { constants, lstatSync, readlinkSync } from 'node:fs'
+import { parseExitCode, parseProcessStat, showsExitCode } from '../../../proc-text.ts'
+import { flatten, programsOf, type TaskProcess, type TaskRoot } from './process-tree.ts'
+import { childrenOf, type Processes, sendSignal, startOf, until } from './task-processes.ts'
+
+interface TerminateOptions {
+  /** Whether the task has ended. Its pids may then belong to other processes. */
+  readonly isOver: () => boolean
+  /** Called with the exit code of a program that a wrapper, such as a shell, had started. */
+  readonly onExit: (code: number) => void
+}
+
+/** The shared state while one task is being stopped. */
+interface Stop extends TerminateOptions {
+  readonly processes: Processes
+  /** Runs the steps that pause or resume processes one at a time, since a wrapper may be the child of another. */
+  readonly inTurn: (step: () => Promise<void> | void) => Promise<void>
+}
+
+/** The maximum number of polls while waiting for a process to pause, or for a wrapper to read its pipe. */
+const MAX_LOOKS = 10
+/**
+ * The number of polls after a program has ended, about a second in all. In that time, a process that reads the
+ * program's output can write the rest and exit.
+ */
+const DRAIN_LOOKS = 16
+const READ_EVERY_MS = 25
+
+const hasHandler = (trees: readonly TaskProcess[]): boolean => flatten(trees).some(({ handles }) => handles('SIGTERM'))
+
+/**
+ * Whether SIGTERM would end this process while a descendant is still stopping gracefully. The descendant would then be
+ * killed.
+ */
+const isWrapper = ({ kind, handles, children }: TaskProcess): boolean =>
+  (kind !== 'program' || !handles('SIGTERM')) && hasHandler(children)
+
+/** Returns functions that signal and inspect a process. `send` does nothing once the pid belongs to another process. */
+function handleOf(processes: Processes, pid: number) {
+  const startedAt = startOf(processes, pid)
+  const stat = (): string => processes.read(pid, 'stat') ?? ''
+  const lives = (): boolean => startedAt !== null && startOf(processes, pid) === startedAt
+  const isReadable = showsExitCode(stat())
+  return {
+    lives,
+    send: (signal: NodeJS.Signals): void => {
+      if (lives()) sendSignal(processes, pid, signal)
+    },
+    state: (): string | null => (lives() ? parseProcessStat(stat()).state : null),
+    exitCode: (): number | null => (isReadable ? parseExitCode(stat()) : null),
+  }
+}
+
+type Handle = ReturnType<typeof handleOf>
+
+/** Waits for a condition, but polls at most `most` times. */
+async function briefly({ processes, isOver }: Stop, most: number, isDone: () => boolean): Promise<void> {
+  let looks = 0
+  await until(processes, () => (looks += 1) > most || isOver() || isDone())
+}
+
+async function pause(stop: Stop, process: Handle): Promise<void> {
+  process.send('SIGSTOP')
+  await briefly(stop, MAX_LOOKS, () => !process.lives() || process.state() === 'T')
+}
+
+/**
+ * Resumes a paused wrapper briefly, so that it can empty the pipe from its newest child. The child is paused meanwhile.
+ * So the child cannot end, and the wrapper cannot start its next command.
+ */
+async function letRead(stop: Stop, wrapper: Handle, child: Handle): Promise<void> {
+  const wasPaused = child.state() === 'T'
+  try {
+    await pause(stop, child)
+    if (child.state() !== 'T') return
+    wrapper.send('SIGCONT')
+    await briefly(stop, MAX_LOOKS, () => wrapper.state() !== 'R')
+    await pause(stop, wrapper)
+  } finally {
+    if (!wasPaused) child.send('SIGCONT')
+  }
+}
+
+/**
+ * A shell opens the pipe of a command substitution on the lowest free descriptor. Its script has a higher descriptor.
+ */
+const LOW_DESCRIPTORS = [3, 4, 5, 6, 7, 8, 9]
+
+/**
+ * Returns the target of a file descriptor, or null if the descriptor is closed or hidden. Root needs `CAP_SYS_PTRACE`
+ * to see the descriptors of a task.
+ */
+function targetOf(pid: number, descriptor: number): string | null {
+  try {
+    return readlinkSync(`/proc/${pid}/fd/${descriptor}`)
+  } catch {
+    return null
+  }
+}
+
+const isPipe = (target: string | null): target is string => target?.startsWith('pipe:') === true
+
+/** Returns the pipes that the processes of a tree have open on these descriptors, as far as `/proc` shows them. */
+const pipesOf = (tree: TaskProcess, descriptors: readonly number[]): readonly string[] =>
+  flatten([tree]).flatMap(({ pid }) => descriptors.map((descriptor) => targetOf(pid, descriptor)).filter(isPipe))
+
+/** Whether a process may be reading the output of its child, as a shell does for `$(program)`. */
+const mayCaptureOutput = (pid: number): boolean =>
+  LOW_DESCRIPTORS.some((descriptor) => {
+    try {
+      // The mode of the link shows how the descriptor was opened, even if its target is hidden.
+      const isReadOnly = (lstatSync(`/proc/${pid}/fd/${descriptor}`).mode & constants.S_IWUSR) === 0
+      const target = targetOf(pid, descriptor)
+      return isReadOnly && (target === null || isPipe(target))
+    } catch {
+      return false
+    }
+  })
+
+/**
+ * Keeps a child from blocking on a full pipe to its paused wrapper, until the child ends or the wrapper is released.
+ */
+async function keepReading(stop: Stop, pid: number, isReleased: () => boolean): Promise<void> {
+  const { processes } = stop
+  const youngest = childrenOf(processes, pid).at(-1)
+  if (youngest === undefined || !mayCaptureOutput(pid)) return
+  const [wrapper, child] = [handleOf(processes, pid), handleOf(processes, youngest)]
+  while (!isReleased() && !stop.isOver() && child.lives()) {
+    await processes.pause(READ_EVERY_MS)
+    await stop.inTurn(async () => {
+      if (!isReleased()) await letRead(stop, wrapper, child)
+    })
+  }
+}
+
+/**
+ * Returns the children of a wrapper that get the signal first: the programs that handle it, and the processes that
+ * write their input. The other children must keep running, because they may read the output of these programs, as `tee`
+ * does. A program dies of SIGPIPE if its reader has ended.
+ */
+function firstOf(trees: readonly TaskProcess[]): readonly TaskProcess[] {
+  const all = trees.map((tree) => ({ tree, reads: pipesOf(tree, [0]), writes: pipesOf(tree, [1, 2]) }))
+  const read = new Set(all.flatMap(({ reads }) => reads))
+  const needed = new Set<string>()
+  // A shell starts a pipeline from left to right, so each writer comes before its reader in this list.
+  const first = all.filter(({ tree, reads, writes }) => {
+    const isReader = reads.some((pipe) => needed.has(pipe))
+    if (isReader || hasHandler([tree])) for (const pipe of writes) needed.add(pipe)
+    return !isReader && (hasHandler([tree]) || (reads.length === 0 && writes.some((pipe) => read.has(pipe))))
+  })
+  return hasHandler(first.map(({ tree }) => tree)) ? first.map(({ tree }) => tree) : trees
+}
+
+/** Stops the children of one parent, and waits for the children that handle the signal. */
+async function terminateSiblings(stop: Stop, trees: readonly TaskProcess[]): Promise<void> {
+  const { processes } = stop
+  const handles = new Map(trees.map((tree) => [tree, handleOf(processes, tree.pid)]))
+  const lives = (tree: TaskProcess): boolean => handles.get(tree)?.lives() === true
+  const first = new Set(firstOf(trees))
+  const awaited = [...first].filter((tree) => hasHandler([tree]))
+  await terminateTrees(stop, [...first])
+  await until(processes, () => stop.isOver() || !awaited.some(lives))
+  const others = trees.filter((tree) => !first.has(tree))
+  await briefly(stop, DRAIN_LOOKS, () => !others.some(lives))
+  if (others.some(lives)) await terminateSiblings(stop, others.filter(lives))
+}
+
+/**
+ * Stops a wrapper and its descendants. The wrapper is paused until the programs below it have ended. So it neither ends
+ * the task early nor starts its next command, and the exit codes of its children can still be read.
+ */
+async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess): Promise<void> {
+  const own = handleOf(stop.processes, pid)
+  let isReleased = false
+  try {
+    await stop.inTurn(async () => {
+      await pause(stop, own)
+    })
+    const all = children.map((child) => ({ ...handleOf(stop.processes, child.pid), isAwaited: hasHandler([child]) }))
+    // A package manager lets the program inherit its output, so there is no pipe to empty.
+    if (kind !== 'package-manager') keepReading(stop, pid, () => isReleased).catch(() => undefined)
+    await terminateSiblings(stop, children)
+    const codes = all.filter(({ isAwaited }) => isAwaited).map(({ exitCode }) => exitCode())
+    const code = Math.max(...codes.map((one) => one ?? Number.NaN))
+    // Report code 0 only if all children exited with 0. A helper can exit with 0 while the signal kills the program.
+    if (code > 0 || all.every(({ exitCode }) => exitCode() === 0)) stop.onExit(code)
+  } finally {
+    isReleased = true
+    await stop.inTurn(() => {
+      own.send('SIGTERM')
+      own.send('SIGCONT')
+    })
+  }
+}
+
+/**
+ * Signals a program that handles SIGTERM, and so stops its own children. Children that outlive it are signalled
+ * afterwards.
+ */
+async function terminateProgram(stop: Stop, { pid, children }: TaskProcess): Promise<void> {
+  const own = handleOf(stop.processes, pid)
+  const left = children.map((tree) => ({ tree, ...handleOf(stop.processes, tree.pid) }))
+  own.send('SIGTERM')
+  if (left.length === 0) return
+  await until(stop.processes, () => stop.isOver() || !own.lives())
+  const orphans = left.filter(({ lives }) => lives()).map(({ tree }) => tree)
+  await terminateSiblings(stop, orphans)
+}
+
+/** Stops several process trees concurrently. An error in one tree does not stop the signals to the other trees. */
+async function terminateTrees(stop: Stop, trees: readonly TaskProcess[]): Promise<void> {
+  await Promise.allSettled(
+    trees.map(async (tree) => {
+      if (stop.isOver()) return
+      if (isWrapper(tree)) await terminateWrapper(stop, tree)
+      else if (tree.kind === 'program' && tree.handles('SIGTERM')) await terminateProgram(stop, tree)
+      else for (const { pid } of flatten([tree])) handleOf(stop.processes, pid).send('SIGTERM')
+    }),
+  )
+}
+
+/**
+ * Sends SIGTERM to the processes of a task, in an order that lets its programs stop gracefully. It never rejects: the
+ * caller's SIGKILL ends any process that was missed.
+ *
+ * A program that handles SIGTERM gets it first, and must stop its own children. Other processes of the same shell, such
+ * as `tee` in `server | tee log`, get it a second after that program has ended. So does a reader of the pipe that
+ * handles SIGTERM itself, as every Node program does. Root needs `CAP_SYS_PTRACE` to distinguish such a reader from
+ * another program.
+ */
+export async function terminate(processes: Processes, root: TaskRoot, options: TerminateOptions): Promise<void> {
+  try {
+    let trees: readonly TaskProcess[] = []
+    if (processes.read(root.pid, `task/${root.pid}/children`) !== null)
+      await until(processes, () => options.isOver() || (trees = programsOf(processes, root)).length > 0)
+    if (options.isOver()) return
+    // If the system does not list children, as on macOS, only the process group can be signalled.
+    if (trees.length === 0) sendSignal(processes, root.pid, 'SIGTERM', 'group')
+    let last = Promise.resolve()
+    const inTurn: Stop['inTurn'] = async (step) => {
+      await (last = last.then(step, step))
+    }
+    await terminateTrees({ ...options, processes, inTurn }, trees)
+  } catch {
+    // Ignore the error. The caller sends SIGKILL later.
+  }
+}

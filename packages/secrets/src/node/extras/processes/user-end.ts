@@ -1,0 +1,78 @@
+import { startKeeper, WATCH } from '../../process-watch.ts'
+import { findProgram } from '../../system-programs.ts'
+import { endProcessesOf, systemProcesses } from './task-processes.ts'
+import { isDrawn } from './task-user.ts'
+
+/**
+ * This script waits until it reads a line, or until this process has ended. It then becomes the task's user, and kills
+ * every process that it may signal. The kernel does that in one step, so no process escapes by forking, and the
+ * processes of other users are protected. The script accepts only user ids from 2,000,000,000 up, which no system
+ * account or person has.
+ */
+const SCRIPT = `test "$2" -ge 2000000000 || exit 1
+${WATCH}
+read -r over || outlast
+exec "$1" --reuid="$2" --regid="$2" --clear-groups "$3" -c 'test "$(id -u)" = "$1" && kill -KILL -1' sh "$2"`
+
+/**
+ * Returns the command line of a helper that kills all processes of the user `uid`. The helper does so when it reads a
+ * line from its input, or when this process ends.
+ */
+export function userEndCommand(uid: number, setpriv: string, sh: string): readonly [string, readonly string[]] {
+  if (!isDrawn(uid)) throw new RangeError('expected a user that was drawn for a task')
+  return [sh, ['-c', SCRIPT, 'sh', setpriv, String(uid), sh]]
+}
+
+/**
+ * Returns a function that kills all processes of a task's user. They are also killed when this process ends, even if it
+ * is killed itself.
+ *
+ * @throws RangeError if `uid` is not from {@link drawTaskUser}.
+ */
+export function endUserLater(uid: number): () => Promise<void> {
+  const keeper = startKeeper(...userEndCommand(uid, findProgram('setpriv') ?? '', findProgram('sh') ?? ''))
+  const over = new Promise((resolve) => {
+    keeper.once('exit', resolve).once('error', resolve)
+  })
+  return async () => {
+    keeper.ref()
+    keeper.stdin?.end('\n')
+    await over
+  }
+}
+
+/** Returns the function that ends all processes of a task's user. They also end when this process is gone. */
+export function holdUser(uid: number): () => Promise<void> {
+  const end = endUserLater(uid)
+  return async () => {
+    await end()
+    await endProcessesOf(systemProcesses, uid)
+  }
+}
+
+interface SharedUser {
+  tasks: number
+  readonly end: () => Promise<void>
+  /** Set while the processes of the user are being ended. */
+  ending: Promise<void> | null
+}
+
+const sharedUsers = new Map<number, SharedUser>()
+
+/**
+ * Like {@link holdUser}, for a user that several tasks share. The processes are killed when the last task has called
+ * its returned function. While they are being killed, a new call waits, because its task would be killed too.
+ */
+export async function holdSharedUser(uid: number): Promise<() => Promise<void>> {
+  while ((sharedUsers.get(uid)?.ending ?? null) !== null) await sharedUsers.get(uid)?.ending
+  const user = sharedUsers.get(uid) ?? { tasks: 0, end: holdUser(uid), ending: null }
+  sharedUsers.set(uid, user)
+  user.tasks += 1
+  let isHeld = true
+  return async () => {
+    if (isHeld) user.tasks -= 1
+    isHeld = false
+    if (user.tasks > 0) return
+    await (user.ending ??= user.end().finally(() => sharedUsers.delete(uid)))
+  }
+}

@@ -1,0 +1,152 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { isError } from '@leastwise/base'
+import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
+import { byteReader } from './leak-byte-reader.ts'
+import { createByteScanner } from './leak-bytes.ts'
+import { scanFiles } from './leak-files.ts'
+import { type FileFinding, leaksInName } from './leak-finding.ts'
+import { pointedAt } from './leak-pointer.ts'
+
+const MAX_WORDS = 2000
+/**
+ * Git's messages are only shown, never parsed. They are in English, so that users can search for them. Missing content
+ * is not fetched.
+ */
+const environment = (): NodeJS.ProcessEnv => ({ ...process.env, LC_ALL: 'C', GIT_NO_LAZY_FETCH: '1' })
+
+/** A git command has failed. The message is git's error output. */
+export class GitError extends Error {
+  override readonly name = 'GitError'
+}
+
+/** A file in git's index or history. */
+export interface GitFile {
+  /** The path, relative to the root of the work tree. */
+  readonly path: string
+  /** The id of the git object with the content. `null` for a submodule, whose content is in another repository. */
+  readonly object: string | null
+  /** The commit that introduced the content. */
+  readonly commit?: string
+}
+
+interface Options {
+  readonly signal: AbortSignal
+}
+
+/**
+ * Runs git, and yields its standard output as it arrives.
+ *
+ * @throws GitError after the output has ended, if git is not installed or has failed.
+ */
+export async function* outputOf(args: readonly string[], { signal }: Options): AsyncGenerator<Buffer, void, void> {
+  const git = spawn('git', [...args], { stdio: ['ignore', 'pipe', 'pipe'], env: environment() })
+  let words = ''
+  git.stderr.setEncoding('utf8').on('data', (text: string) => {
+    words = (words + text).slice(0, MAX_WORDS)
+  })
+  const end = ended(git, signal)
+  end.catch(() => undefined) // The error is thrown below, where `end` is awaited.
+  try {
+    for await (const chunk of git.stdout) yield chunk as Buffer
+    const status = await end
+    if (status !== 0)
+      throw new GitError(
+        redact(words.trim().replaceAll(/\s+/g, ' ')) || 'it is not installed, or was ended from outside',
+      )
+  } finally {
+    git.kill()
+    git.stdout.destroy()
+  }
+}
+
+/** Runs git, and returns its whole standard output as a string. */
+export async function textOf(args: readonly string[], options: Options): Promise<string> {
+  const chunks: Buffer[] = []
+  for await (const chunk of outputOf(args, options)) chunks.push(chunk)
+  return Buffer.concat(chunks).toString()
+}
+
+/** Finds leaks like `scanFiles`, but reads the contents from git's object database instead of the work tree. */
+export async function* scanObjects(
+  files: readonly GitFile[],
+  { signal }: Options,
+): AsyncGenerator<FileFinding, void, void> {
+  const git = spawn('git', ['--no-replace-objects', 'cat-file', '--batch'], {
+    stdio: ['pipe', 'pipe', 'ignore'],
+    env: environment(),
+  })
+  const end = ended(git, signal).catch(() => null) // An abort is reported by the checks of `signal` below.
+  try {
+    // If git ends early, the missing answer is detected below.
+    git.stdin.on('error', () => undefined)
+    git.stdin.end(files.map(({ object }) => (object === null ? '' : `${object}\n`)).join(''))
+    const reader = byteReader(git.stdout)
+    for (const { path, object, commit } of files) {
+      signal.throwIfAborted()
+      // In a scan of the history, file names are scanned as part of the tree objects.
+      if (commit === undefined) yield* leaksInName(path)
+      if (object === null) continue
+      const shown = redact(path)
+      // Git answers with the line `<object> <type> <size>`, the content and a line feed, or with `<object> missing`.
+      const [, type, size] = / (blob|tree|commit|tag) ([0-9]+)$/.exec((await reader.line()) ?? '') ?? []
+      // A tag has its own message, so a leak in it is reported with the tag's object id.
+      const of = commit === undefined ? {} : { commit: type === 'tag' ? object : commit }
+      if (size === undefined) {
+        signal.throwIfAborted()
+        yield { type: 'unread', path: shown, reason: 'failed', ...of }
+        continue
+      }
+      const place = type === 'blob' ? 'content' : type === 'tree' ? 'name' : 'message'
+      const scanner = createByteScanner()
+      let left = Number(size)
+      let pointer: string | null = null
+      while (left > 0) {
+        const chunk = await reader.some(left)
+        signal.throwIfAborted()
+        if (chunk === null) break
+        if (chunk.length === Number(size)) pointer = pointedAt(chunk)
+        for (const found of scanner.push(chunk)) yield { type: 'leak', path: shown, place, ...found, ...of }
+        left -= chunk.length
+      }
+      if (left > 0 || (await reader.line()) !== '') yield { type: 'unread', path: shown, reason: 'failed', ...of }
+      else if (pointer !== null)
+        for await (const finding of scanKept(pointer, shown, signal)) yield { ...finding, ...of }
+      else yield { type: 'scanned', path: shown, bytes: Number(size), ...of }
+    }
+  } finally {
+    git.kill()
+    git.stdout.destroy() // Unread output would prevent the process from closing.
+    await end
+  }
+}
+
+/** Scans a file in the local store of Git LFS. Reports `pointer` if the file was not fetched. */
+async function* scanKept(name: string, path: string, signal: AbortSignal): AsyncGenerator<FileFinding, void, void> {
+  const common = (await textOf(['rev-parse', '--git-common-dir'], { signal })).replace(/\n$/, '')
+  const kept = `${common}/lfs/objects/${name.slice(0, 2)}/${name.slice(2, 4)}/${name}`
+  for await (const finding of scanFiles([kept], { signal }))
+    yield finding.type === 'unread' && finding.reason === 'absent'
+      ? { ...finding, path, reason: 'pointer' }
+      : { ...finding, path }
+}
+
+/**
+ * Returns git's exit code, or `null` if git could not start or was killed. If the signal aborts, it kills git and
+ * rejects.
+ */
+async function ended(git: ChildProcess, signal: AbortSignal): Promise<number | null> {
+  const stop = (): void => void git.kill()
+  signal.addEventListener('abort', stop, { once: true })
+  try {
+    const [code] = (await once(git, 'close')) as [number | null]
+    signal.throwIfAborted()
+    return code
+  } catch (error) {
+    signal.throwIfAborted()
+    if (isError(error) && 'syscall' in error) return null // git is not installed
+    throw error
+  } finally {
+    signal.removeEventListener('abort', stop)
+  }
+}
