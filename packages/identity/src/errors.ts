@@ -422,18 +422,19 @@ export const IDENTITY_ERROR_CODES = [
   // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
   // `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
-  // The directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or
-  // choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
   'DISK_FULL',
-  // The text is not an unlock key. Cause: A part is missing. Remedy: Copy the whole key as it was printed.
+  // The text is not an unlock key. Cause: A part of the key is missing, or the key was mistyped. Remedy: Copy the whole
+  // key as it was printed.
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
   // The machine has not joined yet, and has no join token. Cause: It starts for the first time. Remedy: Give `token`.
   'TOKEN_NEEDED',
-  // The text is not a join token. Cause: A part is missing. Remedy: Copy the whole token as it was printed.
+  // The text is not a join token. Cause: A part of the token is missing, or another text was given. Remedy: Copy the
+  // whole token as it was printed.
   'TOKEN_MALFORMED',
   // The join token has a version other than 1 and 2. Cause: A later release created the token. Remedy: Update this
   // machine.

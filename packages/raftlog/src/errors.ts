@@ -118,23 +118,22 @@ export const RAFT_LOG_ERROR_CODES = [
   'BACKUP_NOT_AUTHENTIC',
   // The directory holds a partly restored log. Cause: A crash during the restore. Remedy: Restore the backup again.
   'RESTORE_UNFINISHED',
-  // The directory of a journal belongs to another user. Cause: Another user has opened the journal first. Remedy: Run
-  // as that user, or choose another directory.
+  // The directory or a file in it belongs to another user. Cause: The program ran as another user before. Remedy: Run
+  // it as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
-  // The directory of a journal cannot be created. Cause: Its parent is a link to a volume that is not mounted. Remedy:
-  // Mount the volume.
+  // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
+  // Remedy: Create or restore the directory.
   'DATA_DIRECTORY_MISSING',
   // All users can write to the directory of a journal, and it is not empty. Cause: The directory was created manually.
   // Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
-  // The directory of a journal cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user
-  // access, or choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // A stored event or state has an unknown form. Cause: A later release wrote the journal, or the bytes are not from
   // `encodeEvent`. Remedy: Use the release that wrote them.
   'JOURNAL_UNREADABLE',
-  // An unlock key was given for a journal that is not locked. Cause: The journal was created without a key, or somebody
-  // has replaced it. Remedy: If you created it without a key, open it without one and call `lock`.
+  // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
+  // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
   // The state of a journal would take more than 256 MiB. Cause: No event removes data. Remedy: Append events that
   // remove data.
@@ -148,7 +147,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // The text is not one unlock key. Cause: A part is missing, or the text has several keys. Remedy: Copy the whole key
   // as it was printed. Spaces, quotes and line ends around it do no harm.
   'UNLOCK_KEY_MALFORMED',
-  // The unlock key has a version other than 1. Cause: A later release made it. Remedy: Use that release.
+  // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
   // A call of the journal's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
   // has a fault. Remedy: Read `cause`. The change may have been stored, so call `sync` before you try again.

@@ -5,8 +5,8 @@ export const TOKEN_ERROR_CODES = [
   // The text is not a join token. Cause: A part of the token is missing, or another text was given. Remedy: Copy the
   // whole token as it was printed.
   'TOKEN_MALFORMED',
-  // The join token has a version other than 1 and 2. Cause: The cluster runs a later release than this node. Remedy:
-  // Update this node.
+  // The join token has a version other than 1 and 2. Cause: A later release created the token. Remedy: Update this
+  // machine.
   'TOKEN_UNSUPPORTED_VERSION',
   // The cluster has no token with this secret or id. Cause: The token belongs to another cluster, or it became invalid
   // long ago and was removed. Remedy: Create a new token. `token ls` shows the ids.
@@ -80,8 +80,7 @@ export const TOKEN_ERROR_CODES = [
   // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
   // `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
-  // The directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or
-  // choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
   'DISK_FULL',

@@ -96,7 +96,7 @@ export interface Agent extends AsyncDisposable {
    * If the call rejects, the node is closed and keeps its identity. Then open the node again and repeat the call, or
    * evict the node.
    *
-   * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager before release 0.3; `NODE_CLOSED` after `close`;
+   * @throws `MANAGER_UNREACHABLE`; `MANAGER_REFUSED` from a manager that is not yet updated; `NODE_CLOSED` after `close`;
    * `USAGE` with the option `multiProcess`, and the node then stays open.
    *
    * @example

@@ -16,17 +16,10 @@ import { type EncodedState, encodeState } from './state-text.ts'
  * - An updated manager reads the state through `migrate`. The other managers continue as before.
  * - After the first commit of an updated manager, the other managers refuse this state with `STATE_TOO_NEW`. They keep
  *   the state's events in their snapshots, and all their other functions keep working.
- * - A version above 1 is refused with `MANAGER_TOO_OLD` while a manager runs Leastwise 0.2 or older.
  * - A manager that was opened without the decider also keeps the state's events, and cannot replace those events with a
  *   snapshot.
  *
- * Repairs of a state that release 0.2 has stored:
- *
- * - `STATE_UNREADABLE`: Correct `evolve`, or give `recover` to each manager.
- * - the manager stopped with `log-failed` over a value that cannot be stored: Start it with this release. Then commit
- *   an event that removes the value, or correct `evolve`.
- * - a snapshot has counted events twice: The log does not show which events were counted twice. Commit an event that
- *   corrects the state.
+ * After `STATE_UNREADABLE`, correct `evolve`, or give `recover` to each manager.
  *
  * `recover` replaces `evolve` for each stored event on which `evolve` fails. It gets the state before the event. New
  * events on which `evolve` fails are still refused.
