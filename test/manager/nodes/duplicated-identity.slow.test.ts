@@ -36,5 +36,6 @@ it.skipIf(tmpfsMissing() !== null)(
     })
     await original.wait('task-ended', (line) => line['taskId'] === task.id)
     await until('the node', async () => (await stateOf()) === 'ready')
+    expect(answerOf(await manager.operate(['node', 'approve', nodeId]))).toEqual({ id: nodeId, until: null })
   },
 )

@@ -3,6 +3,7 @@ import { listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import { findNode, MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { buildReadmissionCommands, listWaitingAfterRestore, type WaitingNode } from '../nodes/restore/waiting-nodes.ts'
+import { wasRecentlyApproved } from '../state/audit/last-approval.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
@@ -58,13 +59,15 @@ export function createWaitingHandlers(context: OperationContext): readonly Opera
       }
       const { nodeId, zone: actual = '' } = findNode(store.state(), id, { presence })
       checkZone(zone, actual)
-      const state = await store.commit((latest) => [
+      const state = await store.commit((latest) => {
         // If two machines have used this identity, the approval confirms that one machine is gone. The remaining
         // machine has a valid certificate, so the recovery request is simply dropped.
-        hasDuplicatedIdentity(latest, nodeId)
-          ? { part: 'recoveries', command: { type: 'forget-recovery', nodeId } }
-          : { part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } },
-      ])
+        if (hasDuplicatedIdentity(latest, nodeId))
+          return [{ part: 'recoveries', command: { type: 'forget-recovery', nodeId } }]
+        const isRepeated =
+          recoveryClaimOf(latest.recoveries, nodeId) === null && wasRecentlyApproved(latest.audit, nodeId, now())
+        return isRepeated ? [] : [{ part: 'recoveries', command: { type: 'approve-recovery', nodeId, now: now() } }]
+      })
       return { id: nodeId, until: recoveryClaimOf(state.recoveries, nodeId)?.approvedUntil ?? null }
     }),
   ]

@@ -153,6 +153,26 @@ describe('a node that has joined since a restored backup', () => {
     expect([node.agent.id, manager().nodes.waiting()]).toEqual([node.id, []])
   })
 
+  it('can be approved again for a day, which changes nothing', async () => {
+    const { bed, manager, join, backUp, soon, isReady } = await openBed()
+    const other = await join('old')
+    const restore = await backUp()
+    const node = await join('new')
+    await restore()
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    const first = await manager().nodes.approve(node.id)
+    expect(await manager().nodes.approve(node.id)).toEqual(first)
+    await soon('the return', () => isReady(node))
+    expect(await manager().nodes.approve(node.id, { zone: 'api' })).toEqual(first)
+    const operations: string[] = []
+    for await (const { operation } of manager().audit()) operations.push(operation)
+    expect(operations.filter((operation) => operation === 'node/approve')).toHaveLength(1)
+    await expect(manager().nodes.approve(other.id)).rejects.toMatchObject({ code: 'RECOVERY_UNKNOWN' })
+    await Promise.all([node.agent.close(), other.agent.close()])
+    await bed.advance(DAY_MS + MINUTE_MS)
+    await expect(manager().nodes.approve(node.id)).rejects.toMatchObject({ code: 'RECOVERY_UNKNOWN' })
+  })
+
   it('gets only work for its zone, because the operator of that zone may own it', async () => {
     const { manager, join, backUp, soon, isReady } = await openBed()
     const restore = await backUp()
