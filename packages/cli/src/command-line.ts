@@ -26,7 +26,7 @@ import {
   type OperatorCommand,
   type ParsedArguments,
 } from './flags/command.ts'
-import { readStandardInput } from './flags/standard-input.ts'
+import { describeTrailingLineBreak, readStandardInput } from './flags/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
 import { findMostSimilarName } from './help/similar-name.ts'
 import { reportProgress } from './output/progress.ts'
@@ -41,7 +41,7 @@ import { onStopSignal } from './when-stopped.ts'
 export interface StandardStreams {
   readonly stdin: AsyncIterable<Uint8Array>
   readonly stdout: Writable
-  readonly stderr: Writable
+  readonly stderr: Writable & { readonly isTTY?: boolean }
 }
 
 type ParseArgsOptions = NonNullable<ParseArgsConfig['options']>
@@ -154,7 +154,13 @@ async function runOperatorCommand(
       : null
   const meant = async (): Promise<string | RemoteManager> => visitor?.directory ?? (await readTargetManager(given))
   const target = command.isLocal === true ? '' : await meant()
-  const readInput = async (maxBytes: number): Promise<Uint8Array> => await readStandardInput(maxBytes, streams.stdin)
+  const readInput = async (maxBytes: number): Promise<Uint8Array> => {
+    const input = await readStandardInput(maxBytes, streams.stdin)
+    const warning =
+      command.readsValue === true && streams.stderr.isTTY === true ? describeTrailingLineBreak(input) : null
+    if (warning !== null) streams.stderr.write(`${profile.command}: warning: ${warning}\n`)
+    return input
+  }
   // A command asks the manager before it reads its input, so a repetition loses no input.
   const prepare = async (): Promise<AnyCommandCall> => await command.ask(given, readInput, profile, target)
   const call = await (profile.waitsForStart ? retryWhileStarting(prepare) : prepare())
@@ -170,7 +176,7 @@ async function runOperatorCommand(
       await printAndFlush(toTerminalSafeJson(answer), streams.stdout)
       return
     }
-    const notice = command.notice?.(escapeAnswerStrings(answer), profile) ?? null
+    const notice = command.notice?.(escapeAnswerStrings(answer), profile, given) ?? null
     if (notice !== null) streams.stderr.write(`${profile.command}: ${notice}\n`)
     const style = createOutputStyle(profile, streams.stdout, isFiltered)
     const text = show === 'json' ? toTerminalSafeJson(answer, 2) : show(escapeAnswerStrings(answer, pem), style)

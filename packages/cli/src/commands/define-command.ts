@@ -21,7 +21,10 @@ export interface CommandInput {
 
 /** The name and the output format of a command. Its arguments, flags and usage come from the operation. */
 export interface CommandDefinition<Input, Answer>
-  extends Pick<OperatorCommand, 'isLocal' | 'name' | 'progress' | 'showUnsure' | 'summary' | 'takesRest'>,
+  extends Pick<
+      OperatorCommand,
+      'isLocal' | 'name' | 'progress' | 'readsValue' | 'showUnsure' | 'summary' | 'takesRest'
+    >,
     Partial<Pick<OperatorCommand, 'positionals' | 'usage'>> {
   /** The flags that are not fields of the operation, each with its help text. */
   readonly flags?: OperatorCommand['help']
@@ -35,7 +38,7 @@ export interface CommandDefinition<Input, Answer>
   readonly inWords?: (answer: Answer, style: OutputStyle) => string
   readonly pem?: readonly (Answer extends unknown ? keyof Answer & string : never)[]
   readonly to?: (answer: Answer) => 'stderr' | 'stdout'
-  readonly notice?: (answer: Answer, profile: CommandProfile) => string | null
+  readonly notice?: (answer: Answer, profile: CommandProfile, given: ParsedArguments) => string | null
   readonly advice?: (answer: Answer, style: OutputStyle) => string | null
   readonly isPrinted?: (answer: Answer, profile: CommandProfile) => boolean
   readonly exitCode?: (answer: Answer) => number

@@ -123,6 +123,7 @@ export const rotateCommand: OperatorCommand = defineCommand<
     ...SEALING_FLAGS,
   ],
   isLocal: true,
+  readsValue: true,
   ask: (_input, { given, readInput }) => ({ parts: (target) => runSecretRotation(given, readInput, target) }),
   show: (news) =>
     news === null ? '' : 'value' in news ? formatSecretRotationResult(news) : formatSecretRotationProgress(news),

@@ -37,6 +37,7 @@ export const sealCommand: OperatorCommand = {
         ['--replace', 'take the place of a secret with the same name that is not sealed for this zone'],
       ],
       isLocal: true,
+      readsValue: true,
       ask: (_input, { given, readInput }) => {
         const isAgain = given.options['again'] === true
         if (!isAgain && given.positionals.length === 0)

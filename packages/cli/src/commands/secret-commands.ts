@@ -82,6 +82,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     usage:
       'secret create NAME [--label KEY=VALUE ...] [--zone ZONE ...] [--service SERVICE ...] [--replace] [--from SOURCE:PATH | < VALUE]',
     summary: 'keep a secret; its value is standard input, byte for byte',
+    readsValue: true,
     ask: async (input, { manager, readInput }) => {
       const read = async () => (input.from === undefined ? await readInput(MAX_SECRET_STDIN_BYTES) : new Uint8Array())
       return buildRequest(createSecret, { ...input, value: await readPlainInput(manager, input, read) })
@@ -96,6 +97,7 @@ export const secretCommands: readonly OperatorCommand[] = [
     name: 'secret update',
     usage: 'secret update NAME|ID [--keep N] [--expires-in 30d] < VALUE',
     summary: 'change the value of a secret while tasks use it; the new one is standard input, byte for byte',
+    readsValue: true,
     ask: async (input, { manager, readInput }) => {
       const value = await readPlainInput(manager, input, async () => await readInput(MAX_SECRET_STDIN_BYTES))
       return buildRequest(updateSecret, { ...input, value })

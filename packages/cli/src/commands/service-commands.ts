@@ -16,6 +16,7 @@ import {
 import { type OperatorCommand, readStringOption } from '../flags/command.ts'
 import { completeTaskInputFromFlags, completeTaskInputOrSignedWork, SIGNED_WORK_FLAGS } from '../flags/work-flags.ts'
 import {
+  formatSameTagNotice,
   formatServiceDetails,
   formatServiceProgress,
   formatServices,
@@ -87,7 +88,8 @@ export const serviceCommands: readonly OperatorCommand[] = [
     takesRest: true,
     ask: async (input, { given }) => buildRequest(updateService, await completeTaskInputFromFlags(input, given)),
     show: formatServiceName,
-    notice: formatServiceWaitingNotice,
+    notice: (service, _profile, { options }) =>
+      formatServiceWaitingNotice(service) ?? (options['image'] === undefined ? null : formatSameTagNotice(service)),
   }),
   {
     ...defineCommand(updateService, {

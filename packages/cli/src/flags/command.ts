@@ -61,6 +61,8 @@ export interface OperatorCommand {
   readonly takesRest?: boolean
   /** True if the command can run without a manager. */
   readonly isLocal?: true
+  /** True if standard input becomes the value of a secret. */
+  readonly readsValue?: true
   readonly ask: (
     given: ParsedArguments,
     readInput: (maxBytes: number) => Promise<Uint8Array>,
@@ -84,7 +86,7 @@ export interface OperatorCommand {
    */
   readonly to?: (answer: never) => 'stderr' | 'stdout'
   /** A note for the user that goes to standard error; null if there is none. */
-  readonly notice?: (answer: never, profile: CommandProfile) => string | null
+  readonly notice?: (answer: never, profile: CommandProfile, given: ParsedArguments) => string | null
   /**
    * What to do with the value that `show` prints. It follows on standard error, so that a script captures only the value.
    * `leastwise-orchestrator` prints it on standard output.

@@ -5,6 +5,7 @@ import { ClusterError } from '@leastwise/contract'
  * parent process left the pipe open.
  */
 const STDIN_WAITING_NOTICE_DELAY_MS = 2_000
+const LINE_FEED = 0x0a
 
 /**
  * Tells the user that the command waits for standard input. At a terminal the notice is printed at once, and otherwise
@@ -40,4 +41,12 @@ export async function readStandardInput(
     clearTimeout(timer)
   }
   return new Uint8Array(Buffer.concat(chunks))
+}
+
+/** `echo` and a terminal put a line break behind a password. A value of several lines, such as PEM, has its own. */
+export function describeTrailingLineBreak(value: Uint8Array): string | null {
+  const isOneLine = value.length > 0 && value.indexOf(LINE_FEED) === value.length - 1
+  return isOneLine
+    ? 'the value ends with a line break, which is a part of it; to leave it out, pipe from printf %s'
+    : null
 }

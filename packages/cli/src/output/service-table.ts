@@ -10,6 +10,12 @@ const formatRunningCopyCount = ({ running, replicas }: ServiceAnswer): string =>
 export const formatServiceWaitingNotice = ({ state, reason = '' }: ServiceAnswer): string | null =>
   state === 'waiting' ? `the service waits: ${reason}` : null
 
+/** For the answer to an update that names an image. A new image would have begun an update. */
+export const formatSameTagNotice = ({ name, state, replicas, image = '' }: ServiceAnswer): string | null =>
+  state === 'settled' && replicas > 0 && !image.includes('@')
+    ? `no copy is replaced, because the service has this tag already; to pull the tag again, run service restart ${name}`
+    : null
+
 /** Says what `service wait` waits for. Returns null if the wait is about to end. */
 export function formatServiceProgress(service: ServiceAnswer): string | null {
   const { name, state, running, replicas, monitorMs } = service
