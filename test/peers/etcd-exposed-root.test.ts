@@ -31,8 +31,8 @@ describePeer('a manager that could read the key of the root in the log', needs('
         await first.process.wait('root-rotation', ({ phase }) => phase === 'cross-signed')
         // Who is a worker now and does not come over is waited for.
         if (command === 'node/demote') await first.call('node/rm', { node: second.nodeId })
-        await first.process.wait('root-rotation', ({ phase }) => phase === 'finishing')
-        expect(await nameOfRoot(first)).toBe('CN=swarm-ca-3')
+        // The second root may be in force for a moment.
+        await expect.poll(() => nameOfRoot(first), { timeout: 60_000 }).toBe('CN=swarm-ca-3')
         expect(worker.process.events.filter(({ event }) => event === 'evicted')).toEqual([])
       } finally {
         await etcd.close()

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
 import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
 import { expect, it } from 'vitest'
@@ -9,8 +10,6 @@ import { contentOfKeyFile } from '../cluster/support/key-file-of-a-process.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 
-const TEST_MS = 90_000
-
 const kept = async ({ data }: WorkerProcess) => {
   const content = await contentOfKeyFile(join(data, 'node.key'))
   return {
@@ -21,9 +20,7 @@ const kept = async ({ data }: WorkerProcess) => {
 const status = async (manager: Manager): Promise<RootAnswer> => await manager.call<RootAnswer>('root/status')
 
 describePeer('a rotation of the root, with three managers over etcd', needs('etcd'), () => {
-  it('is carried on by the others when the manager that began it is killed in the middle', {
-    timeout: TEST_MS,
-  }, async () => {
+  it('is carried on by the others when the manager that began it is killed in the middle', async () => {
     await using sandbox = new Sandbox()
     const etcd = await startEtcd(sandbox.directory)
     try {
@@ -60,18 +57,15 @@ describePeer('a rotation of the root, with three managers over etcd', needs('etc
         expect(roots).toContain(before)
       }
 
-      // It will not come back: whoever removes it lets the rotation end.
+      // The removal lets the rotation end. The dead manager could read the key of the second root, so a third root
+      // follows. The second root may be in force for a moment.
       await third.call('node/rm', { node: first.nodeId })
+      const after = await until('the third root is in force', async () => {
+        const { certificate } = await second.call<CaAnswer>('ca/info')
+        return new X509Certificate(certificate).subject === 'CN=swarm-ca-3' && certificate
+      })
       await until('the rotation is finishing', async () => (await status(third)).phase === 'finishing')
-      const after = (await second.call<CaAnswer>('ca/info')).certificate
-      expect(after).not.toBe(before)
-      for (const worker of workers) {
-        const now = await until('the worker trusts the new root alone', async () => {
-          const own = await kept(worker)
-          return own.roots.length === 1 && own
-        })
-        expect(now.roots).toEqual([after])
-      }
+      for (const worker of workers) await expect.poll(async () => (await kept(worker)).roots).toEqual([after])
       const nodes = await third.call<readonly NodeAnswer[]>('node/ls')
       expect(nodes.map(({ id }) => id).toSorted()).toEqual(
         [second.nodeId, third.nodeId, ...workers.map(({ nodeId }) => nodeId)].toSorted(),
