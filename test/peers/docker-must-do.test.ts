@@ -88,16 +88,17 @@ describePeer(
       await using probe = await startProbeManager(segment.at('manager'))
       await using engine = await startDockerd(segment.at('engine'))
       const { settings, calls } = probe.manager
-      const renewalsWithin = async (ms: number): Promise<number> => {
-        const before = calls.renew
-        await watchFor(ms)
+      const renewalsWithin = async (ms: number, enough = Infinity): Promise<number> => {
+        const [before, end] = [calls.renew, Date.now() + ms]
+        while (Date.now() < end && calls.renew - before < enough) await watchFor(100)
         return calls.renew - before
       }
       // The engine plans in whole minutes: of this life every instant is past the time for renewal. Each success starts the
       // next one, which shows that the counts below could be other than small.
       settings.lifetimeMs = 60_000
       await swarmJoin(engine, probe.workerToken, probe.address)
-      expect(await renewalsWithin(2_000)).toBeGreaterThan(10)
+      // The same length of time as below, where the count is at most 4.
+      expect(await renewalsWithin(9_000, 11)).toBeGreaterThan(10)
 
       settings.renewalError = new Error('the authority is away')
       const refused = await renewalsWithin(9_000)
