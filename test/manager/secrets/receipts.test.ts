@@ -179,6 +179,26 @@ describe('an exported receipts file', async () => {
     )
   })
 
+  it('verification fails if a signed field has the same value in another form', async () => {
+    const otherForms = (value: unknown): readonly unknown[] => [
+      ...(typeof value === 'number' ? [String(value), value === 1, value.toExponential()] : []),
+      ...[`${String(value)}!`, `!${String(value)}`, `note\n${String(value)}`],
+      ...[[value], null, '', undefined, { toString: 1 }],
+    ]
+    for (const file of [good, fileOf(emptyCluster)]) {
+      const lines = file.trimEnd().split('\n')
+      for (const at of [0, lines.length - 1]) {
+        const fields = JSON.parse(lines[at]!) as object
+        for (const [name, value] of Object.entries(fields))
+          for (const form of otherForms(value)) {
+            const line = JSON.stringify({ ...fields, [name]: form })
+            const check = verifySignedHistory('receipts', lines.with(at, line).join('\n'), identity.trustBundle)
+            await expect(check, line).rejects.toThrowCode('RECEIPTS_ALTERED')
+          }
+      }
+    }
+  })
+
   const note = (number: number) =>
     ({
       type: 'receipt-noted',

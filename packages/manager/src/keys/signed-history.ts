@@ -1,3 +1,4 @@
+import { decodeBase64 } from '@leastwise/base'
 import {
   ClusterError,
   nextChainHash,
@@ -73,6 +74,12 @@ function parseLine(kind: HistoryKind, text: string, number: number): Readonly<Re
 const readStringField = (line: Readonly<Record<string, unknown>>, name: string): string => {
   const value = line[name]
   return typeof value === 'string' ? value : ''
+}
+
+/** Returns NaN for anything but a whole number. So `"1"`, `true` and `[1]` cannot stand in for a signed 1. */
+const readIntegerField = (line: Readonly<Record<string, unknown>>, name: string): number => {
+  const value = line[name]
+  return typeof value === 'number' && Number.isSafeInteger(value) ? value : Number.NaN
 }
 
 function readClusterId(kind: HistoryKind, head: Readonly<Record<string, unknown>>): ClusterId {
@@ -151,7 +158,8 @@ export async function verifySignedHistory(
 ): Promise<ReceiptsCheck> {
   const { code, noun } = HISTORIES[kind]
   const { head, rest, seal } = parseFile(kind, text)
-  const [clusterId, first, before] = [readClusterId(kind, head), Number(head['first']), readStringField(head, 'before')]
+  const clusterId = readClusterId(kind, head)
+  const [first, before] = [readIntegerField(head, 'first'), readStringField(head, 'before')]
   const [, last, known] = after === undefined ? [] : (/^(?:(\d{1,15}):)?(.*)$/s.exec(after.trim().toLowerCase()) ?? [])
   let hash = before
   let isKnown = known === undefined || known === before
@@ -160,19 +168,22 @@ export async function verifySignedHistory(
     hash = nextChainHash(hash, JSON.stringify(entry))
     isKnown ||= known === hash
   }
-  const chain = { signedAt: Number(seal['signedAt']), last: Number(seal['last']), hash: readStringField(seal, 'hash') }
+  const chain = {
+    signedAt: readIntegerField(seal, 'signedAt'),
+    last: readIntegerField(seal, 'last'),
+    hash: readStringField(seal, 'hash'),
+  }
   if (chain.hash !== hash || chain.last !== first + rest.length - 1)
     throw alteredError(kind, `a ${noun} was changed or is missing, or a program has sorted its fields`)
-  const statement = Number.isSafeInteger(chain.signedAt)
-    ? encodeSignedFields(kind, { clusterId, first, before }, chain)
-    : null
+  // The decoder of Node.js would skip text that was added to the signature.
+  const signature = decodeBase64(Buffer.from(readStringField(seal, 'signature')))
   const manager =
-    statement === null
+    signature === null || Number.isNaN(chain.signedAt)
       ? null
       : await verifySignedByManagerCertificate(
           {
-            statement,
-            signature: Buffer.from(readStringField(seal, 'signature'), 'base64'),
+            statement: encodeSignedFields(kind, { clusterId, first, before }, chain),
+            signature,
             chain: readStringField(seal, 'certificates'),
           },
           { trustBundle: toCanonicalPem(trustBundle), clusterId, now: chain.signedAt },
