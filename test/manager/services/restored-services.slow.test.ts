@@ -18,6 +18,30 @@ describe('a restore under running services', () => {
     expect(cluster.running()).toMatchObject([{ value: 'third-value' }])
   })
 
+  it.each(['before', 'after'])(
+    'a copy whose node is away restarts if its secret changes %s its lost definition is given again',
+    async (when) => {
+      await using cluster = await openServiceBed({ a: 'api' })
+      const service = { replicas: 1, secrets: { db: 'db' }, restartOnSecretChange: true, lostAfterMs: 3_600_000 }
+      await cluster.manager.secrets.create({ name: 'db', value: 'former-value' })
+      await cluster.apply({ ...service, spec: 1 })
+      await cluster.settled()
+      const restore = await cluster.backUp()
+      await cluster.apply({ ...service, spec: 2 })
+      await cluster.settled()
+      const reconnect = cluster.bed.disconnect(cluster.nodes['a']!)
+      await restore()
+      if (when === 'after') await cluster.apply({ ...service, spec: 2 })
+      await cluster.manager.secrets.update('db', 'present-value')
+      if (when === 'before') await cluster.apply({ ...service, spec: 2 })
+      await cluster.pass(2000)
+      expect(cluster.running()).toMatchObject([{ spec: 2, value: 'former-value' }])
+      reconnect()
+      await cluster.settled()
+      expect(cluster.running()).toMatchObject([{ spec: 2, value: 'present-value' }])
+    },
+  )
+
   it.each(['no rotation', 'a rotation'])(
     'status names a copy that starts with a lost value after the restore, during %s',
     async (during) => {
