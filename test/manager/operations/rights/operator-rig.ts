@@ -11,7 +11,7 @@ export async function openOperatorRig(options: Partial<Parameters<typeof openMan
   const directory = mkdtempSync(join(tmpdir(), 'rights-'))
   const events: ManagerEvent[] = []
   const manager = await openManager({
-    ...(options.log === undefined ? { directory: join(directory, 'manager') } : {}),
+    ...((options.log ?? options.store) === undefined ? { directory: join(directory, 'manager') } : {}),
     listen: '127.0.0.1:0',
     operatorListen: '127.0.0.1:0',
     onEvent: (event) => events.push(event),
