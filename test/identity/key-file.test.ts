@@ -278,7 +278,7 @@ describe('a damaged file', () => {
       good.replace('leastwise', '\\u006ceastwise'),
       spelled(Object.fromEntries(Object.entries(members).reverse())),
       spelled({ ...members, extra: 1 }),
-      spelled({ ...members, version: 0 }),
+      ...[0, '1', '2', [2], { toString: 2 }].map((version) => spelled({ ...members, version })),
       spelled({ ...members, format: 'another' }),
       spelled({ ...members, wrapper: '' }),
       spelled({ ...members, trustBundle: 'ü' }),

@@ -118,7 +118,7 @@ function companionOf(value: unknown): Readonly<Record<string, Uint8Array<ArrayBu
  */
 export function decodeKeyFile(bytes: Uint8Array): SealedKeyFile {
   const members = parsed(Buffer.from(bytes).toString('utf8'))
-  if (members['format'] === FORMAT && Number(members['version']) > VERSION) {
+  if (members['format'] === FORMAT && typeof members['version'] === 'number' && members['version'] > VERSION) {
     throw new IdentityError('KEY_FILE_UNSUPPORTED_VERSION', 'the key file was written by a later release; use that one')
   }
   const { wrapper, certificateChain, trustBundle } = members as {
