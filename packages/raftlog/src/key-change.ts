@@ -1,31 +1,7 @@
 import { checkSnapshot, settledIndex } from './append-rules.ts'
-import type { CommitLoop } from './commit-loop.ts'
-import type { Position, Snapshot } from './entry.ts'
-import type { LogContext } from './files/log-context.ts'
-import type { Segments } from './files/segments.ts'
+import type { Snapshot } from './entry.ts'
+import type { OpenLogParts } from './open-log-parts.ts'
 import type { KeyWrapper } from './ports.ts'
-
-/**
- * The position of the newest snapshot. `anchor` is the sequence number of its base segment, which must not be removed.
- */
-export interface KeptSnapshot {
-  readonly at: Position
-  readonly anchor: bigint
-}
-
-/** The parts of an open log that {@link keyChange} uses. */
-export interface KeyChangeParts {
-  readonly log: LogContext
-  readonly segments: Segments
-  readonly loop: Pick<CommitLoop, 'exclusive'>
-  readonly checkWritable: () => void
-  readonly snapshot: {
-    readonly kept: () => KeptSnapshot | null
-    /** Prevents appends from replacing entries up to this index. */
-    readonly cover: (index: bigint) => void
-    readonly keep: (snapshot: KeptSnapshot) => void
-  }
-}
 
 /** Options of a change of the data key. */
 export interface KeyChangeOptions {
@@ -40,7 +16,7 @@ export interface KeyChangeOptions {
  * replaces the old key. `wrapper`, if given, becomes the log's key wrapper.
  */
 export const keyChange =
-  ({ log, segments, loop, checkWritable, snapshot: { kept, cover, keep } }: KeyChangeParts) =>
+  ({ log, segments, loop, checkWritable, snapshots: { kept, cover, keep } }: OpenLogParts) =>
   async (
     snapshotFor: (atLeast: bigint) => Promise<Snapshot | null>,
     { wrapper, signal, isWhole }: KeyChangeOptions,

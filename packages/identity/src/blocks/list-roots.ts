@@ -5,6 +5,10 @@ import { systemDigest } from '@leastwise/base/node'
 import type { Eviction } from '../eviction/eviction.ts'
 import type { NodeId } from '../membership/node-identity.ts'
 
+// The list has no field for roots. So the PEM of the roots is cut into pieces, and each piece is sent as the eviction
+// of a certificate that does not exist. These entries have expired, so they evict nothing. Released nodes read the
+// roots from them, so this format must stay.
+
 // Table (roots in the list of a CA):
 // - content | the PEM of the current root. During a rotation, the new root and its cross-signed copy follow. A CA that
 //   has never rotated adds nothing

@@ -1,10 +1,11 @@
 import { createSerialQueue, equalBytes } from '@leastwise/base'
-import { RaftLogError, type Rollback, type RollbackPlace } from '../errors.ts'
+import { RaftLogError } from '../errors.ts'
 import type { CipherSuite } from '../ports.ts'
 import { checkOwner } from './advance-rule.ts'
 import { type AnchorHead, isSameHead, MAX_ANCHORED_RINGS } from './anchor-head.ts'
-import { type Anchoring, acceptRolledBackLog, checkPace } from './anchoring.ts'
+import { type Anchoring, checkPace } from './anchoring.ts'
 import { type ChainPlace, type ChainWatch, GENESIS } from './chain-place.ts'
+import { checkRollback } from './rollback-check.ts'
 
 /** Checks an open log against its rollback anchor, and advances the anchor as the log grows. */
 export interface AnchorGuard {
@@ -40,33 +41,11 @@ export interface AnchorGuardParts {
 // openings never give the same count to different heads.
 const OPENING_STEP = 1n << 16n
 
-const placeOf = ({ sequence, offset, index, term }: RollbackPlace): RollbackPlace => ({ sequence, offset, index, term })
-
-const words = (place: RollbackPlace | null): string =>
-  place === null ? 'nothing' : `entry ${place.index} at byte ${place.offset} of segment ${place.sequence}`
-
-const reasons = {
-  older: 'log is older than its anchor remembers',
-  forked: 'log is not the one that its anchor remembers',
-  keys: 'key ring of the log is not the one that its anchor remembers',
-} as const
-
-/** Creates the `ROLLED_BACK` error for a log that does not match the head in its anchor. */
-function rolledBack(kind: Rollback['kind'], anchored: AnchorHead, found: RollbackPlace | null): RaftLogError {
-  const seen = kind === 'keys' ? '' : `, found is ${words(found)}`
-  return new RaftLogError(
-    'ROLLED_BACK',
-    `${reasons[kind]}: anchored is ${words(anchored)}${seen}; bring the newest copy, or give up what is missing by beginning epoch ${anchored.epoch + 1}`,
-    {
-      rollback: {
-        kind,
-        anchored: placeOf(anchored),
-        found: found === null ? null : placeOf(found),
-        epoch: anchored.epoch,
-      },
-    },
+const conflict = (): RaftLogError =>
+  new RaftLogError(
+    'ANCHOR_CONFLICT',
+    'the anchor holds what another process wrote; run one process on one copy of the log',
   )
-}
 
 /**
  * Reads the head from the anchor, and returns a guard that checks the log against that head.
@@ -75,36 +54,15 @@ function rolledBack(kind: Rollback['kind'], anchored: AnchorHead, found: Rollbac
  *   opened and the anchor has no head; `ROLLED_BACK` if a log is created and the anchor already knows one.
  * @throws RangeError if `anchoring.pace` is invalid.
  */
-export async function openAnchorGuard({
-  anchoring,
-  clusterId,
-  logId,
-  suite,
-  use,
-}: AnchorGuardParts): Promise<AnchorGuard> {
+export async function openAnchorGuard(parts: AnchorGuardParts): Promise<AnchorGuard> {
+  const { anchoring, clusterId, logId, suite, use } = parts
   const { anchor, pace = { kind: 'strict' } } = anchoring
   checkPace(pace)
   const inOrder = createSerialQueue()
   const anchored = await anchor.read()
   if (anchored !== null) checkOwner(anchored, { clusterId, logId })
   const epoch = anchored?.epoch ?? 0
-
-  let hasAccepted = false
-  const refuse = (refusal: RaftLogError): void => {
-    if (anchoring[acceptRolledBackLog] !== epoch + 1) throw refusal
-    hasAccepted = true
-  }
-  if (anchored === null && use === 'open') {
-    const rule = 'anchor remembers nothing of this log'
-    refuse(
-      new RaftLogError(
-        'ANCHOR_EMPTY',
-        `${rule}; give the one it was written with, or trust the disk by beginning epoch 1`,
-      ),
-    )
-  }
-  // The anchor already knows a log. So the empty directory counts as a rollback to the start of that log.
-  if (anchored !== null && anchored.sequence > 0n && use === 'create') refuse(rolledBack('older', anchored, null))
+  const { watch, refuseRing, hasAccepted } = checkRollback(anchoring, anchored, use)
 
   let confirmed = anchored
   let attempted: AnchorHead | null = null
@@ -112,7 +70,6 @@ export async function openAnchorGuard({
   let place: ChainPlace = use === 'create' ? GENESIS : (anchored ?? GENESIS)
   let rings: readonly Uint8Array[] = anchored?.rings ?? []
   let hasBegun = false
-  let isSeen = false
   let waiting = 0
   let lastMs = 0
 
@@ -120,12 +77,7 @@ export async function openAnchorGuard({
   const resolveAttempt = async (tried: AnchorHead): Promise<void> => {
     const stored = await anchor.read()
     if (isSameHead(stored, tried)) confirmed = tried
-    else if (!isSameHead(stored, confirmed)) {
-      throw new RaftLogError(
-        'ANCHOR_CONFLICT',
-        'the anchor holds what another process wrote; run one process on one copy of the log',
-      )
-    }
+    else if (!isSameHead(stored, confirmed)) throw conflict()
     attempted = null
   }
 
@@ -136,7 +88,7 @@ export async function openAnchorGuard({
     const head: AnchorHead = {
       clusterId,
       logId,
-      epoch: anchored === null || hasAccepted ? epoch + 1 : epoch,
+      epoch: anchored === null || hasAccepted() ? epoch + 1 : epoch,
       sequence,
       offset,
       index,
@@ -166,24 +118,13 @@ export async function openAnchorGuard({
   }
 
   return {
-    hasAccepted: () => hasAccepted,
+    hasAccepted,
     isRingOpen: () => rings.length > 1,
-    watch: {
-      seen: (sequence, tag) => {
-        if (sequence === anchored?.sequence && equalBytes(tag, anchored.tag)) isSeen = true
-      },
-      ends: (at) => {
-        if (anchored === null || isSeen) return
-        const { sequence, offset } = anchored
-        const isShort = at.sequence < sequence || (at.sequence === sequence && at.offset < offset)
-        refuse(rolledBack(isShort ? 'older' : 'forked', anchored, at))
-      },
-    },
+    watch,
     proveRing: (ring) => {
       const digest = suite.sha256(ring)
       if (rings.some((one) => equalBytes(one, digest))) return
-      if (anchored !== null && !(use === 'create' && anchored.sequence === 0n))
-        refuse(rolledBack('keys', anchored, null))
+      refuseRing()
       rings = [digest]
     },
     saving: async (ring) => {

@@ -14,7 +14,8 @@ import { holdsLog, scanDirectory } from './directory-scan.ts'
 import type { LogContext } from './log-context.ts'
 import { takeNextFiles } from './next-files.ts'
 import { checkRestored } from './restore-mark.ts'
-import { openSegments, type Segments, type SegmentsStart } from './segments.ts'
+import type { SegmentsStart } from './segment-writer.ts'
+import { openSegments, type Segments } from './segments.ts'
 
 // Table (changes of several files):
 // - snapshot | first its base segment is begun, then the snapshot is written. Then older snapshots, and segments before

@@ -1,7 +1,17 @@
 import { concatBytes, u32 } from '@leastwise/base'
 import type { Commit } from '../commit-loop.ts'
-import { type Entry, GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
+import { type Entry, GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES, type Snapshot } from '../entry.ts'
+import { FILE_KIND } from '../format/file-header.ts'
+import { nextName, segmentName, snapshotName } from '../format/file-names.ts'
 import { ENTRY_OVERHEAD_BYTES } from '../format/frame.ts'
+import { encodeHardState } from '../format/hard-state.ts'
+import type { NextKey } from '../keys/log-keys.ts'
+import type { LogContext } from './log-context.ts'
+import { replay } from './replay.ts'
+import { createSealedFile, type SealedFile } from './sealed-file.ts'
+import { writeCommit } from './segment-file.ts'
+import type { OwnedSegmentWriter } from './segment-writer.ts'
+import { publishSnapshot, sealSnapshot } from './snapshot-file.ts'
 
 /** Entries of one term, encoded as the body of a frame. */
 export type EntryFrame = Omit<Commit, 'state'>
@@ -35,4 +45,63 @@ export async function* framesOf(batches: AsyncIterable<readonly Entry[]>): Async
   }
   const frame = frameOf(held)
   if (frame !== null) yield frame
+}
+
+/**
+ * Removes the files that were written for a data key that was not saved. If a file remains, the log never uses it.
+ */
+export async function removeResealed(
+  log: LogContext,
+  files: readonly SealedFile[],
+  snapshot: Snapshot | null,
+): Promise<void> {
+  for (const file of files) await file.discard()
+  for (const { name } of files) await log.files.remove(nextName(name))
+  if (snapshot !== null) await log.files.remove(nextName(snapshotName(snapshot.index)))
+}
+
+/**
+ * Writes a snapshot, and all entries from the index `first` on, into new files under the next data key. Returns the new
+ * segments, which are still open. They do not belong to the log before that key is saved.
+ */
+export async function writeResealed(
+  log: LogContext,
+  writer: Pick<OwnedSegmentWriter, 'lastTag' | 'list' | 'state' | 'terms'>,
+  keys: NextKey,
+  snapshot: Snapshot | null,
+  first: bigint,
+): Promise<readonly SealedFile[]> {
+  const { lastTag, list, terms } = writer
+  const under = { ...log, keys }
+  const { index: end, term: lastTerm } = terms.last()
+  const sealed: SealedFile[] = []
+  const sealRange = async (from: bigint, to: bigint): Promise<SealedFile> => {
+    const before = terms.at(from - 1n) ?? list().find(({ header }) => header.index === from)?.header.term ?? lastTerm
+    const sequence = (sealed.at(-1) ?? list().at(-1))?.header.sequence ?? 0n
+    const wanted = { kind: FILE_KIND.segment, index: from, term: before, previous: sealed.at(-1)?.tag() ?? lastTag() }
+    const file = await createSealedFile(under, segmentName(sequence + 1n), { ...wanted, sequence: sequence + 1n })
+    sealed.push(file)
+    const state = writer.state()
+    if (state !== null)
+      await writeCommit(file, { index: from, term: before, count: 0, body: encodeHardState(state), state })
+    const batches = replay(log, list(), { from, to, signal: undefined })
+    for await (const frame of framesOf(batches)) await writeCommit(file, { ...frame, state: null })
+    await file.publish(nextName(file.name))
+    return file
+  }
+  try {
+    const behind = (snapshot?.index ?? 0n) + 1n
+    // The base segment of a snapshot must start after the snapshot, so earlier entries get a segment of their own.
+    if (first < behind) await sealRange(first, behind - 1n)
+    const last = await sealRange(behind, end)
+    if (snapshot !== null) {
+      const anchor = { sequence: last.header.sequence, tag: last.header.tag }
+      const covering = await sealSnapshot(under, snapshot, anchor)
+      await publishSnapshot(covering, nextName(covering.name))
+    }
+    return sealed
+  } catch (error) {
+    await removeResealed(log, sealed, snapshot).catch(() => undefined)
+    throw error
+  }
 }

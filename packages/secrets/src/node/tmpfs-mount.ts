@@ -1,25 +1,15 @@
-import {
-  closeSync,
-  constants,
-  fstatSync,
-  lstatSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmdirSync,
-} from 'node:fs'
+import { closeSync, constants, mkdirSync, openSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { joinSignals } from '@leastwise/base'
 import { checkFiles, withdrawn } from '../delivery.ts'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import type { ExchangeableMount, PlaceOptions, SecretMount } from '../ports.ts'
-import { anchorOf } from './anchor.ts'
+import { type DeliveryRoot, holdDeliveryRoot, isThere } from './delivery-root.ts'
 import { inTurns } from './in-turns.ts'
 import { proveTmpfs } from './prove-tmpfs.ts'
 import { placingFault, wipingFault } from './system-error.ts'
 import { checkSetNames, exchangeSets, freeSet, makeSets, redirectSet, type TaskSets } from './task-sets.ts'
+import { createTaskWorks } from './task-works.ts'
 import { sweep, wiping } from './wipe-directory.ts'
 import { makeDirectory, writeFiles } from './write-secret-file.ts'
 
@@ -59,119 +49,43 @@ export interface TmpfsMount extends SecretMount, Disposable {
 const ARRIVING = '.arriving-'
 const LEAVING = '.leaving-'
 
-const isThere = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined
-
 const idOf = (name: string): string => name.replace(/^\.(?:arriving|leaving)-/, '')
-
-/** A running operation on the files of a task. */
-interface Work {
-  /** Aborts the operation. It has no effect on an operation that was started without a signal. */
-  readonly stop: (reason: Error) => void
-  /** Resolves when the operation has ended. It never rejects. */
-  readonly over: Promise<void>
-}
-
-/** Options for starting a {@link Work}. */
-interface WorkOptions {
-  /** Aborts the operation. Without a signal, the operation always runs to its end. */
-  readonly signal?: AbortSignal
-  /** If given, a running operation on the same task is aborted with this error. It is awaited in either case. */
-  readonly stopOthers?: () => Error
-}
 
 async function wipeInTurns(path: string, mayGoOn: () => void): Promise<void> {
   await inTurns(wiping(path), mayGoOn, () => 0)
 }
 
-/**
- * Creates a mount that stores the files of tasks in a directory that only this process uses.
- *
- * @param openRoot - Creates the directory if it is missing, and opens it.
- */
-function mountAt(
-  root: string,
-  first: number,
-  openRoot: () => number,
-): ExchangeableMount & Omit<TmpfsMount, 'kind' | 'swappable'> {
-  // All paths go through the descriptor. So they lead to the verified root, even if it is renamed or replaced later.
-  let descriptor = first
-  let anchor = anchorOf(descriptor, root)
-  const descriptors = [descriptor]
-  /** The running operations by task id. A task has at most one. */
-  const works = new Map<string, Work>()
+/** Creates a mount that stores the files of tasks in a directory that only this process uses. */
+function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<TmpfsMount, 'kind' | 'swappable'> {
+  const { anchor, isOpen, checkOpen, close } = held
+  const { run: work, running: works } = createTaskWorks(checkOpen)
   /** The sets of files by task id, for the tasks whose files are exchangeable. */
   const setsOf = new Map<string, TaskSets>()
-  let open = true
-  const checkOpen = (): void => {
-    if (!open) throw new TypeError('the mount was disposed before')
-  }
-  const close = (): void => {
-    if (!open) return
-    open = false
-    for (const one of descriptors) closeSync(one)
-  }
-  /**
-   * Recreates a root directory that was removed. When an ordinary user logs out, systemd removes all of that user's
-   * files in /dev/shm.
-   */
-  const restoreRoot = (): void => {
-    if (fstatSync(descriptor).nlink > 0 && (anchor !== root || isThere(root))) return
-    // The old descriptor stays open, because the paths of running deliveries contain its number.
-    descriptor = openRoot()
-    descriptors.push(descriptor)
-    anchor = anchorOf(descriptor, root)
-  }
-  const work = async <Result>(
-    taskId: string,
-    act: (mayGoOn: () => void) => Promise<Result>,
-    { signal, stopOthers }: WorkOptions = {},
-  ): Promise<Result> => {
-    for (let other = works.get(taskId); other !== undefined; other = works.get(taskId)) {
-      if (stopOthers !== undefined) other.stop(stopOthers())
-      await other.over
-    }
-    using stopping = joinSignals(signal)
-    const mayGoOn = (): void => {
-      // After `close`, the number of the descriptor may refer to another directory.
-      checkOpen()
-      if (signal !== undefined) stopping.signal.throwIfAborted()
-    }
-    mayGoOn()
-    const acting = act(mayGoOn).finally(() => {
-      works.delete(taskId)
-    })
-    const over = acting.then(
-      () => undefined,
-      () => undefined,
-    )
-    works.set(taskId, { over, stop: stopping.abort })
-    return await acting
-  }
   return {
     root,
-    swept: sweep(anchor).swept,
+    swept: sweep(anchor()).swept,
     place: async (taskId, owner, files, { signal, exchangeable = false }: PlaceOptions) => {
       checkOpen()
       checkFiles(taskId, files)
       if (exchangeable) checkSetNames(files)
       signal.throwIfAborted()
-      restoreRoot()
-      if (works.has(taskId) || ['', ARRIVING, LEAVING].some((prefix) => isThere(join(anchor, prefix + taskId)))) {
+      held.restore()
+      if (works.has(taskId) || ['', ARRIVING, LEAVING].some((prefix) => isThere(join(anchor(), prefix + taskId)))) {
         throw new SecretsError('TASK_DELIVERED', 'the task has its files already; withdraw them first')
       }
       setsOf.delete(taskId)
-      const hidden = join(anchor, ARRIVING + taskId)
+      const hidden = join(anchor(), ARRIVING + taskId)
       const act = async (mayGoOn: () => void): Promise<string> => {
         try {
           await makeDirectory(hidden, owner, async (directory) => {
             if (exchangeable) setsOf.set(taskId, await makeSets(directory, owner, files, mayGoOn))
             else await writeFiles(directory, files, mayGoOn)
           })
-          renameSync(hidden, join(anchor, taskId))
+          renameSync(hidden, join(anchor(), taskId))
           return join(root, taskId)
         } catch (error) {
           setsOf.delete(taskId)
-          if (open && isThere(hidden)) await wipeInTurns(hidden, checkOpen)
+          if (isOpen() && isThere(hidden)) await wipeInTurns(hidden, checkOpen)
           throw error
         }
       }
@@ -185,7 +99,7 @@ function mountAt(
       checkSetNames(files)
       signal.throwIfAborted()
       const act = async (mayGoOn: () => void): Promise<{ directory: string; sets: TaskSets; former: string }> => {
-        const [directory, sets] = [join(anchor, taskId), setsOf.get(taskId)]
+        const [directory, sets] = [join(anchor(), taskId), setsOf.get(taskId)]
         if (sets === undefined) throw withdrawn()
         return { directory, sets, former: await exchangeSets(directory, sets, files, mayGoOn) }
       }
@@ -194,7 +108,7 @@ function mountAt(
       })
       let isWiped = false
       return async ({ keepOpenFiles = false, unlinkOnly = false } = {}) => {
-        if (!open) return
+        if (!isOpen()) return
         const wipeFormer = async (mayGoOn: () => void): Promise<void> => {
           if (isWiped || setsOf.get(taskId) !== sets) return
           if (keepOpenFiles) await redirectSet(directory, sets, former, mayGoOn)
@@ -209,13 +123,13 @@ function mountAt(
     withdraw: async (taskId) => {
       checkOpen()
       checkId(taskId, 'task')
-      const arriving = join(anchor, ARRIVING + taskId)
+      const arriving = join(anchor(), ARRIVING + taskId)
       const isArriving = isThere(arriving)
       const act = async (mayGoOn: () => void): Promise<boolean> => {
         setsOf.delete(taskId)
-        const leaving = join(anchor, LEAVING + taskId)
+        const leaving = join(anchor(), LEAVING + taskId)
         // Rename the directory first, so that all files disappear at once.
-        if (isThere(join(anchor, taskId))) renameSync(join(anchor, taskId), leaving)
+        if (isThere(join(anchor(), taskId))) renameSync(join(anchor(), taskId), leaving)
         const left = [leaving, arriving].filter(isThere)
         for (const path of left) await wipeInTurns(path, mayGoOn)
         return isArriving || left.length > 0
@@ -227,8 +141,7 @@ function mountAt(
     list: async () => {
       await Promise.resolve()
       checkOpen()
-      const names = isThere(anchor) ? readdirSync(anchor) : []
-      return [...new Set(names.map(idOf))].filter((id) => !id.startsWith('.')).sort()
+      return [...new Set(held.names().map(idOf))].filter((id) => !id.startsWith('.')).sort()
     },
     remove: async () => {
       checkOpen()
@@ -237,15 +150,7 @@ function mountAt(
         await one.over
       }
       checkOpen()
-      try {
-        const { faults } = sweep(anchor)
-        if (faults.length > 0) throw faults[0]
-        const [proven, named] = [fstatSync(descriptor), lstatSync(root, { throwIfNoEntry: false })]
-        // Remove the path only if it is still the verified directory. Anything else there belongs to another process.
-        if (named?.ino === proven.ino && named.dev === proven.dev) rmdirSync(root)
-      } catch (error) {
-        throw wipingFault(error)
-      }
+      held.remove()
       close()
     },
     [Symbol.dispose]: close,
@@ -287,11 +192,11 @@ export function openDiskMount(root: string): ExchangeableMount & Omit<TmpfsMount
   return openMount(root, openRoot(), openRoot)
 }
 
-function openMount(...given: Parameters<typeof mountAt>): ReturnType<typeof mountAt> {
+function openMount(root: string, descriptor: number, openRoot: () => number): ReturnType<typeof mountAt> {
   try {
-    return mountAt(...given)
+    return mountAt(root, holdDeliveryRoot(root, descriptor, openRoot))
   } catch (error) {
-    closeSync(given[1])
+    closeSync(descriptor)
     throw wipingFault(error)
   }
 }

@@ -1,24 +1,16 @@
-import { X509Certificate } from 'node:crypto'
 import type { Duplex } from 'node:stream'
-import {
-  connect,
-  createSecureContext,
-  type SecureContext,
-  type SecureContextOptions,
-  Server,
-  type TLSSocket,
-} from 'node:tls'
+import { connect, Server, type TLSSocket } from 'node:tls'
 import { systemClock } from '@leastwise/base/node'
 import { attendServer } from './attend-server.ts'
 import { endWithCertificate } from './end-with-certificate.ts'
-import type { HotTlsOptions, OwnedHotTls, SwappablePool, SwappableServer } from './hot-tls-types.ts'
+import type { DialOptions, HotTlsOptions, OwnedHotTls, SwappablePool, SwappableServer } from './hot-tls-types.ts'
 import { createLiveConnections } from './live-connections.ts'
-import { managerCheck } from './manager-check.ts'
+import { type Leaf, type PresentedIdentity, presentIdentity } from './presented-identity.ts'
 import { refusalBy } from './refusal.ts'
 import { secureWithin } from './secure-within.ts'
 import { shownBy } from './shown-by.ts'
 import { contextSettingsOf, withSettings } from './stock-settings.ts'
-import { clientChecks, patientConnect, secureContextOptions, serverChecks, type TlsIdentity } from './tls-options.ts'
+import { clientChecks, patientConnect, serverChecks, type TlsIdentity } from './tls-options.ts'
 
 // Table (TLS of libraries):
 // - `node:tls` | `createServer(hot.serverOptions())`, `hot.serve(server)` | `hot.dial({ host, port })`
@@ -30,8 +22,6 @@ import { clientChecks, patientConnect, secureContextOptions, serverChecks, type 
 // - connect-node | `createSecureServer(hot.serverOptions(), connectNodeAdapter(…))`, `hot.serve(server)` | `createGrpcTransport({ baseUrl, sessionManager:
 //   hotHttp2(hot, baseUrl) })`
 export const HANDSHAKE_TIMEOUT_MS = 10_000
-/** The assumed upper limit for the duration of a handshake. By default, servers abort one after two minutes. */
-const LONGEST_HANDSHAKE_MS = 600_000
 
 /**
  * Creates a {@link HotTls}, which lets servers and clients switch to a new certificate without a restart.
@@ -52,16 +42,7 @@ const LONGEST_HANDSHAKE_MS = 600_000
  */
 export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): OwnedHotTls {
   const { admit = () => undefined, managers, drains = false } = options
-  let current = identity
-  let context = secureContextOptions(identity)
-  let check = managerCheck(identity, managers)
-  // One context is shared by all connections, because creating it takes as long as half a handshake.
-  let shared: SecureContext | null = null
-  let generation = 0
-  let changedAt = -Infinity
-  let leaf = leafOf(new X509Certificate(identity.certificateChain))
-  /** The first generation with the current leaf. A change of only the roots also starts a new generation. */
-  let leafSince = 0
+  const presented = presentIdentity(identity, managers)
   const servers = new Set<SwappableServer>()
   const pools = new Set<SwappablePool>()
   const live = createLiveConnections()
@@ -75,52 +56,27 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
       endWithCertificate(socket, end === undefined ? Infinity : Date.parse(end), systemClock.now, plan)
     return refusalBy(admit, socket, side)
   }
-  // The handshake may have begun with the previous identity, so the presented certificate is read. That is slow, and is
-  // done only shortly after a change.
-  const leafShownOn = (socket: TLSSocket): Leaf => {
-    const shown = performance.now() - changedAt > LONGEST_HANDSHAKE_MS ? undefined : socket.getX509Certificate()
-    return shown === undefined ? leaf : leafOf(shown)
-  }
   const show = (server: SwappableServer): void => {
-    server.setSecureContext(withSettings(context, contextSettingsOf(server)))
+    server.setSecureContext(withSettings(presented.context, contextSettingsOf(server)))
   }
-  const contextFor = (settings: SecureContextOptions): SecureContext =>
-    Object.keys(settings).length > 0
-      ? createSecureContext(withSettings(context, settings))
-      : (shared ??= createSecureContext(withSettings(context, {})))
 
   return {
     get identity() {
-      return current
+      return presented.identity
     },
     get generation() {
-      return generation
+      return presented.generation
     },
-    serverOptions: (protocols) => ({ ...context, ...serverChecks(protocols) }),
+    serverOptions: (protocols) => ({ ...presented.context, ...serverChecks(protocols) }),
     clientOptions: (servername, protocols) => ({
-      ...context,
+      ...presented.context,
       ...clientChecks(servername, protocols),
-      checkServerIdentity: check,
+      checkServerIdentity: presented.check,
     }),
-    dial: ({ servername, protocols, handshakeTimeoutMs = options.handshakeTimeoutMs, ...where }) => {
-      const [isManager, own] = [check, leaf]
-      const { autoSelectFamilyAttemptTimeout } = { ...patientConnect, ...where }
-      const socket: TLSSocket = connect({
-        ...where,
-        ...clientChecks(servername, protocols),
-        ...{ autoSelectFamilyAttemptTimeout, secureContext: contextFor(contextSettingsOf(where)) },
-        // This is the last check of a handshake with a verified chain, and the last moment before other code gets the
-        // connection. HTTP/2 fails on a socket that is already destroyed during `secureConnect`. No session is ever
-        // resumed, so this check always runs.
-        checkServerIdentity: (host, certificate): Error | undefined => {
-          const mismatch = isManager(host, certificate) ?? where.checkServerIdentity?.(host, certificate)
-          if (mismatch) return mismatch
-          socket.authorized = true
-          return refusalOf(socket, 'client', own)
-        },
-      })
+    dial: ({ handshakeTimeoutMs = options.handshakeTimeoutMs, ...where }) => {
+      const socket = connectAs(presented, where, (made, own) => refusalOf(made, 'client', own))
       // The connection is tracked before its handshake, because its identity is already fixed.
-      live.add(withRoom(socket), generation)
+      live.add(withRoom(socket), presented.generation)
       dialled.add(socket)
       return secureWithin(handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS, socket)
     },
@@ -131,8 +87,9 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
       show(server)
       servers.add(server)
       const arrived = (socket: TLSSocket): boolean => {
-        const own = leafShownOn(withRoom(socket))
+        const own = presented.leafShownOn(withRoom(socket))
         const refusal = refusalOf(socket, 'server', own)
+        const { leaf, generation, leafSince } = presented
         if (refusal === undefined) live.add(socket, own.fingerprint === leaf.fingerprint ? generation : leafSince - 1)
         else socket.destroy()
         return refusal === undefined
@@ -152,23 +109,15 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
     },
     finishWith: live.finishWith,
     finish: live.finish,
-    isCurrent: (connection) => live.generationOf(connection) === generation,
-    connections: () => ({ open: live.size, former: live.below(generation).length }),
+    isCurrent: (connection) => live.generationOf(connection) === presented.generation,
+    connections: () => ({ open: live.size, former: live.below(presented.generation).length }),
     update: (next) => {
-      context = secureContextOptions(next)
-      check = managerCheck(next, managers)
-      current = next
-      shared = null
-      generation += 1
-      const before = leaf
-      leaf = leafOf(new X509Certificate(next.certificateChain))
-      if (leaf.fingerprint !== before.fingerprint) leafSince = generation
-      changedAt = performance.now()
+      presented.update(next)
       for (const server of servers) show(server)
       for (const pool of [...pools]) pool.swap()
-      if (drains) live.finishBelow(leafSince)
+      if (drains) live.finishBelow(presented.leafSince)
     },
-    drain: async (drainOptions) => await live.drainBelow(generation, drainOptions),
+    drain: async (drainOptions) => await live.drainBelow(presented.generation, drainOptions),
     cut: (reason, socket) => {
       for (const connection of socket === undefined ? live.below(Infinity) : [socket]) {
         // gRPC would report an error of the socket as `INTERNAL`, which clients do not retry.
@@ -180,21 +129,34 @@ export function hotTls(identity: TlsIdentity, options: HotTlsOptions = {}): Owne
   }
 }
 
+/** Connects to a manager with the current identity. `refusalOf` judges the connection after its chain is verified. */
+function connectAs(
+  presented: PresentedIdentity,
+  { servername, protocols, ...where }: Omit<DialOptions, 'handshakeTimeoutMs'>,
+  refusalOf: (socket: TLSSocket, own: Leaf) => Error | undefined,
+): TLSSocket {
+  const { check: isManager, leaf: own } = presented
+  const { autoSelectFamilyAttemptTimeout } = { ...patientConnect, ...where }
+  const socket: TLSSocket = connect({
+    ...where,
+    ...clientChecks(servername, protocols),
+    ...{ autoSelectFamilyAttemptTimeout, secureContext: presented.contextFor(contextSettingsOf(where)) },
+    // This is the last check of a handshake with a verified chain, and the last moment before other code gets the
+    // connection. HTTP/2 fails on a socket that is already destroyed during `secureConnect`. No session is ever
+    // resumed, so this check always runs.
+    checkServerIdentity: (host, certificate): Error | undefined => {
+      const mismatch = isManager(host, certificate) ?? where.checkServerIdentity?.(host, certificate)
+      if (mismatch) return mismatch
+      socket.authorized = true
+      return refusalOf(socket, own)
+    },
+  })
+  return socket
+}
+
 /** The maximum number of listeners that this package adds for the end of one connection. */
 const OWN_LISTENERS = 8
 
 /** Raises the socket's listener limit, so that the host can add the usual number before Node warns of a leak. */
 const withRoom = (socket: TLSSocket): TLSSocket =>
   socket.getMaxListeners() === 0 ? socket : socket.setMaxListeners(socket.getMaxListeners() + OWN_LISTENERS)
-
-/** A leaf certificate that this process presents. */
-interface Leaf {
-  readonly fingerprint: string
-  /** Epoch milliseconds. */
-  readonly notAfter: number
-}
-
-const leafOf = ({ fingerprint256, validTo }: X509Certificate): Leaf => ({
-  fingerprint: fingerprint256,
-  notAfter: Date.parse(validTo),
-})

@@ -1,0 +1,93 @@
+import { X509Certificate } from 'node:crypto'
+import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import type { HotTlsOptions } from './hot-tls-types.ts'
+import { managerCheck } from './manager-check.ts'
+import { withSettings } from './stock-settings.ts'
+import { secureContextOptions, type TlsIdentity } from './tls-options.ts'
+
+/** The assumed upper limit for the duration of a handshake. By default, servers abort one after two minutes. */
+const LONGEST_HANDSHAKE_MS = 600_000
+
+/** A leaf certificate that this process presents. */
+export interface Leaf {
+  readonly fingerprint: string
+  /** Epoch milliseconds. */
+  readonly notAfter: number
+}
+
+const leafOf = ({ fingerprint256, validTo }: X509Certificate): Leaf => ({
+  fingerprint: fingerprint256,
+  notAfter: Date.parse(validTo),
+})
+
+/** The identity that new connections present, and what TLS needs of it. */
+export interface PresentedIdentity {
+  readonly identity: TlsIdentity
+  /** The number of updates so far. */
+  readonly generation: number
+  readonly context: SecureContextOptions
+  /** Checks that a server is a manager. */
+  readonly check: ReturnType<typeof managerCheck>
+  readonly leaf: Leaf
+  /** The first generation with the current leaf. A change of only the roots also starts a new generation. */
+  readonly leafSince: number
+  /** Returns the leaf that a server has presented on a new connection. */
+  readonly leafShownOn: (socket: TLSSocket) => Leaf
+  /** Returns the context for a client connection with these settings. */
+  readonly contextFor: (settings: SecureContextOptions) => SecureContext
+  readonly update: (next: TlsIdentity) => void
+}
+
+export function presentIdentity(identity: TlsIdentity, managers: HotTlsOptions['managers']): PresentedIdentity {
+  let current = identity
+  let context = secureContextOptions(identity)
+  let check = managerCheck(identity, managers)
+  // One context is shared by all connections, because creating it takes as long as half a handshake.
+  let shared: SecureContext | null = null
+  let generation = 0
+  let changedAt = -Infinity
+  let leaf = leafOf(new X509Certificate(identity.certificateChain))
+  let leafSince = 0
+
+  return {
+    get identity() {
+      return current
+    },
+    get generation() {
+      return generation
+    },
+    get context() {
+      return context
+    },
+    get check() {
+      return check
+    },
+    get leaf() {
+      return leaf
+    },
+    get leafSince() {
+      return leafSince
+    },
+    // The handshake may have begun with the previous identity, so the presented certificate is read. That is slow, and is
+    // done only shortly after a change.
+    leafShownOn: (socket) => {
+      const shown = performance.now() - changedAt > LONGEST_HANDSHAKE_MS ? undefined : socket.getX509Certificate()
+      return shown === undefined ? leaf : leafOf(shown)
+    },
+    contextFor: (settings) =>
+      Object.keys(settings).length > 0
+        ? createSecureContext(withSettings(context, settings))
+        : (shared ??= createSecureContext(withSettings(context, {}))),
+    update: (next) => {
+      context = secureContextOptions(next)
+      check = managerCheck(next, managers)
+      current = next
+      shared = null
+      generation += 1
+      const before = leaf
+      leaf = leafOf(new X509Certificate(next.certificateChain))
+      if (leaf.fingerprint !== before.fingerprint) leafSince = generation
+      changedAt = performance.now()
+    },
+  }
+}

@@ -1,0 +1,51 @@
+import { formatHex } from '@leastwise/base'
+import type { Commit } from '../commit-loop.ts'
+import { segmentName } from '../format/file-names.ts'
+import { FRAME_TYPE } from '../format/frame.ts'
+import { encodeHardState, type HardState } from '../format/hard-state.ts'
+import type { Segment } from './directory-scan.ts'
+import type { LogContext } from './log-context.ts'
+import { createSealedFile, type NewFile, type SealedFile } from './sealed-file.ts'
+import type { SpareFile } from './spare-files.ts'
+
+export const described = (file: SealedFile): Segment => ({
+  name: file.name,
+  header: file.header,
+  keyId: formatHex(file.header.keyId),
+  sizeBytes: file.sizeBytes(),
+})
+
+export async function writeCommit(file: SealedFile, { index, term, count, body, state }: Commit): Promise<void> {
+  await file.write({ type: state === null ? FRAME_TYPE.entries : FRAME_TYPE.state, count, index, term }, body)
+}
+
+/** The content with which a new segment gets its final name. */
+export interface FirstFrames {
+  /** A copy of the hard state, so that older segments can be removed. */
+  readonly state: HardState | null
+  readonly commit?: Commit
+}
+
+/** Creates the segment that follows the open file `before`, gives it its final name, and closes `before`. */
+export async function publishSegment(
+  log: LogContext,
+  wanted: NewFile,
+  { state, commit }: FirstFrames,
+  before: SealedFile | null,
+  spare: SpareFile | null,
+): Promise<SealedFile> {
+  const { sequence, index, term } = wanted
+  const file = await createSealedFile(log, segmentName(sequence), wanted, spare)
+  try {
+    if (state !== null) await writeCommit(file, { index, term, count: 0, body: encodeHardState(state), state })
+    if (commit !== undefined) await writeCommit(file, commit)
+    // Only the last segment may have bytes after its frames, even if they are zeros.
+    await before?.cutAhead()
+    await file.publish()
+    await before?.close()
+  } catch (error) {
+    await file.close().catch(() => undefined)
+    throw error
+  }
+  return file
+}

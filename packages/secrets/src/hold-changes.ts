@@ -1,0 +1,107 @@
+import type { AssignmentSet } from './assignment-set.ts'
+import type { AssignedSecret, AssignedTask } from './assignments.ts'
+import { SecretsError } from './errors.ts'
+import { type HeldValue, type HoldState, idsOf } from './hold-state.ts'
+import type { HoldChange, RefusedValue } from './hold-types.ts'
+
+function checkWiped<Task extends AssignedTask>({ ended, wiped }: HoldState<Task>, set: AssignmentSet<Task>): void {
+  const brought = new Set<string>()
+  for (const { action, item } of set.changes) {
+    if (action === 'update' && item.kind === 'secret') brought.add(item.secret.id)
+    if (action !== 'update' || item.kind !== 'task' || ended.has(item.task.id)) continue
+    if (idsOf(item.task).some((id) => wiped.has(id) && !brought.has(id))) {
+      throw new SecretsError(
+        'ASSIGNMENT_GAP',
+        'a task needs a secret that was wiped here already; reopen the stream with a fresh cursor',
+      )
+    }
+  }
+}
+
+/** Applies a set that fits the hold's cursor, and returns what it has changed for the tasks. */
+export function applySet<Task extends AssignedTask>(
+  state: HoldState<Task>,
+  set: AssignmentSet<Task>,
+): HoldChange<Task> {
+  const { values, tasks, needs, unneeded, ended, wiped, withdrawn } = state
+  const { discard, store, copyOf, enter, leave, settle } = state
+  const before = new Set([...tasks.keys(), ...ended.keys()])
+  /** The values from before a complete set. Those that the set does not list again are wiped below. */
+  const former = new Map<string, HeldValue>()
+  const loose = new Set<string>()
+  const changed = new Set<string>()
+  const refused: RefusedValue[] = []
+  if (set.type === 'complete') {
+    for (const id of [...tasks.keys()]) leave(id)
+    for (const [id, held] of values) former.set(id, held)
+    values.clear()
+    unneeded.clear()
+    wiped.clear()
+  } else {
+    checkWiped(state, set)
+  }
+  const take = (secret: AssignedSecret): void => {
+    const { id, valueVersion = 1 } = secret
+    const held = values.get(id) ?? former.get(id)
+    former.delete(id)
+    if (valueVersion < (held?.version ?? withdrawn.get(id) ?? 0)) {
+      refused.push({ secretId: id, valueVersion })
+      if (held !== undefined) store(id, held)
+      return
+    }
+    if (held?.value.equals(secret.value) !== true || held.version !== valueVersion) changed.add(id)
+    const copy = copyOf(secret)
+    held?.value[Symbol.dispose]()
+    store(id, copy)
+  }
+  const updated: Task[] = []
+  const removed = new Set(set.type === 'complete' ? before : [])
+  for (const change of set.changes) {
+    if (change.action === 'remove') {
+      const { kind, id } = change.item
+      if (kind === 'secret') {
+        const held = values.get(id)
+        if (held !== undefined) {
+          changed.add(id)
+          withdrawn.set(id, held.version)
+        }
+        discard(id)
+        wiped.delete(id)
+      } else {
+        for (const secretId of leave(id)) loose.add(secretId)
+        ended.delete(id)
+        if (before.has(id)) removed.add(id)
+      }
+    } else if (change.item.kind === 'secret') {
+      take(change.item.secret)
+    } else {
+      const { task } = change.item
+      removed.delete(task.id)
+      for (const secretId of leave(task.id)) loose.add(secretId)
+      if (ended.has(task.id)) {
+        ended.set(task.id, idsOf(task))
+        for (const secretId of idsOf(task)) loose.add(secretId)
+      } else {
+        enter(task)
+        updated.push(task)
+      }
+    }
+  }
+  for (const id of removed) ended.delete(id)
+  for (const [id, { value, version }] of former) {
+    value[Symbol.dispose]()
+    changed.add(id)
+    withdrawn.set(id, version)
+  }
+  for (const id of withdrawn.keys()) if (!needs.has(id)) withdrawn.delete(id)
+  settle(loose)
+  const renewed = [...new Set([...changed].flatMap((id) => [...(needs.get(id) ?? [])]))]
+    .filter((id) => before.has(id))
+    .flatMap((id) => tasks.get(id) ?? [])
+  return {
+    updated,
+    removed: [...removed],
+    ...(renewed.length === 0 ? {} : { renewed }),
+    ...(refused.length === 0 ? {} : { refused }),
+  }
+}

@@ -1,0 +1,121 @@
+import type { AssignedSecret, AssignedTask } from './assignments.ts'
+import type { HoldOptions } from './hold-types.ts'
+import { Secret } from './secret.ts'
+
+export interface HeldValue {
+  readonly value: Secret
+  readonly version: number
+}
+
+/** Returns the id `SECRET.TASK`. Docker's manager uses this id for a value that is meant for only one task. */
+export const ownId = (secretId: string, taskId: string): string => `${secretId}.${taskId}`
+/** Returns the ids under which the second valid value of a rotation can arrive. */
+export const otherIds = (secretId: string): readonly string[] => [`${secretId}.next`, `${secretId}.previous`]
+/** Returns all ids under which a task's secrets can arrive. */
+export const idsOf = ({ id, secretIds }: AssignedTask): readonly string[] => [
+  ...new Set(secretIds.flatMap((secretId) => [ownId(secretId, id), secretId, ...otherIds(secretId)])),
+]
+
+/** The values and tasks of a hold, and the changes that keep them consistent. */
+export interface HoldState<Task extends AssignedTask> {
+  readonly values: Map<string, HeldValue>
+  readonly tasks: ReadonlyMap<string, Task>
+  /** For each id of a value, the ids of the tasks that need the value. */
+  readonly needs: ReadonlyMap<string, ReadonlySet<string>>
+  /** Ids of values that no task needs yet. */
+  readonly unneeded: Set<string>
+  /** The tasks that have ended on this worker but are still listed by the manager, with the ids that they needed. */
+  readonly ended: Map<string, readonly string[]>
+  /** The ids of values that this worker has wiped, although the manager assumes that the worker holds them. */
+  readonly wiped: Set<string>
+  /** The last version of each value that was removed while a task needed it. Older versions are refused. */
+  readonly withdrawn: Map<string, number>
+  /** Wipes a value, and forgets it. */
+  readonly discard: (id: string) => void
+  readonly store: (id: string, held: HeldValue) => void
+  /** Copies a value into the hold's own memory. */
+  readonly copyOf: (secret: AssignedSecret) => HeldValue
+  readonly enter: (task: Task) => void
+  /** Forgets a task, and returns the ids that it needed. Their values stay until `settle`. */
+  readonly leave: (taskId: string) => readonly string[]
+  /** Wipes those of `ids` that no task needs any more. */
+  readonly settle: (ids: Iterable<string>) => void
+  readonly clear: () => void
+}
+
+export function createHoldState<Task extends AssignedTask>(options?: HoldOptions): HoldState<Task> {
+  const allocate = options?.allocate ?? ((sizeBytes: number) => new Uint8Array(sizeBytes))
+  const values = new Map<string, HeldValue>()
+  const tasks = new Map<string, Task>()
+  const needs = new Map<string, Set<string>>()
+  const unneeded = new Set<string>()
+  const ended = new Map<string, readonly string[]>()
+  const wiped = new Set<string>()
+  const withdrawn = new Map<string, number>()
+
+  const discard = (id: string): void => {
+    values.get(id)?.value[Symbol.dispose]()
+    values.delete(id)
+    unneeded.delete(id)
+  }
+  const store = (id: string, held: HeldValue): void => {
+    values.set(id, held)
+    wiped.delete(id)
+    if (!needs.has(id)) unneeded.add(id)
+  }
+  const copyOf = ({ value, valueVersion = 1 }: AssignedSecret): HeldValue => {
+    const memory = allocate(value.sizeBytes)
+    value.expose((bytes) => {
+      memory.set(bytes)
+    })
+    return { value: new Secret(memory), version: valueVersion }
+  }
+  const enter = (task: Task): void => {
+    tasks.set(task.id, task)
+    for (const id of idsOf(task)) {
+      const tasksOfId = needs.get(id) ?? new Set()
+      needs.set(id, tasksOfId.add(task.id))
+      unneeded.delete(id)
+    }
+  }
+  const leave = (taskId: string): readonly string[] => {
+    const task = tasks.get(taskId)
+    if (task === undefined) return []
+    tasks.delete(taskId)
+    const ids = idsOf(task)
+    for (const id of ids) {
+      const tasksOfId = needs.get(id)
+      tasksOfId?.delete(taskId)
+      if (tasksOfId?.size === 0) needs.delete(id)
+    }
+    return ids
+  }
+  const settle = (ids: Iterable<string>): void => {
+    for (const id of ids) {
+      if (needs.has(id) || !values.has(id)) continue
+      discard(id)
+      wiped.add(id)
+    }
+  }
+  const clear = (): void => {
+    for (const id of [...values.keys()]) discard(id)
+    for (const known of [tasks, needs, ended, wiped, withdrawn]) known.clear()
+  }
+
+  return {
+    values,
+    tasks,
+    needs,
+    unneeded,
+    ended,
+    wiped,
+    withdrawn,
+    discard,
+    store,
+    copyOf,
+    enter,
+    leave,
+    settle,
+    clear,
+  }
+}
