@@ -45,10 +45,10 @@ function methods() {
 
 function refusals() {
   const codes = new Set([...sources.matchAll(/^ {2}'([A-Z_]+)',$/gm)].map(([, code]) => wireStatusOf({ code }).code))
-  return [...codes].sort().map((code) => {
-    const { status, message } = wireStatusOf({ code })
-    return row([`\`${code}\``, Code[status].replaceAll(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase(), message])
-  })
+  const statusOf = (code) => Code[wireStatusOf({ code }).status].replaceAll(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase()
+  const sorted = [...codes].sort()
+  const listCodes = (status) => sorted.filter((code) => statusOf(code) === status).map((code) => `\`${code}\``)
+  return [...new Set(sorted.map(statusOf))].sort().map((status) => row([status, listCodes(status).join(', ')]))
 }
 
 const fields = (message) =>
