@@ -25,22 +25,13 @@ const oneLine = (comment) =>
     .trim()
 const row = (cells) => `| ${cells.join(' | ')} |\n`
 
-/** The members of a service or a message, each with the comment before it. */
-function membersOf(kind, name, member) {
-  const [, body] = new RegExp(`^${kind} ${name} \\{\\n(.*?)^\\}`, 'ms').exec(proto)
-  return [...body.matchAll(new RegExp(`((?: *//.*\\n)*) *${member}`, 'g'))].map(([, comment, ...rest]) => [
-    ...rest,
-    oneLine(comment),
-  ])
-}
-
 function methods() {
-  return Object.entries(ACCESS_TABLE).map(([method, access]) => {
-    const [, service, name] = /(\w+)\/(\w+)$/.exec(method)
-    const [, meaning] = membersOf('service', service, 'rpc (\\w+)').find(([each]) => each === name)
-    const caller = access === 'anonymous' ? 'anybody' : access.includes('worker') ? 'nodes' : 'managers'
-    return row([`\`${method.replace('docker.swarmkit.v1.', '')}\``, caller, meaning])
-  })
+  const callerOf = (access) => (access === 'anonymous' ? 'anybody' : access.includes('worker') ? 'nodes' : 'managers')
+  const listMethods = (caller) =>
+    Object.entries(ACCESS_TABLE)
+      .filter(([, access]) => callerOf(access) === caller)
+      .map(([method]) => `\`${method.replace('docker.swarmkit.v1.', '')}\``)
+  return ['anybody', 'nodes', 'managers'].map((caller) => row([caller, listMethods(caller).join(', ')]))
 }
 
 function refusals() {
@@ -51,10 +42,13 @@ function refusals() {
   return [...new Set(sorted.map(statusOf))].sort().map((status) => row([status, listCodes(status).join(', ')]))
 }
 
-const fields = (message) =>
-  membersOf('message', message, '(?:repeated |optional )?[\\w.]+ (\\w+) = (\\d+);').map(([field, number, meaning]) =>
-    row([number, `\`${field}\``, meaning]),
+/** The fields of a message, each with the comment before it. */
+function fields(message) {
+  const [, body] = new RegExp(`^message ${message} \\{\\n(.*?)^\\}`, 'ms').exec(proto)
+  return [...body.matchAll(/((?: *\/\/.*\n)*) *(?:repeated |optional )?[\w.]+ (\w+) = (\d+);/g)].map(
+    ([, comment, field, number]) => row([number, `\`${field}\``, oneLine(comment)]),
   )
+}
 
 function format(name) {
   const blocks = [...sources.matchAll(/^ *\/\/ Table \((.+)\):\n((?: *\/\/ .*\n)+)/gm)].filter(
