@@ -254,7 +254,8 @@ export interface NodeMethods<Where extends Place = 'here'> {
   readonly waiting: () => Reading<Where, readonly WaitingNodeAnswer[]>
   /**
    * Restores the identity of a node that waits for approval. A node with an expired certificate then has one day to
-   * fetch a new one. With `zone`, a node of another zone is refused. The empty text stands for no zone.
+   * fetch a new one. You can repeat the call for a day. With `zone`, a node of another zone is refused. The empty text
+   * stands for no zone.
    */
   readonly approve: (id: string, options?: { readonly zone?: string }) => Promise<ApprovedAnswer>
 }

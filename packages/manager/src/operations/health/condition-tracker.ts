@@ -19,15 +19,6 @@ import {
 import type { LogHealth } from './log-health.ts'
 import { createTrustExpiryFinder } from './trust-expiry.ts'
 
-// Table (places of conditions):
-// - `leastwise status` | a line for each condition, and `degraded` in place of `ready`
-// - `leastwise status --json` | `degraded`, and the list `conditions`. Each has `kind`, `since`, and its subject
-// - `leastwise secret inspect`, `secrets.inspect` | the `conditions` of this secret
-// - [events](../reference/events.md) | `condition-began` and `condition-ended`, each once. A manager that starts
-//   announces the conditions that it finds
-// - [metrics](../reference/events.md#metrics) | `leastwise_conditions{kind}` counts them.
-//   `leastwise_condition_start_timestamp_seconds{kind,node,rule,secret,service,task,zone}` names each
-
 export interface HealthConditionTrackerOptions
   extends Pick<ManagerComponents, 'announce' | 'engine' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
   readonly sources: Pick<ExternalSources, 'stale'>
