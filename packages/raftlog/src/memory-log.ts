@@ -19,6 +19,16 @@ import type { EntryRange, SealedLog } from './sealed-log.ts'
 
 /**
  * Creates a log in memory, for tests. It follows the same rules as a log on disk, but encrypts and persists nothing.
+ *
+ * @example
+ * ```ts
+ * import { memoryLog } from 'leastwise/raftlog'
+ * import { decodeEvent, encodeEvent } from 'leastwise/raftlog/node'
+ *
+ * await using log = memoryLog() // in a test, in place of `openLog`
+ * const { first } = await log.append([encodeEvent({ add: 1 })])
+ * assert.deepEqual(decodeEvent((await log.entry(first))!.data), { add: 1 })
+ * ```
  */
 export function memoryLog(): SealedLog {
   let entries: Entry[] = []

@@ -71,6 +71,20 @@ const byId = <Item extends { readonly id: string }>(items: readonly Item[]): Map
 /**
  * Creates the first message of an assignment stream. It has all tasks and secrets of a node, and the node removes any
  * others.
+ *
+ * @example
+ * ```ts
+ * import { completeSet, createHold, Secret } from 'leastwise/secrets'
+ *
+ * using value = new Secret(Buffer.from('1234'))
+ * const tasks = [{ id: 'task-1', secretIds: ['s1'] }]
+ * using hold = createHold()
+ * hold.apply(completeSet({ secrets: [{ id: 's1', name: 'db', value }], tasks })) // or the result of `assignmentsOf`
+ * assert.equal(hold.size(), 1)
+ *
+ * hold.apply(completeSet({ secrets: [], tasks: [] })) // wipes what the set does not list
+ * assert.equal(hold.size(), 0)
+ * ```
  */
 export function completeSet<Task extends AssignedTask>(assignments: Assignments<Task>): AssignmentSet<Task> {
   const changes = [...assignments.secrets.map(putSecret), ...assignments.tasks.map(putTask)]

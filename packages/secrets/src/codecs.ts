@@ -74,6 +74,19 @@ function convertValues(event: Fields, convert: (value: unknown) => unknown): Fie
  * the result are not encrypted, so the application must encrypt it.
  *
  * @throws TypeError if a field is missing or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { memoryLog } from 'leastwise/raftlog'
+ * import { encodeCatalogueEvent, secretCatalogue } from 'leastwise/secrets'
+ *
+ * const { initial, decide } = secretCatalogue
+ * const value = Buffer.from('1234')
+ * const events = decide(initial, { type: 'create', id: 's1', name: 'db', value, labels: {}, now: Date.now() })
+ *
+ * await using log = memoryLog() // `openLog` gives an encrypted log on a disk
+ * await log.append(events.map(encodeCatalogueEvent))
+ * ```
  */
 export const encodeCatalogueEvent = (event: SecretCatalogueEvent): Uint8Array<ArrayBuffer> =>
   encodeJson('an event', convertValues({ ...event }, encodeValue))
@@ -82,6 +95,19 @@ export const encodeCatalogueEvent = (event: SecretCatalogueEvent): Uint8Array<Ar
  * Decodes a result of {@link encodeCatalogueEvent}, as bytes or as text.
  *
  * @throws {@link SecretsError} `CATALOGUE_EVENT_INVALID` for other data.
+ *
+ * @example
+ * ```ts
+ * import { decodeCatalogueEvent, encodeCatalogueEvent, secretByName, secretCatalogue } from 'leastwise/secrets'
+ *
+ * const { initial, decide, evolve } = secretCatalogue
+ * const value = Buffer.from('1234')
+ * const events = decide(initial, { type: 'create', id: 's1', name: 'db', value, labels: {}, now: Date.now() })
+ * const rows = events.map(encodeCatalogueEvent) // in your database
+ *
+ * const state = rows.map(decodeCatalogueEvent).reduce(evolve, initial) // at the next start
+ * assert.equal(secretByName(state, 'db')?.id, 's1')
+ * ```
  */
 export const decodeCatalogueEvent = (encoded: Uint8Array | string): SecretCatalogueEvent =>
   decodeJson(
@@ -108,6 +134,17 @@ const convertChange = (change: AssignmentChange<AssignedTask>, convert: (value: 
  * are not encrypted. So send it only over TLS, and only to the node that the assignments are for.
  *
  * @throws TypeError if a task has a field that JSON would change, such as bytes or a `Date`.
+ *
+ * @example
+ * ```ts
+ * import { completeSet, decodeAssignmentSet, encodeAssignmentSet, Secret } from 'leastwise/secrets'
+ *
+ * using value = new Secret(Buffer.from('1234'))
+ * const set = completeSet({ secrets: [{ id: 's1', name: 'db', value }], tasks: [{ id: 'task-1', secretIds: ['s1'] }] })
+ *
+ * const body = encodeAssignmentSet(set) // the response to the request of a worker, over TLS
+ * assert.equal(decodeAssignmentSet(body).type, 'complete')
+ * ```
  */
 export function encodeAssignmentSet(set: AssignmentSet<AssignedTask>): Uint8Array<ArrayBuffer> {
   checkSet(set.appliesTo, set)
@@ -120,6 +157,21 @@ export function encodeAssignmentSet(set: AssignmentSet<AssignedTask>): Uint8Arra
  * task, only `id` and `secretIds` are validated.
  *
  * @throws {@link SecretsError} `ASSIGNMENT_INVALID` for other data.
+ *
+ * @example
+ * ```ts
+ * import { completeSet, createHold, decodeAssignmentSet, encodeAssignmentSet, Secret } from 'leastwise/secrets'
+ *
+ * using value = new Secret(Buffer.from('1234'))
+ * const tasks = [{ id: 'task-1', secretIds: ['s1'] }]
+ * const body = encodeAssignmentSet(completeSet({ secrets: [{ id: 's1', name: 'db', value }], tasks }))
+ *
+ * // A worker has received `body`.
+ * using hold = createHold()
+ * hold.apply(decodeAssignmentSet(body))
+ * using pin = await hold.reader('task-1').read('s1', { signal: AbortSignal.timeout(5000) })
+ * assert.ok(pin.equals(value))
+ * ```
  */
 export const decodeAssignmentSet = <Task extends AssignedTask = GrantedTask>(
   encoded: Uint8Array | string,

@@ -18,7 +18,18 @@ declare const id: unique symbol
  */
 export type Id = string & { readonly [id]: true }
 
-/** Creates a new id from 17 random bytes. It has about 129 bits, so no check for duplicates is needed. */
+/**
+ * Creates a new id from 17 random bytes. It has about 129 bits, so no check for duplicates is needed.
+ *
+ * @example
+ * ```ts
+ * import { createId } from 'leastwise/tokens'
+ * import { systemRandom } from 'leastwise/tokens/node'
+ *
+ * const nodeId = createId(systemRandom) // for `ca.sign`
+ * assert.match(nodeId, /^[0-9a-z]{25}$/)
+ * ```
+ */
 export function createId(random: RandomSource): Id {
   return encodeRandomId(draw(random, ID_RANDOM_BYTES)) as Id
 }

@@ -29,7 +29,19 @@ export class UnlockKey extends SecretBytes {
   }
 }
 
-/** Creates an unlock key from {@link UNLOCK_KEY_BYTES} random bytes. It calls the random source once. */
+/**
+ * Creates an unlock key from {@link UNLOCK_KEY_BYTES} random bytes. It calls the random source once.
+ *
+ * @example
+ * ```ts
+ * import { createUnlockKey, formatUnlockKey } from 'leastwise/tokens'
+ * import { systemRandom } from 'leastwise/tokens/node'
+ *
+ * using key = createUnlockKey(systemRandom) // wiped at the end of this scope
+ * assert.equal(JSON.stringify({ key }).includes('SWMKEY'), false) // a log line does not show it
+ * assert.match(formatUnlockKey(key), /^SWMKEY-1-/)
+ * ```
+ */
 export function createUnlockKey(random: RandomSource): UnlockKey {
   const bytes = draw(random, UNLOCK_KEY_BYTES)
   const key = new UnlockKey(bytes)
@@ -47,6 +59,16 @@ export function createUnlockKey(random: RandomSource): UnlockKey {
  * @returns The key. The caller should dispose it after use.
  * @throws {@link TokenError} `UNLOCK_KEY_MALFORMED` if the text is not an unlock key, `UNLOCK_KEY_UNSUPPORTED_VERSION`
  *   if the key has another version.
+ *
+ * @example
+ * ```ts
+ * import { parseUnlockKey } from 'leastwise/tokens'
+ * import { generateUnlockKey } from 'leastwise/tokens/node'
+ *
+ * const typed = `${generateUnlockKey()}\n` // a line of standard input
+ * using key = parseUnlockKey(typed.trim())
+ * assert.throws(() => parseUnlockKey(typed.slice(0, 30)), { code: 'UNLOCK_KEY_MALFORMED' })
+ * ```
  */
 export function parseUnlockKey(text: string): UnlockKey {
   const bytes = decodeUnlockKey(text, TokenError)
@@ -59,6 +81,16 @@ export function parseUnlockKey(text: string): UnlockKey {
  * Returns the text of an unlock key, `SWMKEY-1-…`. Show it to the operator once, and do not store it.
  *
  * @throws TypeError if the key was wiped.
+ *
+ * @example
+ * ```ts
+ * import { createUnlockKey, formatUnlockKey, parseUnlockKey } from 'leastwise/tokens'
+ * import { systemRandom } from 'leastwise/tokens/node'
+ *
+ * using key = createUnlockKey(systemRandom)
+ * const text = formatUnlockKey(key) // for the operator, and for the option `unlockKey` of a block
+ * assert.equal(formatUnlockKey(parseUnlockKey(text)), text)
+ * ```
  */
 export function formatUnlockKey(key: UnlockKey): string {
   return key.expose(encodeUnlockKey)

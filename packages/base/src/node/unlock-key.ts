@@ -4,6 +4,16 @@ import { systemRandom } from './crypto.ts'
 /**
  * Creates a random unlock key, `SWMKEY-1-…`. Store it safely before you use it, because locked data cannot be decrypted
  * without it.
+ *
+ * @example
+ * ```ts
+ * import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
+ *
+ * const unlockKey = generateUnlockKey() // Keep it in a password manager or a key service, and not on this disk.
+ * const options = { directory: 'journal', initial: 0, evolve: (count: number) => count + 1 }
+ * await (await openJournal({ ...options, unlockKey })).close()
+ * await assert.rejects(openJournal(options), { code: 'KEYS_LOCKED' })
+ * ```
  */
 export function generateUnlockKey(): string {
   const bytes = systemRandom.bytes(32)

@@ -97,6 +97,21 @@ async function rotateRoot(log: CaLog, issuers: Issuers, opened: CaRootOptions, g
  * `STORE_FAILED`. For a given root or key also `AUTHORITY_UNFIT`, `AUTHORITY_KEY_MISMATCH`, `AUTHORITY_ENDS_SOON`,
  * `CLUSTER_EXISTS`.
  * @throws TypeError for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { createCsr } from 'leastwise/identity'
+ * import { createNodeKey, openCa } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ directory: 'ca' })
+ *
+ * const csr = await createCsr(createNodeKey()) // The machine sends this request, and keeps its private key.
+ * const grant = { nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', role: 'worker' } as const
+ * assert.match(await ca.sign(csr, grant), /^-----BEGIN CERTIFICATE-----/)
+ *
+ * await ca.evict(grant.nodeId)
+ * await assert.rejects(ca.sign(csr, grant), { code: 'NODE_EVICTED' })
+ * ```
  */
 export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
   const { lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa', options, OPTIONS, TYPES)

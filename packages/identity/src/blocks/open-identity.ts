@@ -98,6 +98,19 @@ async function openByJoin(
  * `IDENTITY_OF_ANOTHER_CA`. With `ca` also `NODE_EVICTED`. For a join also `TOKEN_NEEDED`, `TOKEN_MALFORMED`,
  * `TRUST_BUNDLE_UNAVAILABLE`, `CA_DIGEST_MISMATCH`, and the error of `join`.
  * @throws TypeError for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { openCa, openIdentity } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ directory: 'ca' })
+ * // On a real machine, `join` and `renew` send the request to your server.
+ * const sign = (csr: string) => ca.sign(csr, { nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', role: 'worker' })
+ *
+ * await using me = await openIdentity({ directory: 'machine', trustBundle: ca.trustBundle, join: sign, renew: sign })
+ * assert.equal(me.role, 'worker')
+ * const client = me.clientOptions() // for `https.request`; `serverOptions()` is for `https.createServer`
+ * ```
  */
 export async function openIdentity(
   options: WithStorage<JoiningIdentityOptions> | WithStorage<CaIdentityOptions>,

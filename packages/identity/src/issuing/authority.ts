@@ -91,6 +91,20 @@ export async function isKeyOf(signer: Signer, certificate: Certificate, verifier
  * @throws {@link IdentityError} `AUTHORITY_UNFIT` if the certificate cannot sign certificates or has no subject key
  *   identifier, `AUTHORITY_KEY_MISMATCH` if the key does not match the certificate, `AUTHORITY_CHAIN_INVALID` if the
  *   intermediates do not form a chain that starts with the certificate's subject and key.
+ *
+ * @example
+ * ```ts
+ * import { openAuthority, selfSignedRoot } from 'leastwise/identity'
+ * import { createNodeKey, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ *
+ * const options = { now: Date.now(), random: systemRandom, verifier: systemVerifier }
+ * const signer = createNodeKey()
+ * const certificate = await selfSignedRoot(signer, options)
+ *
+ * const authority = await openAuthority({ certificate, signer }, options) // for `issueCertificate`
+ * const otherKey = { certificate, signer: createNodeKey() }
+ * await assert.rejects(openAuthority(otherKey, options), { code: 'AUTHORITY_KEY_MISMATCH' })
+ * ```
  */
 export async function openAuthority(
   parts: AuthorityParts,

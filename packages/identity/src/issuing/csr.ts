@@ -76,6 +76,16 @@ const NO_ATTRIBUTES = encodeElement(explicit(0))
  * @throws {@link IdentityError} `CSR_MALFORMED` if the input is not a CSR, `CSR_TOO_LARGE` above {@link MAX_CSR_BYTES},
  *   `CSR_KEY_UNSUPPORTED` if nodes cannot use its key type or signature algorithm.
  * @see RFC 2986 section 4
+ *
+ * @example
+ * ```ts
+ * import { createCsr, parseCsr } from 'leastwise/identity'
+ * import { createNodeKey } from 'leastwise/identity/node'
+ *
+ * const { pem } = await createCsr(createNodeKey('ed25519')) // the body of a request to your server
+ * assert.equal(parseCsr(pem).keyType, 'ed25519')
+ * assert.throws(() => parseCsr('hello'), { code: 'CSR_MALFORMED' })
+ * ```
  */
 export function parseCsr(input: string | Uint8Array): Csr {
   return readCsr(readDocument(input, CSR_DOCUMENT))
@@ -154,6 +164,16 @@ class ReadCsr implements Omit<Csr, typeof csr> {
  *
  * @throws {@link IdentityError} `CSR_KEY_UNSUPPORTED` if nodes cannot use the signer's key type.
  * @see RFC 2986 section 4
+ *
+ * @example
+ * ```ts
+ * import { createCsr } from 'leastwise/identity'
+ * import { createNodeKey } from 'leastwise/identity/node'
+ *
+ * const key = createNodeKey() // stays on this machine
+ * const { pem } = await createCsr(key) // goes to the CA
+ * assert.match(pem, /^-----BEGIN CERTIFICATE REQUEST-----/)
+ * ```
  */
 export async function createCsr(signer: Signer): Promise<Csr> {
   return await signCsr(signer, NO_SUBJECT)
@@ -176,6 +196,18 @@ const provenBy = new WeakMap<Csr, SignatureVerifier>()
  *
  * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the CSR is not signed by its own key.
  * @see RFC 2986 section 3
+ *
+ * @example
+ * ```ts
+ * import { createCsr, parseCsr, verifyCsr } from 'leastwise/identity'
+ * import { createNodeKey, systemVerifier } from 'leastwise/identity/node'
+ *
+ * const { der } = await createCsr(createNodeKey('ed25519'))
+ * await verifyCsr(parseCsr(der), systemVerifier)
+ *
+ * const forged = der.with(-8, der.at(-8)! ^ 1) // one bit of the signature differs
+ * await assert.rejects(verifyCsr(parseCsr(forged), systemVerifier), { code: 'CSR_SIGNATURE_INVALID' })
+ * ```
  */
 export async function verifyCsr(request: Csr, verifier: SignatureVerifier): Promise<void> {
   if (provenBy.get(request) === verifier) return

@@ -91,6 +91,16 @@ function extensionsOf(signer: Signer, { trustDomain }: SelfSignedRootOptions): r
  *   Errors of the signer are passed on.
  * @throws TypeError if the name is not 1 to 64 printable characters, RangeError if the lifetime is out of range.
  * @see RFC 5280 section 4.1
+ *
+ * @example
+ * ```ts
+ * import { selfSignedRoot } from 'leastwise/identity'
+ * import { createNodeKey, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ *
+ * const options = { now: Date.now(), random: systemRandom, verifier: systemVerifier, commonName: 'Example root' }
+ * const root = await selfSignedRoot(createNodeKey(), options)
+ * assert.match(root.pem, /^-----BEGIN CERTIFICATE-----/) // the trust bundle of the new cluster
+ * ```
  */
 export async function selfSignedRoot(signer: Signer, options: SelfSignedRootOptions): Promise<Certificate> {
   const { now, commonName = 'swarm-ca', clusterId, lifetimeMs = DEFAULT_LIFETIME_MS } = options

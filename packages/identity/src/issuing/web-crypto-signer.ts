@@ -71,6 +71,18 @@ function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array
  *   an invalid signature. An `IdentityError` from the provider is passed on.
  * @throws {@link IdentityError} `PRIVATE_KEY_UNSUPPORTED` if the public key is not P-256, P-384, P-521, Ed25519 or RSA
  *   of 2048 to 8192 bits, or `PRIVATE_KEY_MALFORMED` if it is not a DER SubjectPublicKeyInfo.
+ *
+ * @example
+ * ```ts
+ * import { createCsr, webCryptoSigner } from 'leastwise/identity'
+ *
+ * const { subtle } = crypto
+ * const pair = await subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, false, ['sign', 'verify'])
+ * const publicKey = new Uint8Array(await subtle.exportKey('spki', pair.publicKey))
+ *
+ * const signer = webCryptoSigner({ subtle, privateKey: pair.privateKey, publicKey })
+ * assert.deepEqual((await createCsr(signer)).publicKey, publicKey) // signed by a key that cannot be exported
+ * ```
  */
 export function webCryptoSigner<Key>({ subtle, privateKey, publicKey }: WebCryptoSignerParts<Key>): Signer {
   const own = copyOf('publicKey', publicKey)

@@ -41,6 +41,14 @@ export const isClusterId = (text: string): text is ClusterId => CLUSTER_ID.test(
  * Validates a string, and returns it as a {@link NodeId}.
  *
  * @throws {@link IdentityError} `NODE_ID_MALFORMED` if it is not 25 characters of `0-9a-z`.
+ *
+ * @example
+ * ```ts
+ * import { parseNodeId } from 'leastwise/identity'
+ *
+ * const nodeId = parseNodeId('zzgzrbtkkntr2qw5vkdr57omt') // for the grant of `issueCertificate`
+ * assert.throws(() => parseNodeId('web-1'), { code: 'NODE_ID_MALFORMED' })
+ * ```
  */
 export function parseNodeId(text: string): NodeId {
   if (!NODE_ID.test(text))
@@ -58,6 +66,14 @@ export function parseNodeId(text: string): NodeId {
  *
  * @throws {@link IdentityError} `CLUSTER_ID_MALFORMED` if it is not 25 characters of `0-9a-z`, with or without `FIPS.`
  *   before them.
+ *
+ * @example
+ * ```ts
+ * import { parseClusterId } from 'leastwise/identity'
+ *
+ * const clusterId = parseClusterId('vfgkpn7tce3c9wfgy2q6c6l99') // for `verifyPeer` and `issueCertificate`
+ * assert.throws(() => parseClusterId('production'), { code: 'CLUSTER_ID_MALFORMED' })
+ * ```
  */
 export function parseClusterId(text: string): ClusterId {
   if (!CLUSTER_ID.test(text)) {

@@ -44,6 +44,14 @@ export function isSpiffeId(text: string): boolean {
  * @throws {@link IdentityError} `TRUST_DOMAIN_MALFORMED` if it is not 1 to {@link MAX_TRUST_DOMAIN_BYTES} of `a-z`,
  *   `0-9`, `.`, `-` and `_`.
  * @see SPIFFE-ID section 2.1
+ *
+ * @example
+ * ```ts
+ * import { parseTrustDomain } from 'leastwise/identity'
+ *
+ * const trustDomain = parseTrustDomain('prod.example')
+ * assert.throws(() => parseTrustDomain('spiffe://prod.example'), { code: 'TRUST_DOMAIN_MALFORMED' })
+ * ```
  */
 export function parseTrustDomain(text: string): TrustDomain {
   checkString('trust domain', text)

@@ -36,6 +36,21 @@ export function allOf(...authorizers: readonly Authorizer[]): Authorizer {
  * Returns an authorizer that accepts peers with one of these roles, and refuses others with `PEER_WRONG_ROLE`.
  *
  * @throws RangeError if no role is given.
+ *
+ * @example
+ * ```ts
+ * import { allowRoles, parseCertificateChain, parseClusterId, verifyPeer } from 'leastwise/identity'
+ * import { openCa, openIdentity, systemVerifier } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ directory: 'ca' })
+ * await using me = await openIdentity({ directory: 'identity', ca }) // has the role `manager`
+ * const roots = parseCertificateChain(ca.trustBundle)
+ * const trust = { roots, clusterId: parseClusterId(ca.clusterId), now: Date.now(), verifier: systemVerifier }
+ * const peer = await verifyPeer(parseCertificateChain(me.certificate), trust)
+ *
+ * allowRoles('manager')(peer)
+ * assert.throws(() => allowRoles('worker')(peer), { code: 'PEER_WRONG_ROLE' })
+ * ```
  */
 export function allowRoles(...roles: readonly Role[]): Authorizer {
   if (roles.length === 0) throw new RangeError('allowRoles needs at least one role')

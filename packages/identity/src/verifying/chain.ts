@@ -16,6 +16,18 @@ const REFUSAL: Refusal = { code: 'CERTIFICATE_MALFORMED', document: 'certificate
  *
  * @throws {@link IdentityError} `CERTIFICATE_MALFORMED` unless the text is 1 to {@link MAX_CHAIN_CERTIFICATES}
  *   certificates in canonical PEM, `CERTIFICATE_TOO_LARGE` or `CERTIFICATE_UNSUPPORTED` as for a single certificate.
+ *
+ * @example
+ * ```ts
+ * import { parseCertificateChain } from 'leastwise/identity'
+ * import { openCa, openIdentity } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ directory: 'ca' })
+ * await using me = await openIdentity({ directory: 'identity', ca })
+ *
+ * const [own] = parseCertificateChain(me.certificate)
+ * assert.ok(own !== undefined && own.notAfter > Date.now()) // the end of the certificate, in milliseconds
+ * ```
  */
 export function parseCertificateChain(pem: string | Uint8Array): readonly Certificate[] {
   if (pem.length > MAX_CHAIN_BYTES)
@@ -42,5 +54,17 @@ export function parseCertificateChain(pem: string | Uint8Array): readonly Certif
 
 /**
  * Returns the concatenated PEM of the certificates, which is the form in which a node stores and presents its chain.
+ *
+ * @example
+ * ```ts
+ * import { formatCertificateChain, parseCertificateChain, selfSignedRoot } from 'leastwise/identity'
+ * import { createNodeKey, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ *
+ * const options = { now: Date.now(), random: systemRandom, verifier: systemVerifier }
+ * const root = await selfSignedRoot(createNodeKey(), options)
+ *
+ * const pem = formatCertificateChain([root]) // for a file, or for the option `cert` of TLS
+ * assert.equal(parseCertificateChain(pem)[0]?.serial, root.serial)
+ * ```
  */
 export const formatCertificateChain = (chain: readonly Certificate[]): string => chain.map(({ pem }) => pem).join('')

@@ -15,6 +15,16 @@ const ID_BYTES = 8
 /**
  * The key wrapper for a log without a lock. It stores the data key unencrypted, so anyone who can read the disk can
  * read the log. It cannot open a locked log.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, openLog } from 'leastwise/raftlog/node'
+ *
+ * const place = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * await (await createLog({ ...place, wrapper: clearWrapper })).close()
+ * await using log = await openLog({ ...place, wrapper: clearWrapper }) // opens without a key; `log.lock` adds one
+ * ```
  */
 export const clearWrapper: KeyWrapper = {
   id: CLEAR_ID,
@@ -76,6 +86,19 @@ export function unlockKeyId(key: Uint8Array, hash: Hash512): string {
  *   which applies a memory-hard function.
  * @param random - The source of the nonce for each `wrap`.
  * @throws TypeError or RangeError if `kek` is not 32 bytes.
+ *
+ * @example
+ * ```ts
+ * import { unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, openLog, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const place = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * const unlockKey = systemRandom.bytes(32) // Store it safely: the log does not open without it.
+ * await (await createLog({ ...place, wrapper: unlockKeyWrapper(unlockKey, systemRandom) })).close()
+ *
+ * const wrongKey = unlockKeyWrapper(systemRandom.bytes(32), systemRandom)
+ * await assert.rejects(openLog({ ...place, wrapper: wrongKey }), { code: 'KEYS_WRONG' })
+ * ```
  */
 export function unlockKeyWrapper(kek: Uint8Array, random: RandomSource): KeyWrapper {
   checkUnlockKey(kek)

@@ -29,6 +29,18 @@ function check(found: Stats): void {
  *   path outside the log's directory.
  * @returns The store. `load` can reject with `KEYS_MALFORMED` or `DIRECTORY_UNSAFE`. `save` can reject with
  *   `DISK_FULL`, `DIRECTORY_UNWRITABLE` or `LOG_FAILED`.
+ *
+ * @example
+ * ```ts
+ * import { statSync } from 'node:fs'
+ * import { clearWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore } from 'leastwise/raftlog/node'
+ *
+ * const keys = fileKeyStore('keys') // outside the directory `log`, so that a copy of the log has no keys
+ * const ids = { clusterId: 'my-cluster', logId: 'node-1' }
+ * await using log = await createLog({ ...ids, directory: 'log', keys, wrapper: clearWrapper })
+ * assert.equal(statSync('keys').mode & 0o777, 0o600)
+ * ```
  */
 export function fileKeyStore(path: string): KeyStore {
   checkString('path', path)

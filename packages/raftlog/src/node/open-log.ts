@@ -87,5 +87,22 @@ export const createLog = async (options: LogOptions): Promise<SealedLog> => awai
  * @throws RaftLogError `LOG_MISSING`, `LOG_BUSY`, `LOG_FOREIGN`, `LOG_GAP`, `KEYS_LOCKED`, `KEYS_WRONG`,
  *   `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, or a `RECORD_` code that says what kind of damage
  *   there is; with an anchor also `ROLLED_BACK` and the `ANCHOR_` codes.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper } from 'leastwise/raftlog'
+ * import { createLog, decodeEvent, encodeEvent, fileKeyStore, openLog } from 'leastwise/raftlog/node'
+ *
+ * const keys = fileKeyStore('keys')
+ * const options = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys, wrapper: clearWrapper }
+ * const created = await createLog(options)
+ * await created.append([encodeEvent('one'), encodeEvent('two')])
+ * await created.close()
+ *
+ * await using log = await openLog(options) // at the next start
+ * const events: unknown[] = []
+ * for await (const { data } of log.entries({ from: log.firstIndex })) events.push(decodeEvent(data))
+ * assert.deepEqual(events, ['one', 'two'])
+ * ```
  */
 export const openLog = async (options: LogOptions): Promise<SealedLog> => await openSealedLog(logParts(options))

@@ -28,6 +28,20 @@ const STORAGE_OPTION_TYPES = {
  *
  * @throws {@link RaftLogError} `KEYS_LOCKED`, `KEYS_WRONG`, `NOT_LOCKED`, `LOG_BUSY`, `LOG_MISSING` and the like, as
  * `openJournal` does.
+ *
+ * @example
+ * ```ts
+ * import { encodeEvent, generateUnlockKey, openRaftStorage } from 'leastwise/raftlog/node'
+ *
+ * await using storage = await openRaftStorage({ directory: 'raft', unlockKey: generateUnlockKey() })
+ * const entry = (index: number, term: number) => ({ index, term, data: encodeEvent({ add: index }) })
+ * const entries = [entry(1, 1), entry(2, 1), entry(3, 1)]
+ * await storage.save({ hardState: { term: 1, vote: 'node-2', commit: 1 }, entries })
+ *
+ * // A new leader has another entry at index 2. It replaces that entry and all later ones.
+ * await storage.save({ hardState: { term: 3, vote: null, commit: 1 }, entries: [entry(2, 3)] })
+ * assert.deepEqual([storage.lastIndex, storage.termAt(2)], [2, 3])
+ * ```
  */
 export async function openRaftStorage(options: RaftStorageOptions): Promise<RaftStorage> {
   checkOptions('openRaftStorage', options, STORAGE_OPTION_TYPES, OPTION_TYPES)

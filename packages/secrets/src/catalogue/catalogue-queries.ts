@@ -51,7 +51,22 @@ function summaryOf(secret: CataloguedSecret): SecretSummary {
   return { id, name, labels, ...times, sizeBytes: value.sizeBytes, ...reachOf(secret) }
 }
 
-/** Returns the metadata of all secrets, sorted by name. */
+/**
+ * Returns the metadata of all secrets, sorted by name.
+ *
+ * @example
+ * ```ts
+ * import { openJournal } from 'leastwise/raftlog/node'
+ * import { listSecrets, secretCatalogue } from 'leastwise/secrets'
+ *
+ * await using journal = await openJournal({ directory: 'secrets', ...secretCatalogue })
+ * const value = Buffer.from('1234')
+ * await journal.commit({ type: 'create', id: 's1', name: 'db', value, labels: {}, now: Date.now() })
+ *
+ * const rows = listSecrets(journal.state).map(({ name, sizeBytes }) => `${name}: ${sizeBytes} bytes`)
+ * assert.deepEqual(rows, ['db: 4 bytes'])
+ * ```
+ */
 export function listSecrets(state: SecretCatalogueState): readonly SecretSummary[] {
   return sortedSecrets(partsOf(state)).map(summaryOf)
 }
@@ -94,6 +109,19 @@ export function inspectSecret(state: SecretCatalogueState, id: string): SecretDe
  * Returns the metadata of the secret with this name, or `null` if there is none. The comparison ignores case.
  *
  * @throws {@link SecretsError} `SECRET_NAME_INVALID` if `name` is not a valid name of a secret.
+ *
+ * @example
+ * ```ts
+ * import { openJournal } from 'leastwise/raftlog/node'
+ * import { secretByName, secretCatalogue } from 'leastwise/secrets'
+ *
+ * await using journal = await openJournal({ directory: 'secrets', ...secretCatalogue })
+ * const value = Buffer.from('1234')
+ * await journal.commit({ type: 'create', id: 's1', name: 'db', value, labels: {}, now: Date.now() })
+ *
+ * assert.equal(secretByName(journal.state, 'DB')?.id, 's1')
+ * assert.equal(secretByName(journal.state, 'cache'), null)
+ * ```
  */
 export function secretByName(state: SecretCatalogueState, name: string): SecretDetails | null {
   const id = partsOf(state).idsByName.get(nameKey(parseSecretName(name)))
@@ -177,6 +205,21 @@ export function validValuesOf(state: SecretCatalogueState, id: string, version?:
  * not dispose them.
  *
  * @param taskIds - Limits the result to these tasks and their secrets, for a caller that knows which have changed.
+ *
+ * @example
+ * ```ts
+ * import { openJournal } from 'leastwise/raftlog/node'
+ * import { assignmentsOf, secretCatalogue } from 'leastwise/secrets'
+ *
+ * await using journal = await openJournal({ directory: 'secrets', ...secretCatalogue })
+ * const value = Buffer.from('1234')
+ * await journal.commit({ type: 'create', id: 's1', name: 'db', value, labels: {}, now: Date.now() })
+ * const references = [{ secretId: 's1', target: 'pin', uid: null, gid: null, mode: 0o400 }]
+ * await journal.commit({ type: 'grant', taskId: 'task-1', nodeId: 'node-1', references })
+ *
+ * assert.equal(assignmentsOf(journal.state, 'node-1').secrets[0]?.name, 'db')
+ * assert.deepEqual(assignmentsOf(journal.state, 'node-2'), { secrets: [], tasks: [] })
+ * ```
  */
 export function assignmentsOf(
   state: SecretCatalogueState,

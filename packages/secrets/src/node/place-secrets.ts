@@ -104,6 +104,19 @@ async function withFiles<Result>(
  *   `REFERENCE_INVALID` for an invalid file name, `SECRET_VALUE_SIZE` for an empty or too large value, `OWNER_REFUSED`,
  *   `MOUNT_UNSAFE`, `MOUNT_FAILED`. No file is left after an error.
  * @throws TypeError for a value of another type, and for an option that does not exist.
+ *
+ * @example
+ * ```ts
+ * import { execFileSync } from 'node:child_process'
+ * import { placeSecrets } from 'leastwise/secrets/node'
+ *
+ * await using files = await placeSecrets({ password: 'correct horse' }) // wiped at the end of this scope
+ * const runTask = () => execFileSync('cat', [`${files.directory}/password`], { encoding: 'utf8' })
+ * assert.equal(runTask(), 'correct horse')
+ *
+ * await files.update({ password: 'battery staple' }) // replaces all files in one step
+ * assert.equal(runTask(), 'battery staple')
+ * ```
  */
 export async function placeSecrets(secrets: SecretsByName, options: PlaceSecretsOptions = {}): Promise<PlacedSecrets> {
   const { tmpfs, owner = null } = checkOptions('placeSecrets', options, PLACE_OPTION_TYPES, OPTION_TYPES)

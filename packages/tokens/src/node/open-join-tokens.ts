@@ -146,6 +146,20 @@ const limitOf = (value: number): number | null => (value === Infinity ? null : v
  *
  * @throws TokenError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `STATE_FILE_DAMAGED`.
  * @throws TypeError for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { openJoinTokens } from 'leastwise/tokens/node'
+ *
+ * await using ca = await openCa({ directory: 'ca' }) // or any other CA: the tokens need only its root in PEM
+ * await using tokens = await openJoinTokens({ directory: 'tokens', trustBundle: ca.trustBundle })
+ *
+ * const { token } = await tokens.create({ role: 'worker' }) // for one machine, within one hour
+ * const grant = await tokens.redeem(token) // pass it to `ca.sign`
+ * assert.equal(grant.role, 'worker')
+ * await assert.rejects(tokens.redeem(token), { code: 'TOKEN_EXHAUSTED' })
+ * ```
  */
 export async function openJoinTokens(
   options: WithStorage<Omit<JoinTokensOptions, 'trustBundle'>> & {

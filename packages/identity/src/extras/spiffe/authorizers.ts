@@ -23,6 +23,18 @@ function idOf({ spiffeId }: SpiffePeer): SpiffeId {
 /**
  * Returns an authorizer that accepts the peers of one trust domain. It refuses others with `PEER_WRONG_TRUST_DOMAIN`,
  * and a peer without a SPIFFE ID with `PEER_WRONG_SPIFFE_ID`.
+ *
+ * @example
+ * ```ts
+ * import { inTrustDomain, parseSpiffeId, parseTrustDomain } from 'leastwise/identity'
+ *
+ * const authorize = inTrustDomain(parseTrustDomain('prod.example'))
+ *
+ * // `svidOf` gives the peer of a real connection.
+ * authorize({ spiffeId: parseSpiffeId('spiffe://prod.example/web') })
+ * const stranger = { spiffeId: parseSpiffeId('spiffe://test.example/web') }
+ * assert.throws(() => authorize(stranger), { code: 'PEER_WRONG_TRUST_DOMAIN' })
+ * ```
  */
 export function inTrustDomain(domain: TrustDomain): SpiffeAuthorizer {
   return (peer) => {

@@ -150,20 +150,27 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  * `{ type: 'refresh', trustDomain, document, now }`. An empty bundle revokes all roots. The command `end` removes the
  * trust domain.
  *
- * ```ts
- * const trustDomain = parseTrustDomain('ours.example')
- * const { initial, decide, evolve } = federationOf(trustDomain)
- * const theirs = { trustDomain: parseTrustDomain('theirs.example'), document, now: Date.now() }
- * const events = decide(initial, { type: 'federate', ...theirs }) // keep them in your log
- * const domains = federatedRoots({ trustDomain, roots }, events.reduce(evolve, initial))
- * ```
- *
  * Get the first bundle over a channel that you trust, because a bundle does not name its trust domain. Its keys for
  * JWT-SVIDs are ignored. If two trust domains share a root, the root's owner can issue identities in both.
  *
  * **Always call `svidOf`** for a connection, because TLS cannot keep trust domains apart.
  *
  * @param own - The trust domain of the cluster itself.
+ *
+ * @example
+ * ```ts
+ * import { federationOf, parseTrustDomain } from 'leastwise/identity'
+ *
+ * const { initial, decide, evolve } = federationOf(parseTrustDomain('ours.example'))
+ * const document = '{"keys":[],"spiffe_sequence":2}' // a real bundle lists the roots of the partner in `keys`
+ * const theirs = { trustDomain: parseTrustDomain('theirs.example'), document, now: Date.now() }
+ *
+ * const events = decide(initial, { type: 'federate', ...theirs }) // keep them in your log
+ * const state = events.reduce(evolve, initial) // for `federatedRoots`
+ *
+ * const older = { type: 'refresh', ...theirs, document: '{"keys":[],"spiffe_sequence":1}' } as const
+ * assert.throws(() => decide(state, older), { code: 'SPIFFE_BUNDLE_STALE' })
+ * ```
  */
 export const federationOf = (own: TrustDomain): Decider<Federation, FederationCommand, FederationEvent> => ({
   initial: new Map(),
@@ -183,6 +190,19 @@ export const federationEvents = (state: Federation): readonly FederationEvent[] 
 /**
  * Returns a lookup of roots by trust domain. It has the cluster's roots for the cluster's own domain, and the bundle's
  * roots for each federated domain.
+ *
+ * @example
+ * ```ts
+ * import { federatedRoots, federationOf, parseCertificateChain, parseTrustDomain } from 'leastwise/identity'
+ * import { openCa } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ directory: 'ca' })
+ * const own = { trustDomain: parseTrustDomain('ours.example'), roots: parseCertificateChain(ca.trustBundle) }
+ *
+ * const domains = federatedRoots(own, federationOf(own.trustDomain).initial) // for `svidOf`
+ * assert.deepEqual(domains.rootsOf(own.trustDomain), own.roots)
+ * assert.equal(domains.rootsOf(parseTrustDomain('stranger.example')), null)
+ * ```
  */
 export const federatedRoots = (
   own: { readonly trustDomain: TrustDomain; readonly roots: readonly Certificate[] },

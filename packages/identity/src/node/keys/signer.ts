@@ -49,7 +49,18 @@ const generatePair = generateKeyPairSync as unknown as (
   options: { readonly namedCurve?: string; readonly publicKeyEncoding: { readonly format: 'jwk' } },
 ) => { readonly privateKey: KeyObject; readonly publicKey: JsonWebKey }
 
-/** Generates a new private key for a node. The default is P-256, as in Docker. */
+/**
+ * Generates a new private key for a node. The default is P-256, as in Docker.
+ *
+ * @example
+ * ```ts
+ * import { createCsr } from 'leastwise/identity'
+ * import { createNodeKey } from 'leastwise/identity/node'
+ *
+ * const key = createNodeKey('ed25519')
+ * assert.equal((await createCsr(key)).keyType, 'ed25519')
+ * ```
+ */
 export function createNodeKey(keyType: NodeKeyType = 'p256'): LocalSigner {
   // The public key is requested as part of the generation. Exporting it afterwards can deadlock on Node 20: the export
   // allocates while it holds the key's lock, and a garbage collection that frees the generation job waits for the same
@@ -67,6 +78,17 @@ export function createNodeKey(keyType: NodeKeyType = 'p256'): LocalSigner {
  *
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED` if the bytes are not such a key, `PRIVATE_KEY_UNSUPPORTED` if
  *   its type or size is not accepted.
+ *
+ * @example
+ * ```ts
+ * import { generateKeyPairSync } from 'node:crypto'
+ * import { createCsr } from 'leastwise/identity'
+ * import { openSigner } from 'leastwise/identity/node'
+ *
+ * const { privateKey } = generateKeyPairSync('ed25519') // or `createPrivateKey` with the text of a PEM file
+ * const signer = openSigner(privateKey.export({ format: 'der', type: 'pkcs8' }))
+ * assert.equal((await createCsr(signer)).keyType, 'ed25519')
+ * ```
  */
 export const openSigner = (pkcs8: Uint8Array): LocalSigner => signerOfKey(openPrivateKey(pkcs8))
 
@@ -128,6 +150,17 @@ function signerOf(key: KeyObject, publicKey: Uint8Array<ArrayBuffer>, keyType: K
  * Exports the private key of a signer as unencrypted PKCS #8 DER, so that it can be saved in a key file.
  *
  * @throws TypeError if the signer was not made by {@link createNodeKey} or {@link openSigner}.
+ *
+ * @example
+ * ```ts
+ * import { createPrivateKey } from 'node:crypto'
+ * import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
+ *
+ * const pkcs8 = exportPrivateKey(createNodeKey())
+ * const key = createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' }) // for `node:crypto`
+ * pkcs8.fill(0)
+ * assert.equal(key.asymmetricKeyType, 'ec')
+ * ```
  */
 export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer> {
   const key = privateKeys.get(signer)

@@ -152,6 +152,22 @@ async function* contents(
  *   only valid with its last chunk.
  * @throws {@link RaftLogError} if reading the log or wrapping the key fails.
  * @throws TypeError if the wrapper is `clearWrapper`, RangeError if an id, a companion or `upTo` is out of range.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper, createBackup, unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, nodeCipherSuite, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const ids = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })
+ * await log.append([Buffer.from('a private entry')])
+ *
+ * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom) // A restore needs these 32 bytes.
+ * const options = { ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
+ * const chunks: Uint8Array[] = []
+ * for await (const chunk of createBackup(log, options)) chunks.push(chunk) // or upload each chunk
+ * assert.equal(Buffer.concat(chunks).includes('a private entry'), false)
+ * ```
  */
 export async function* createBackup(
   log: BackupSource,

@@ -10,6 +10,22 @@ import type { DeciderJournal, JournalOptions, StoreJournalOptions } from './jour
  *   `STATE_UNREADABLE` if `evolve` fails on a stored event, `DATA_DIRECTORY_OPEN` and the like if the directory is not
  *   safe, `STORE_FAILED` if a call of the store fails.
  * @throws TypeError for an option that does not exist, and for a state that cannot be stored.
+ *
+ * @example
+ * ```ts
+ * import { generateUnlockKey, openJournal } from 'leastwise/raftlog/node'
+ *
+ * const unlockKey = generateUnlockKey() // Store it safely: the journal does not open without it.
+ * const evolve = (sum: number, event: { amount: number }) => sum + event.amount
+ * const options = { directory: 'sales', unlockKey, initial: 0, evolve }
+ *
+ * const journal = await openJournal(options)
+ * await journal.append({ amount: 5 }) // encrypted and on the disk when this resolves
+ * await journal.close()
+ *
+ * await using reopened = await openJournal(options)
+ * assert.equal(reopened.state, 5)
+ * ```
  */
 export async function openJournal<State, Event, Command = never>(
   options: JournalOptions<State, Event, Command> | StoreJournalOptions<State, Event, Command>,

@@ -11,6 +11,15 @@ const REDACTED = '[redacted]'
  *
  * @param text - A text of any size. Do not redact a text chunk by chunk, because a secret may span two chunks.
  * @returns A text in which `findLeaks` finds nothing.
+ *
+ * @example
+ * ```ts
+ * import { redact } from 'leastwise/tokens'
+ * import { generateUnlockKey } from 'leastwise/tokens/node'
+ *
+ * const line = `unlocking with ${generateUnlockKey()}`
+ * assert.equal(redact(line), 'unlocking with SWMKEY-1-[redacted]')
+ * ```
  */
 export function redact(text: string): string {
   let clean = ''

@@ -87,6 +87,16 @@ export function createLeakScanner(): LeakScanner {
  *
  * @param text - A text of any size. The search takes linear time for any content.
  * @returns The leaks in the order of their positions. They do not contain the secrets.
+ *
+ * @example
+ * ```ts
+ * import { findLeaks } from 'leastwise/tokens'
+ * import { generateUnlockKey } from 'leastwise/tokens/node'
+ *
+ * const file = `PORT=8080\nUNLOCK_KEY=${generateUnlockKey()}\n`
+ * const places = findLeaks(file).map(({ line, column }) => `${line}:${column}`)
+ * assert.deepEqual(places, ['2:12'])
+ * ```
  */
 export function findLeaks(text: string): readonly Leak[] {
   return createLeakScanner().push(text)

@@ -20,7 +20,19 @@ export interface Store {
   readonly trim?: (name: string, before: number) => Promise<void>
 }
 
-/** Creates a {@link Store} in memory, for tests. Blocks that get the same store share their state. */
+/**
+ * Creates a {@link Store} in memory, for tests. Blocks that get the same store share their state.
+ *
+ * @example
+ * ```ts
+ * import { memoryStore, openCa } from 'leastwise/identity/node'
+ *
+ * const store = memoryStore()
+ * await using ca = await openCa({ store })
+ * await using replica = await openCa({ store }) // as in another process
+ * assert.equal(replica.trustBundle, ca.trustBundle)
+ * ```
+ */
 export function memoryStore(): Store {
   const names = new Map<string, StoredRecord[]>()
   const tail = (name: string, from: number): StoredRecord[] => {

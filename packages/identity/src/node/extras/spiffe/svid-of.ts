@@ -34,6 +34,40 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
  * @throws {@link IdentityError} with the codes of {@link verifySvid} and {@link parseCertificate}, `PEER_UNTRUSTED` if
  *   only TLS refuses the chain, `PEER_EVICTED`, `PEER_DISCONNECTED` if the connection has closed. Destroy the socket
  *   after an error.
+ *
+ * @example
+ * ```ts
+ * import { createPrivateKey } from 'node:crypto'
+ * import { once } from 'node:events'
+ * import { connect, createServer } from 'node:tls'
+ * import { createCsr, federatedRoots, federationOf, issueCertificate, openAuthority } from 'leastwise/identity'
+ * import { parseClusterId, parseNodeId, parseSpiffeId, parseTrustDomain, selfSignedRoot } from 'leastwise/identity'
+ * import { createNodeKey, exportPrivateKey, svidOf } from 'leastwise/identity/node'
+ * import { systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ *
+ * // Make an X509-SVID for a server. A real server gets it from its cluster.
+ * const trustDomain = parseTrustDomain('prod.example')
+ * const ports = { now: Date.now(), random: systemRandom, digest: systemDigest, verifier: systemVerifier }
+ * const [rootKey, serverKey] = [createNodeKey(), createNodeKey()]
+ * const root = await selfSignedRoot(rootKey, { ...ports, trustDomain })
+ * const authority = await openAuthority({ certificate: root, signer: rootKey }, ports)
+ * const spiffeId = parseSpiffeId('spiffe://prod.example/web')
+ * const [clusterId, nodeId] = [parseClusterId('vfgkpn7tce3c9wfgy2q6c6l99'), parseNodeId('zzgzrbtkkntr2qw5vkdr57omt')]
+ * const grant = { clusterId, nodeId, spiffeId, role: 'worker', lifetimeMs: 3_600_000 } as const
+ * const svid = await issueCertificate(authority, await createCsr(serverKey), grant, ports)
+ * const key = createPrivateKey({ key: Buffer.from(exportPrivateKey(serverKey)), format: 'der', type: 'pkcs8' })
+ * const server = createServer({ cert: svid.pem, key: key.export({ format: 'pem', type: 'pkcs8' }) })
+ * await once(server.listen(0, '127.0.0.1'), 'listening')
+ *
+ * // Connect to it. An SVID has no host name, so `svidOf` replaces that check.
+ * const domains = federatedRoots({ trustDomain, roots: [root] }, federationOf(trustDomain).initial)
+ * const { port } = server.address() as { port: number }
+ * const socket = connect({ host: '127.0.0.1', port, ca: root.pem, checkServerIdentity: () => undefined })
+ * await once(socket, 'secureConnect')
+ * assert.equal(svidOf(socket, { domains, now: Date.now() })?.spiffeId, spiffeId)
+ * socket.end()
+ * server.close()
+ * ```
  */
 export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null {
   const { now, isRevokedIssuer, evictions } = trust

@@ -17,6 +17,20 @@ const READ_BYTES = 256 * 1024
  * @returns The receipt of the backup.
  * @throws {@link RaftLogError} `LOG_EXISTS` if the file, or an unfinished backup for this path, exists; `DISK_FULL`,
  *   `DIRECTORY_UNWRITABLE`, `LOG_FAILED`, and the errors of `createBackup`.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper, createBackup, unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, nodeCipherSuite, systemRandom, writeBackupFile } from 'leastwise/raftlog/node'
+ *
+ * const ids = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })
+ *
+ * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom) // A restore needs these 32 bytes.
+ * const options = { ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
+ * const { digest } = await writeBackupFile('monday.backup', createBackup(log, options)) // for `restoreLog`
+ * await assert.rejects(writeBackupFile('monday.backup', createBackup(log, options)), { code: 'LOG_EXISTS' })
+ * ```
  */
 export async function writeBackupFile(
   path: string,
@@ -73,6 +87,22 @@ const unfinished = (): RaftLogError =>
  * Reads a backup file in chunks, as the input of `restoreLog` or `verifyBackup`.
  *
  * @throws {@link RaftLogError} `LOG_MISSING` if the file does not exist; `DIRECTORY_UNWRITABLE` or `LOG_FAILED`.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper, createBackup, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, nodeCipherSuite } from 'leastwise/raftlog/node'
+ * import { readBackupFile, systemRandom, writeBackupFile } from 'leastwise/raftlog/node'
+ *
+ * const ids = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })
+ * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom)
+ * const options = { ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
+ * const { digest } = await writeBackupFile('monday.backup', createBackup(log, options))
+ *
+ * // The digest proves that the file is unchanged, also without the key.
+ * await verifyBackup(readBackupFile('monday.backup'), { suite: nodeCipherSuite, digest })
+ * ```
  */
 export async function* readBackupFile(path: string): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {
   const handle = await guarded(async () => {

@@ -96,6 +96,17 @@ async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uin
  * @returns The wrapper. `unwrap` returns null for a wrong passphrase, damaged data, or a stored cost that is out of
  *   range. It rejects with {@link RaftLogError} `KEEPER_UNREACHABLE` if there is not enough memory for scrypt.
  * @throws TypeError or RangeError if the passphrase or the cost is invalid.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, openLog, passphraseWrapper } from 'leastwise/raftlog/node'
+ *
+ * const place = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * const wrapper = passphraseWrapper('six words that a machine chose')
+ * await (await createLog({ ...place, wrapper })).close()
+ * await assert.rejects(openLog({ ...place, wrapper: clearWrapper }), { code: 'KEYS_LOCKED' })
+ * ```
  */
 export function passphraseWrapper(passphrase: string, options: PassphraseWrapperOptions = {}): KeyWrapper {
   const { cost = DEFAULT_SCRYPT_COST, random = systemRandom } = options
