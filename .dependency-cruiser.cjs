@@ -62,6 +62,9 @@ const LAYERS = {
 const STORES = 'packages/manager/src/stores/'
 const STORE_ARROWS = { etcd: ['disk', 'shared'], postgres: ['disk', 'shared'], disk: ['shared'], host: [], shared: [] }
 
+/** The packages with the entry points `parts` and `internal`, and with folders `extras`. */
+const SMALL = 'identity|raftlog|secrets|tokens'
+
 /** The files that the manifests offer, as sources and as built files. */
 const ENTRY_POINTS = readdirSync(join(__dirname, 'packages'))
   .filter((name) => name !== 'README.md')
@@ -148,6 +151,23 @@ module.exports = {
       },
     },
     {
+      name: 'core-imports-no-extra',
+      comment: 'only the lists of exports and other extras import an extra',
+      severity: 'error',
+      from: {
+        path: '^packages/[^/]+/src/',
+        pathNot: ['^packages/.+/extras/', '/src/(node/|web/)?(index|parts|internal|former-names)\\.ts$'],
+      },
+      to: { path: '^packages/.+/extras/' },
+    },
+    {
+      name: 'siblings-import-internal',
+      comment: 'a package imports `internal` of another one, so that sharing a name does not make it public',
+      severity: 'error',
+      from: { path: '^packages/([^/]+)/' },
+      to: { path: `^packages/(${SMALL})/src/(node/)?(index|parts)\\.ts$`, pathNot: '^packages/$1/' },
+    },
+    {
       name: 'console-on-demand',
       comment: 'only the command `leastwise console` loads the console',
       severity: 'error',
@@ -160,6 +180,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^examples/' },
       to: { path: `^packages/(base|${ROLES.flat().join('|')})/`, pathNot: '^packages/cluster/' },
+    },
+    {
+      name: 'examples-import-no-internal',
+      comment: 'an installed package has no entry point `internal`',
+      severity: 'error',
+      from: { path: '^examples/' },
+      to: { path: '^packages/.+/internal\\.ts$' },
     },
     {
       name: 'tests-read-sources',

@@ -6,9 +6,9 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
-import { build, manifestIn } from './bundle-files.mjs'
+import { build, inlineInternal, manifestIn } from './bundle-files.mjs'
 import { bundleTop } from './bundle-top.mjs'
-import { BASE, PACKAGES, ROLES, TOP } from './packages.mjs'
+import { BASE, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
 
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
@@ -34,6 +34,25 @@ export function entriesOf(dir, name) {
   return [...exported, ...(STARTED[name] ?? [])]
 }
 
+/**
+ * `index.ts` and `parts.ts` have the same values, and differ only in what TypeScript says about them. So `index.js` is
+ * built from `parts.ts`, and `parts.js` and `internal.js` pass its exports on. The deprecated aliases cost no code.
+ */
+function withOneList(dir, entries) {
+  const sourceOf = (stem) => join(dir, 'src', `${stem.replace(/^(node\/)?index$/, '$1parts')}.ts`)
+  const toIndex = {
+    name: 'parts-to-index',
+    resolveId: { filter: { id: /^\.\/parts\.ts$/ }, handler: () => ({ id: './index.js', external: true }) },
+  }
+  return {
+    input: Object.fromEntries(entries.filter((stem) => !isParts(stem)).map((stem) => [stem, sourceOf(stem)])),
+    plugins: [inlineInternal(dir), toIndex],
+    makeAbsoluteExternalsRelative: false,
+  }
+}
+
+const isParts = (stem) => /(^|\/)parts$/.test(stem)
+
 /** The files of one package, by their path below dist. The same sources give the same bytes, wherever they lie. */
 export async function bundle(dir, name) {
   if (ROLES.includes(name)) return new Map()
@@ -41,20 +60,16 @@ export async function bundle(dir, name) {
   if (name === TOP) return await bundleTop(dir, entries)
   const impure = [join(dir, 'src', 'blocks'), join(dir, 'src', 'node'), join(dir, '..', BASE, 'src', 'node')]
   const isInNode = (id) => impure.some((folder) => id.startsWith(folder + sep))
-  const files = await build(
-    dir,
-    entries,
-    {},
-    {
-      codeSplitting: {
-        minShareCount: 2,
-        groups: [
-          { name: SHARED, test: (id) => !isInNode(id), priority: 1 },
-          { name: SHARED_NODE, test: isInNode },
-        ],
-      },
+  const files = await build(dir, entries, SMALL.includes(name) ? withOneList(dir, entries) : {}, {
+    codeSplitting: {
+      minShareCount: 2,
+      groups: [
+        { name: SHARED, test: (id) => !isInNode(id), priority: 1 },
+        { name: SHARED_NODE, test: isInNode },
+      ],
     },
-  )
+  })
+  for (const stem of entries.filter(isParts)) files.set(`${stem}.js`, 'export * from "./index.js";\n')
   const expected = new Set([...entries, SHARED, SHARED_NODE].map((stem) => `${stem}.js`))
   for (const fileName of files.keys())
     if (!fileName.endsWith('.map') && !expected.has(fileName))

@@ -6,16 +6,13 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { ownPages } from './own-pages.mjs'
-import { PACKAGES } from './packages.mjs'
+import { PACKAGES, SMALL } from './packages.mjs'
 import { SINGLE_PACKAGES, singlePackage } from './single-package.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
 const without = (object, ...names) =>
   Object.fromEntries(Object.entries(object).filter(([name]) => !names.includes(name)))
-
-/** The packages that depend on no other package of ours, except `base`, which their JavaScript contains. */
-const ALONE = ['identity', 'raftlog', 'secrets', 'tokens']
 
 /** The paths of an entry of `files`, in which one `*` can stand for each package. */
 function expand(entry) {
@@ -55,7 +52,14 @@ function manifestAlone(name) {
     sideEffects: whole.sideEffects.filter(isOwn),
     main: `./dist/${name}/index.js`,
     types: `./dist/${name}/index.d.ts`,
-    typesVersions: { '*': { 'dist/*': ['./dist/*'], '*': [`./dist/${name}/*/index.d.ts`] } },
+    typesVersions: {
+      '*': {
+        'dist/*': ['./dist/*'],
+        parts: [`./dist/${name}/parts.d.ts`],
+        '*/parts': [`./dist/${name}/*/parts.d.ts`],
+        '*': [`./dist/${name}/*/index.d.ts`],
+      },
+    },
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
     bin: Object.fromEntries(Object.entries(whole.bin).filter(([, path]) => isOwn(path))),
     files: [`dist/${name}`, 'dist/base', 'docs'],
@@ -68,7 +72,7 @@ const tarballs = join(root, 'tarballs')
 for (const name of readdirSync(root)) if (/^leastwise-\d.*\.tgz$/.test(name)) rmSync(join(root, name))
 rmSync(tarballs, { recursive: true, force: true })
 mkdirSync(tarballs)
-for (const name of ALONE) pack(manifestAlone(name), ownPages(root, name), tarballs)
+for (const name of SMALL) pack(manifestAlone(name), ownPages(root, name), tarballs)
 for (const name of SINGLE_PACKAGES) {
   const { manifest, texts } = await singlePackage(root, name)
   pack(manifest, texts, tarballs)

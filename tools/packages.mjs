@@ -15,3 +15,6 @@ export const BASE = 'base'
 
 /** The packages that have no entry point in `leastwise`. */
 export const INTERNAL = [BASE, ...ROLES]
+
+/** The packages that users can install alone. Their `src` and `src/node` have `index`, `parts` and `internal`. */
+export const SMALL = ['identity', 'raftlog', 'secrets', 'tokens']

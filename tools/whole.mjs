@@ -30,7 +30,7 @@ const subpathOf = (specifier) => {
 function expectedManifest() {
   const exports = Object.fromEntries(
     [...places]
-      .filter(([, file]) => !INTERNAL.includes(file.split('/')[0]))
+      .filter(([, file]) => !INTERNAL.includes(file.split('/')[0]) && !file.endsWith('/internal.js'))
       .map(([specifier, file]) => [
         subpathOf(specifier),
         { types: `./dist/${file.replace(/\.js$/, '.d.ts')}`, default: `./dist/${file}` },

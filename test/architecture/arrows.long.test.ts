@@ -72,6 +72,14 @@ describe('the rules about arrows', () => {
     'packages/raftlog/src/index.ts': "import 'node:crypto'\nimport '../../secrets/src/index.ts'\n",
     'packages/secrets/src/index.ts': "import '../../../test/support.ts'\n",
     'packages/swarm/src/index.ts': "import '../../raftlog/src/frame.ts'\n",
+    'packages/tokens/src/core.ts': "import './extras/job/one.ts'\n",
+    'packages/tokens/src/parts.ts': "import './extras/job/one.ts'\n",
+    'packages/tokens/src/internal.ts': "import './parts.ts'\n",
+    'packages/tokens/src/extras/job/one.ts': "import '../other/two.ts'\n",
+    'packages/tokens/src/extras/other/two.ts': '',
+    'packages/swarm/src/public.ts': "import '../../tokens/src/parts.ts'\n",
+    'packages/swarm/src/shared.ts': "import '../../tokens/src/internal.ts'\n",
+    'examples/inside.ts': "import '../packages/tokens/src/internal.ts'\n",
     'packages/raftlog/src/frame.ts': "import '@bufbuild/protobuf'\n",
     'node_modules/@bufbuild/protobuf/dist/index.js': '',
     'node_modules/@bufbuild/protobuf/package.json': '{ "name": "@bufbuild/protobuf", "main": "dist/index.js" }',
@@ -90,13 +98,18 @@ describe('the rules about arrows', () => {
       mkdirSync(dirname(join(dir, path)), { recursive: true })
       writeFileSync(join(dir, path), text)
     }
-    const seen = cruise(dir, ['packages', 'test']).summary.violations.map(({ rule, from }) => `${rule.name} ${from}`)
+    const seen = cruise(dir, ['packages', 'examples', 'test']).summary.violations.map(({ rule, from }) => `${rule.name} ${from}`)
     expect(new Set(seen)).toEqual(
       new Set([
         'arrows-of-swarm packages/swarm/src/index.ts',
         'arrows-of-tokens packages/tokens/src/index.ts',
         'arrows-of-raftlog packages/raftlog/src/index.ts',
         'arrows-of-secrets packages/secrets/src/index.ts',
+        'core-imports-no-extra packages/tokens/src/core.ts',
+        'siblings-import-internal packages/swarm/src/public.ts',
+        'siblings-import-internal packages/tokens/src/index.ts',
+        'siblings-import-internal packages/raftlog/src/index.ts',
+        'examples-import-no-internal examples/inside.ts',
         'core-is-pure packages/identity/src/index.ts',
         'door-of-tweetnacl packages/identity/src/index.ts',
         'door-of-bufbuild packages/raftlog/src/frame.ts',

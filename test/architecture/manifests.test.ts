@@ -88,7 +88,7 @@ describe('the entry points', () => {
       const own = { cluster: './operator', console: '.' }[name] ?? './node'
       expect(targets.map(([subpath]) => subpath)).toEqual(expect.arrayContaining(['.', own]))
       for (const [subpath, target] of targets) {
-        const stem = subpath === '.' ? 'index' : `${subpath.slice(2)}/index`
+        const stem = /\/(parts|internal)$/.test(subpath) ? subpath.slice(2) : join(subpath, 'index')
         expect(Object.entries(target)).toEqual([
           ['@leastwise/source', `./src/${stem}.ts`],
           ['types', `./dist/${stem}.d.ts`],

@@ -11,11 +11,13 @@ interface Surface {
 
 const PIN = 'test/architecture/public-api.json'
 
-/** What the entry point exports, read from its source: it holds nothing but lists of names. */
+const DEPRECATED = "export * from './deprecated.ts'"
+
+/** The names that an entry point lists in its source. It holds nothing else, except the line for deprecated names. */
 function surface(source: string): Surface {
   const values: string[] = []
   const types: string[] = []
-  for (const statement of ts.createSourceFile(source, readText(source), ts.ScriptTarget.ES2023).statements) {
+  for (const statement of ts.createSourceFile(source, readText(source).replace(DEPRECATED, ''), ts.ScriptTarget.ES2023).statements) {
     if (
       !ts.isExportDeclaration(statement) ||
       statement.exportClause === undefined ||
@@ -43,6 +45,7 @@ describe('the public surface', () => {
 
   it.each(ENTRY_POINTS)('of $specifier is there when it is imported', async ({ specifier, source }) => {
     const loaded = (await import(specifier)) as Readonly<Record<string, unknown>>
-    expect(Object.keys(loaded).toSorted()).toEqual(surface(source).values)
+    const list = readText(source).includes(DEPRECATED) ? join(source, '../parts.ts') : source
+    expect(Object.keys(loaded).toSorted()).toEqual(surface(list).values)
   })
 })

@@ -45,7 +45,7 @@ export function entryPoints(name: string): readonly EntryPoint[] {
   const manifest = readManifest('packages', name)
   return Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
     const source = typeof target === 'string' ? undefined : target['@leastwise/source']
-    if (source === undefined) return []
+    if (source === undefined || subpath.endsWith('/internal')) return []
     return [{ specifier: join(manifest.name, subpath), source: join('packages', name, source) }]
   })
 }

@@ -1,75 +1,23 @@
-export type { AssignmentChange, AssignmentSet, AssignmentView } from './assignment-set.ts'
-export {
-  applySet,
-  checkSet,
-  completeSet,
-  FRESH_CURSOR,
-  incrementalSet,
-  MAX_CHANGES,
-  MAX_CURSOR_LENGTH,
-  MAX_TASK_SECRETS,
-} from './assignment-set.ts'
-export type { AssignedSecret, AssignedTask, Assignments } from './assignments.ts'
+// Which node gets which secret, without disk, clock or network. `placeSecrets` is in `node/index.ts`.
+
+// On a manager: the catalogue
 export { secretCatalogue } from './catalogue/catalogue.ts'
-export type { GrantReference, SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue/catalogue-events.ts'
+export type { SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue/catalogue-events.ts'
 export type { GrantedTask, SecretCatalogueState } from './catalogue/catalogue-parts.ts'
-export type { SecretDetails, SecretSummary, SecretVersion } from './catalogue/catalogue-queries.ts'
-export {
-  assignmentsOf,
-  catalogueHistory,
-  changedSecrets,
-  grantOf,
-  inspectSecret,
-  listSecrets,
-  secretByName,
-  secretHasValue,
-  secretVersions,
-  validValuesOf,
-} from './catalogue/catalogue-queries.ts'
-export { touchedSecrets } from './catalogue/touched-secrets.ts'
+export { assignmentsOf, listSecrets, type SecretSummary, secretByName } from './catalogue/catalogue-queries.ts'
+export type { Assignments } from './assignments.ts'
+
+// Store its events, and send a node its secrets
+export { type AssignmentSet, completeSet } from './assignment-set.ts'
 export { decodeAssignmentSet, decodeCatalogueEvent, encodeAssignmentSet, encodeCatalogueEvent } from './codecs.ts'
-export type { Consumer, DeliveryPlan, PlannedFile } from './delivery.ts'
-export { checkFiles, deliver, planDelivery, withdraw, withdrawExcept } from './delivery.ts'
-export type { SecretsErrorCode, SecretsErrorFacts } from './errors.ts'
-export { SECRETS_ERROR_CODES, SecretsError } from './errors.ts'
-export type { TemplateFormat } from './extras/templates/parse-template.ts'
-export { MAX_PLACES, MAX_TEMPLATE_BYTES, parseTemplate } from './extras/templates/parse-template.ts'
-export type { Placeholder, Template } from './extras/templates/placeholder.ts'
-export { filesOf, renderTemplate } from './extras/templates/template.ts'
-export type { TaskFiles } from './extras/templates/templated-files.ts'
-export { readTemplates, withTemplates } from './extras/templates/templated-files.ts'
+
+// On a node: hold the secrets in memory
 export { createHold } from './hold.ts'
-export type { Hold, HoldChange, HoldOptions, RefusedValue } from './hold-types.ts'
-export {
-  MAX_ID_LENGTH,
-  MAX_KEPT_VALUES,
-  MAX_LABEL_KEY_BYTES,
-  MAX_LABEL_VALUE_BYTES,
-  MAX_LABELS,
-  MAX_SECRET_BYTES,
-  MAX_SECRET_NAME_LENGTH,
-  MAX_VERSIONS,
-} from './limits.ts'
-export type { MemoryFile, MemoryMount } from './memory-mount.ts'
-export { memoryMount } from './memory-mount.ts'
-export type { Clock, Decider, ExchangeableMount, PlaceOptions, SecretMount, SecretReader } from './ports.ts'
-export type { MountEntry, SwapArea } from './proc-text.ts'
-export { MAX_PROC_TEXT_LENGTH, mountOf, parseMountInfo, parseSwaps } from './proc-text.ts'
-export type { Reach, TaskPlace } from './reach.ts'
-export { checkPlace, checkReach, parseService, reachOf } from './reach.ts'
-export { restrict } from './reader.ts'
-export type { Reference } from './reference.ts'
-export {
-  checkTarget,
-  DEFAULT_FILE_MODE,
-  formatReference,
-  MAX_OWNER_ID,
-  MAX_REFERENCE_LENGTH,
-  MAX_REFERENCES,
-  MAX_TARGET_BYTES,
-  parseReference,
-} from './reference.ts'
+export type { Hold, HoldChange, HoldOptions } from './hold-types.ts'
 export { Secret } from './secret.ts'
-export type { FileOwner, SecretFile } from './secret-file.ts'
-export type { SecretName } from './secret-name.ts'
-export { parseSecretName } from './secret-name.ts'
+
+// Errors
+export { SECRETS_ERROR_CODES, SecretsError, type SecretsErrorCode } from './errors.ts'
+
+// The other names of `parts.ts`, for programs that import them from here
+export * from './deprecated.ts'

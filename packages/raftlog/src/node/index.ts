@@ -1,30 +1,25 @@
-export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
-export type { ScryptCost } from '../extras/key-wrappers/passphrase-form.ts'
-export {
-  type AesGcmParameters,
-  type SubtleWrapping,
-  type WebCryptoWrapperOptions,
-} from '../extras/key-wrappers/web-crypto.ts'
-export { nodeCipherSuite } from './cipher-suite.ts'
-export { type DataKeyCacheOptions, dataKeyCache } from './data-key-cache.ts'
-export { decodeEvent, encodeEvent } from './event-codec.ts'
-export { fileAnchor } from './extras/anchors/file-anchor.ts'
-export { headFile } from './extras/anchors/head-file.ts'
-export { type TpmCounterOptions, tpmCounter } from './extras/anchors/tpm-counter.ts'
-export { type AgeLibrary, type AgeWrapperOptions, ageWrapper } from './extras/backup/age.ts'
-export { readBackupFile, writeBackupFile } from './extras/backup/backup-file.ts'
-export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.ts'
-export { type KmsWrapperOptions, kmsWrapper } from './extras/key-wrappers/kms-v2.ts'
-export {
-  allowWeakScryptCost,
-  type PassphraseWrapperOptions,
-  passphraseWrapper,
-} from './extras/key-wrappers/passphrase.ts'
-export { webCryptoWrapper } from './extras/key-wrappers/web-crypto.ts'
-export { type RepairDirectoryOptions, repairDirectory } from './extras/repair/repair-directory.ts'
-export { fileKeyStore } from './file-key-store.ts'
+// The blocks, and the ports for Node.
+
+// Events and a state
 export { openJournal } from './journal/journal.ts'
 export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from './journal/journal-types.ts'
-export { nodeFiles } from './node-files.ts'
-export { createLog, type LogOptions, openLog } from './open-log.ts'
+export { decodeEvent, encodeEvent } from './event-codec.ts'
+
+// A storage for a Raft library
 export { openRaftStorage, type RaftStorageOptions } from './open-raft-storage.ts'
+
+// A log of bytes, and its keys
+export { createLog, type LogOptions, openLog } from './open-log.ts'
+export { fileKeyStore } from './file-key-store.ts'
+export { type PassphraseWrapperOptions, passphraseWrapper } from './extras/key-wrappers/passphrase.ts'
+
+// Backups in files
+export { readBackupFile, writeBackupFile } from './extras/backup/backup-file.ts'
+export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.ts'
+
+// Unlock keys and ports
+export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
+export { nodeCipherSuite } from './cipher-suite.ts'
+
+// The other names of `parts.ts`, for programs that import them from here
+export * from './deprecated.ts'

@@ -1,20 +1,6 @@
-export { wipeAbandonedRoots } from './abandoned-roots.ts'
-export type { CachedReader, CachedReaderOptions } from './cached-reader.ts'
-export { cachedReader } from './cached-reader.ts'
-export type { ChooseTmpfsOptions } from './choose-tmpfs.ts'
-export { chooseTmpfs, tmpfsCandidates } from './choose-tmpfs.ts'
-export type { ProbeIsolationOptions } from './extras/processes/probe-isolation.ts'
-export { probeIsolation } from './extras/processes/probe-isolation.ts'
-export { type RunningProgram, startProgram } from './extras/processes/start-program.ts'
-export type { RunningTask, StartTaskOptions, TaskExit } from './extras/processes/start-task.ts'
-export { startTask } from './extras/processes/start-task.ts'
-export type { UserRange } from './extras/processes/task-user.ts'
-export { allocateTaskUser, drawTaskUser, TASK_USER_RANGE } from './extras/processes/task-user.ts'
-export type { IsolationCapabilities, IsolationLevel } from './isolation-capabilities.ts'
+// The block: secrets as files in memory.
+
 export { type PlacedSecrets, type PlaceSecretsOptions, placeSecrets, type SecretsByName } from './place-secrets.ts'
-export { holdProcessRoot, type ProcessRoot, type ProcessRootOptions } from './process-root.ts'
-export { swapActive } from './swap.ts'
-export type { IsolationPlan, IsolationRequest } from './task-isolation.ts'
-export { planIsolation, SECRETS_DIR_VARIABLE } from './task-isolation.ts'
-export type { TmpfsMount, TmpfsMountOptions } from './tmpfs-mount.ts'
-export { openDiskMount, openTmpfsMount } from './tmpfs-mount.ts'
+
+// The other names of `parts.ts`, for programs that import them from here
+export * from './deprecated.ts'

@@ -1,0 +1,28 @@
+// All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
+
+export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
+export type { ScryptCost } from '../extras/key-wrappers/passphrase-form.ts'
+export type { AesGcmParameters, SubtleWrapping, WebCryptoWrapperOptions } from '../extras/key-wrappers/web-crypto.ts'
+export { nodeCipherSuite } from './cipher-suite.ts'
+export { type DataKeyCacheOptions, dataKeyCache } from './data-key-cache.ts'
+export { decodeEvent, encodeEvent } from './event-codec.ts'
+export { fileAnchor } from './extras/anchors/file-anchor.ts'
+export { headFile } from './extras/anchors/head-file.ts'
+export { type TpmCounterOptions, tpmCounter } from './extras/anchors/tpm-counter.ts'
+export { type AgeLibrary, type AgeWrapperOptions, ageWrapper } from './extras/backup/age.ts'
+export { readBackupFile, writeBackupFile } from './extras/backup/backup-file.ts'
+export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.ts'
+export { type KmsWrapperOptions, kmsWrapper } from './extras/key-wrappers/kms-v2.ts'
+export {
+  allowWeakScryptCost,
+  type PassphraseWrapperOptions,
+  passphraseWrapper,
+} from './extras/key-wrappers/passphrase.ts'
+export { webCryptoWrapper } from './extras/key-wrappers/web-crypto.ts'
+export { type RepairDirectoryOptions, repairDirectory } from './extras/repair/repair-directory.ts'
+export { fileKeyStore } from './file-key-store.ts'
+export { openJournal } from './journal/journal.ts'
+export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from './journal/journal-types.ts'
+export { nodeFiles } from './node-files.ts'
+export { createLog, type LogOptions, openLog } from './open-log.ts'
+export { openRaftStorage, type RaftStorageOptions } from './open-raft-storage.ts'

@@ -1,0 +1,15 @@
+// All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
+
+export { wipeAbandonedRoots } from './abandoned-roots.ts'
+export { type CachedReader, type CachedReaderOptions, cachedReader } from './cached-reader.ts'
+export { type ChooseTmpfsOptions, chooseTmpfs, tmpfsCandidates } from './choose-tmpfs.ts'
+export { type ProbeIsolationOptions, probeIsolation } from './extras/processes/probe-isolation.ts'
+export { type RunningProgram, startProgram } from './extras/processes/start-program.ts'
+export { type RunningTask, type StartTaskOptions, startTask, type TaskExit } from './extras/processes/start-task.ts'
+export { allocateTaskUser, drawTaskUser, TASK_USER_RANGE, type UserRange } from './extras/processes/task-user.ts'
+export type { IsolationCapabilities, IsolationLevel } from './isolation-capabilities.ts'
+export { type PlacedSecrets, type PlaceSecretsOptions, placeSecrets, type SecretsByName } from './place-secrets.ts'
+export { holdProcessRoot, type ProcessRoot, type ProcessRootOptions } from './process-root.ts'
+export { swapActive } from './swap.ts'
+export { type IsolationPlan, type IsolationRequest, planIsolation, SECRETS_DIR_VARIABLE } from './task-isolation.ts'
+export { openDiskMount, openTmpfsMount, type TmpfsMount, type TmpfsMountOptions } from './tmpfs-mount.ts'

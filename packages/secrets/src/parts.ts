@@ -1,0 +1,94 @@
+// All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
+
+export {
+  type AssignmentChange,
+  type AssignmentSet,
+  type AssignmentView,
+  applySet,
+  checkSet,
+  completeSet,
+  FRESH_CURSOR,
+  incrementalSet,
+  MAX_CHANGES,
+  MAX_CURSOR_LENGTH,
+  MAX_TASK_SECRETS,
+} from './assignment-set.ts'
+export type { AssignedSecret, AssignedTask, Assignments } from './assignments.ts'
+export { secretCatalogue } from './catalogue/catalogue.ts'
+export type { GrantReference, SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue/catalogue-events.ts'
+export type { GrantedTask, SecretCatalogueState } from './catalogue/catalogue-parts.ts'
+export {
+  assignmentsOf,
+  catalogueHistory,
+  changedSecrets,
+  grantOf,
+  inspectSecret,
+  listSecrets,
+  type SecretDetails,
+  type SecretSummary,
+  type SecretVersion,
+  secretByName,
+  secretHasValue,
+  secretVersions,
+  validValuesOf,
+} from './catalogue/catalogue-queries.ts'
+export { touchedSecrets } from './catalogue/touched-secrets.ts'
+export { decodeAssignmentSet, decodeCatalogueEvent, encodeAssignmentSet, encodeCatalogueEvent } from './codecs.ts'
+export {
+  type Consumer,
+  checkFiles,
+  type DeliveryPlan,
+  deliver,
+  type PlannedFile,
+  planDelivery,
+  withdraw,
+  withdrawExcept,
+} from './delivery.ts'
+export { SECRETS_ERROR_CODES, SecretsError, type SecretsErrorCode, type SecretsErrorFacts } from './errors.ts'
+export {
+  MAX_PLACES,
+  MAX_TEMPLATE_BYTES,
+  parseTemplate,
+  type TemplateFormat,
+} from './extras/templates/parse-template.ts'
+export type { Placeholder, Template } from './extras/templates/placeholder.ts'
+export { filesOf, renderTemplate } from './extras/templates/template.ts'
+export { readTemplates, type TaskFiles, withTemplates } from './extras/templates/templated-files.ts'
+export { createHold } from './hold.ts'
+export type { Hold, HoldChange, HoldOptions, RefusedValue } from './hold-types.ts'
+export {
+  MAX_ID_LENGTH,
+  MAX_KEPT_VALUES,
+  MAX_LABEL_KEY_BYTES,
+  MAX_LABEL_VALUE_BYTES,
+  MAX_LABELS,
+  MAX_SECRET_BYTES,
+  MAX_SECRET_NAME_LENGTH,
+  MAX_VERSIONS,
+} from './limits.ts'
+export { type MemoryFile, type MemoryMount, memoryMount } from './memory-mount.ts'
+export type { Clock, Decider, ExchangeableMount, PlaceOptions, SecretMount, SecretReader } from './ports.ts'
+export {
+  MAX_PROC_TEXT_LENGTH,
+  type MountEntry,
+  mountOf,
+  parseMountInfo,
+  parseSwaps,
+  type SwapArea,
+} from './proc-text.ts'
+export { checkPlace, checkReach, parseService, type Reach, reachOf, type TaskPlace } from './reach.ts'
+export { restrict } from './reader.ts'
+export {
+  checkTarget,
+  DEFAULT_FILE_MODE,
+  formatReference,
+  MAX_OWNER_ID,
+  MAX_REFERENCE_LENGTH,
+  MAX_REFERENCES,
+  MAX_TARGET_BYTES,
+  parseReference,
+  type Reference,
+} from './reference.ts'
+export { Secret } from './secret.ts'
+export type { FileOwner, SecretFile } from './secret-file.ts'
+export { parseSecretName, type SecretName } from './secret-name.ts'

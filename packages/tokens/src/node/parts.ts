@@ -1,0 +1,18 @@
+// All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
+
+export { generateUnlockKey, memoryStore, type Store, systemDigest, systemRandom } from '@leastwise/base/node'
+export { MAX_SCANNED_FILE_BYTES, type ScanFilesOptions, scanFiles } from './extras/leak-scanner/leak-files.ts'
+export type {
+  FileFinding,
+  FileLeak,
+  FileScanned,
+  FileUnread,
+  UnreadReason,
+} from './extras/leak-scanner/leak-finding.ts'
+export {
+  type CreatedJoinToken,
+  type JoinTokenOptions,
+  type JoinTokens,
+  type JoinTokensOptions,
+  openJoinTokens,
+} from './open-join-tokens.ts'

@@ -1,0 +1,59 @@
+// Writes `deprecated.ts` beside each `parts.ts`. It has the names of `parts.ts` that `index.ts` does not list.
+//
+//   node tools/generate-aliases.mjs          write them
+//   node tools/generate-aliases.mjs --check  fail if they are not what would be written
+import { join, posix } from 'node:path'
+import ts from 'typescript'
+import { SMALL } from './packages.mjs'
+import { root, writePage } from './page.mjs'
+
+const entries = SMALL.flatMap((name) =>
+  ['.', 'node'].map((subpath) => ({
+    specifier: posix.join('leastwise', name, subpath, 'parts'),
+    folder: posix.join('packages', name, 'src', subpath),
+  })),
+)
+
+const program = ts.createProgram(
+  entries.flatMap(({ folder }) => ['index.ts', 'parts.ts'].map((file) => join(root, folder, file))),
+  { module: ts.ModuleKind.NodeNext, customConditions: ['@leastwise/source'], noLib: true, types: [] },
+)
+const checker = program.getTypeChecker()
+
+/** The names in the braces of a file's exports, as syntax nodes. */
+const listedIn = (...path) =>
+  program.getSourceFile(join(root, ...path)).statements.flatMap(({ exportClause }) => exportClause?.elements ?? [])
+
+const isSymbol = ({ type, initializer }) =>
+  type?.operator === ts.SyntaxKind.UniqueKeyword || /^Symbol[.(]/.test(initializer?.getText() ?? '')
+
+/** Editors sort an alias last, but not a re-export with the tag. So a name is an alias wherever its type allows that. */
+function exportOf(element, specifier) {
+  const name = element.name.text
+  const { valueDeclaration: value } = checker.getAliasedSymbol(checker.getSymbolAtLocation(element.name))
+  const passOn = `{ ${name} } from './parts.ts'`
+  // An alias of an interface breaks `declare module`, and an alias of a class breaks narrowing by `instanceof`.
+  if (value === undefined || ts.isTypeOnlyExportDeclaration(element)) return { plain: `export type ${passOn}` }
+  if (ts.isClassDeclaration(value) || ts.getJSDocDeprecatedTag(value)) return { plain: `export ${passOn}` }
+  const tag = `/** @deprecated Import it from \`${specifier}\`. */`
+  // A user's declaration files must be able to name the symbol itself.
+  if (isSymbol(value)) return { tagged: `export {\n  ${tag}\n  ${name},\n} from './parts.ts'` }
+  // With `typeof`, the type of `let limit = MAX_NODES` would be that one number.
+  if (ts.isVariableDeclaration(value) && value.type === undefined && ts.isLiteralExpression(value.initializer))
+    return { tagged: `${tag}\nexport const ${name} = ${value.initializer.getText()}` }
+  return { tagged: `${tag}\nexport const ${name}: typeof parts.${name} = parts.${name}` }
+}
+
+for (const { specifier, folder } of entries) {
+  const front = new Set(listedIn(folder, 'index.ts').map(({ name }) => name.text))
+  const others = listedIn(folder, 'parts.ts')
+    .filter(({ name }) => !front.has(name.text))
+    .sort((a, b) => (a.name.text < b.name.text ? -1 : 1))
+    .map((element) => exportOf(element, specifier))
+  const paragraphs = [
+    "// `npm run generate` writes this file from parts.ts and index.ts.\nimport * as parts from './parts.ts'",
+    others.flatMap(({ plain }) => plain ?? []).join('\n'),
+    ...others.flatMap(({ tagged }) => tagged ?? []),
+  ]
+  writePage(posix.join(folder, 'deprecated.ts'), `${paragraphs.join('\n\n')}\n`)
+}
