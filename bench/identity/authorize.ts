@@ -3,18 +3,6 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import {
-  allOf,
-  allowRoles,
-  type Certificate,
-  createCsr,
-  inCluster,
-  issueCertificate,
-  openAuthority,
-  type PeerIdentity,
-  parseCertificate,
-  parseNodeSubject,
-} from '@leastwise/identity'
-import {
   clientContextOptions,
   createDecisionCache,
   createNodeKey,
@@ -27,7 +15,19 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  allOf,
+  allowRoles,
+  type Certificate,
+  createCsr,
+  inCluster,
+  issueCertificate,
+  openAuthority,
+  type PeerIdentity,
+  parseCertificate,
+  parseNodeSubject,
+} from '@leastwise/identity/parts'
 import { type Contestant, race, type Standing, summarize } from '../harness.ts'
 import { type Area, ratioRow, type ValueRow } from '../row.ts'
 import { createRoot, HOUR_MS, NATIVE, NOW, REQUESTS, turns, WORKER } from './fixture.ts'

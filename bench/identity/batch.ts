@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { createCsr, openAuthority, parseCertificate } from '@leastwise/identity'
 import {
   type BatchRequest,
   createIssuePool,
@@ -9,7 +8,8 @@ import {
   openSigner,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { createCsr, openAuthority, parseCertificate } from '@leastwise/identity/parts'
 import { type Contestant, race, type Standing } from '../harness.ts'
 import { type Area, ratioRow } from '../row.ts'
 import type { ThreadParts } from './batch-thread.ts'

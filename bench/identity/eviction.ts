@@ -6,7 +6,7 @@ import {
   type PeerIdentity,
   parseNodeId,
   withEvictions,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { race, type Standing, summarize } from '../harness.ts'
 import type { Area, ValueRow } from '../row.ts'
 import { HOUR_MS, NOW, turns } from './fixture.ts'

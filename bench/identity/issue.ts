@@ -1,5 +1,6 @@
 import 'reflect-metadata'
 import { createPrivateKey, KeyObject, randomBytes, sign, verify } from 'node:crypto'
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
   DEFAULT_LIFETIME_MS,
@@ -7,8 +8,7 @@ import {
   openAuthority,
   parseCertificate,
   parseCsr,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import * as x509 from '@peculiar/x509'
 import { type Contestant, race, type Standing } from '../harness.ts'
 import { type Area, ratioRow } from '../row.ts'

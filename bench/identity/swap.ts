@@ -2,14 +2,6 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { createServer } from 'node:tls'
 import {
-  createCsr,
-  type Grant,
-  issueCertificate,
-  openAuthority,
-  parseCertificate,
-  parseNodeId,
-} from '@leastwise/identity'
-import {
   createNodeKey,
   exportPrivateKey,
   hotTls,
@@ -18,7 +10,15 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  createCsr,
+  type Grant,
+  issueCertificate,
+  openAuthority,
+  parseCertificate,
+  parseNodeId,
+} from '@leastwise/identity/parts'
 import { type Contestant, race, type Standing } from '../harness.ts'
 import { type Area, ratioRow } from '../row.ts'
 import { createRoot, NATIVE, NODE, NOW, WORKER } from './fixture.ts'

@@ -2,7 +2,6 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, fdatasyncSync, ftruncateSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { type CipherSuite, clearWrapper, createSealedLog, type SealedLog } from '@leastwise/raftlog'
 import {
   createLog,
   dataKeyCache,
@@ -11,7 +10,8 @@ import {
   nodeFiles,
   systemClock,
   systemRandom,
-} from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/node/parts'
+import { type CipherSuite, clearWrapper, createSealedLog, type SealedLog } from '@leastwise/raftlog/parts'
 import { diskDirectory } from '../disk-directory.ts'
 import { type Contestant, type Effort, race, type Standing } from '../harness.ts'
 import { type Area, type Row, ratioRow } from '../row.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { loadCredentials } from '@leastwise/cluster'
 import { parseAddress } from '@leastwise/cluster/operator'
-import { openKeyFile } from '@leastwise/identity/node'
+import { openKeyFile } from '@leastwise/identity/node/parts'
 import type { Scene } from './scene.ts'
 
 const pemOf = (der: Uint8Array): string =>

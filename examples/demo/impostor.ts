@@ -10,7 +10,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { createId } from '@leastwise/tokens'
 

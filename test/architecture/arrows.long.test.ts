@@ -98,7 +98,9 @@ describe('the rules about arrows', () => {
       mkdirSync(dirname(join(dir, path)), { recursive: true })
       writeFileSync(join(dir, path), text)
     }
-    const seen = cruise(dir, ['packages', 'examples', 'test']).summary.violations.map(({ rule, from }) => `${rule.name} ${from}`)
+    const seen = cruise(dir, ['packages', 'examples', 'test']).summary.violations.map(
+      ({ rule, from }) => `${rule.name} ${from}`,
+    )
     expect(new Set(seen)).toEqual(
       new Set([
         'arrows-of-swarm packages/swarm/src/index.ts',

@@ -17,7 +17,8 @@ const DEPRECATED = "export * from './deprecated.ts'"
 function surface(source: string): Surface {
   const values: string[] = []
   const types: string[] = []
-  for (const statement of ts.createSourceFile(source, readText(source).replace(DEPRECATED, ''), ts.ScriptTarget.ES2023).statements) {
+  for (const statement of ts.createSourceFile(source, readText(source).replace(DEPRECATED, ''), ts.ScriptTarget.ES2023)
+    .statements) {
     if (
       !ts.isExportDeclaration(statement) ||
       statement.exportClause === undefined ||

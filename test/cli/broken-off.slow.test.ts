@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect, constants } from 'node:http2'
 import { setTimeout as pause } from 'node:timers/promises'
-import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node'
+import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { joinCluster } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, expect, it } from 'vitest'

@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { openNode } from '@leastwise/cluster'
-import { openKeyFile } from '@leastwise/identity/node'
+import { openKeyFile } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import type { NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import type { NewTokenAnswer } from '../../packages/contract/src/answers/tokens.ts'

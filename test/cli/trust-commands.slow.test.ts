@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createPublisher, type PublisherStatus } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import type { TaskAnswer, TaskDetails } from '../../packages/contract/src/answers/tasks.ts'

@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createTrust } from '@leastwise/trust'
 import { directorySource, openPublisher, openReaderKey, systemTrust } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'

@@ -7,7 +7,7 @@ import {
   clusterAuthority,
   DEFAULT_LIFETIME_MS,
   MIN_LIFETIME_MS,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster } from '../support/test-authority.ts'
 

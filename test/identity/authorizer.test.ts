@@ -7,7 +7,7 @@ import {
   member,
   membership,
   type PeerIdentity,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 

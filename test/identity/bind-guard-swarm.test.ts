@@ -7,7 +7,7 @@ import {
   dangerouslyExposeManagerToTheInternet,
   guardedListen,
   serverContextOptions,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'

@@ -1,11 +1,11 @@
 import { BlockList, createServer, isIP, isIPv6 } from 'node:net'
-import { type AddressClass, classifyAddress, isClosedAddress } from '@leastwise/identity'
 import {
   dangerouslyExposeManagerToTheInternet,
   guardAddress,
   guardedListen,
   isExposedConnection,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { type AddressClass, classifyAddress, isClosedAddress } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 

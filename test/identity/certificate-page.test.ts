@@ -1,4 +1,4 @@
-import { parseCertificate } from '@leastwise/identity'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'
 

@@ -1,6 +1,6 @@
 import { X509Certificate as NodeCertificate } from 'node:crypto'
-import { type Certificate, parseCertificate, type Role } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
+import { type Certificate, parseCertificate, type Role } from '@leastwise/identity/parts'
 import { toX509Certificate } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { clientContextOptions, peerOf, serverContextOptions } from '@leastwise/identity/node'
+import { clientContextOptions, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'
 import { dial, identityOf, listen } from './tls-support.ts'

@@ -1,5 +1,5 @@
 import { webcrypto } from 'node:crypto'
-import { type Certificate, parseCertificate } from '@leastwise/identity'
+import { type Certificate, parseCertificate } from '@leastwise/identity/parts'
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,

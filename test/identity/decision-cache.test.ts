@@ -1,4 +1,4 @@
-import { createDecisionCache } from '@leastwise/identity/node'
+import { createDecisionCache } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { manualClock } from '../support/manual-clock.ts'
 

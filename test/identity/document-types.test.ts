@@ -1,4 +1,4 @@
-import { parseCertificate } from '@leastwise/identity'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { testRoot } from './rotation-support.ts'
 

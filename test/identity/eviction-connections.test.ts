@@ -7,14 +7,14 @@ import {
 } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { type EvictionBook, evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity'
 import {
   clientContextOptions,
   createConnectionRegistry,
   createDecisionCache,
   peerOf,
   serverContextOptions,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { type EvictionBook, evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestCluster, type TestNode, testCluster } from '../support/test-authority.ts'
 import { dial, identityOf, listen } from './tls-support.ts'

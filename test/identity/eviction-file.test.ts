@@ -1,5 +1,6 @@
 import { chmodSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { openEvictionFile, systemDigest, systemRandom } from '@leastwise/identity/node/parts'
 import {
   decodeEvictionView,
   type Eviction,
@@ -11,8 +12,7 @@ import {
   noEvictions,
   viewOf,
   withEvictions,
-} from '@leastwise/identity'
-import { openEvictionFile, systemDigest, systemRandom } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'

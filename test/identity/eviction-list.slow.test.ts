@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { openSigner } from '@leastwise/identity/node'
 import {
   type Certificate,
   type Eviction,
@@ -13,8 +14,7 @@ import {
   verifyEvictionList,
   withEvictionList,
   withEvictions,
-} from '@leastwise/identity'
-import { openSigner } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { rememberingVerifier } from '../support/remembering-verifier.ts'

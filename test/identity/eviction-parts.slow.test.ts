@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { systemDigest, systemRandom } from '@leastwise/identity/node'
 import {
   createEvictionPublisher,
   type Eviction,
@@ -10,8 +11,7 @@ import {
   isNodeEvicted,
   parseNodeId,
   verifyEvictionList,
-} from '@leastwise/identity'
-import { systemDigest, systemRandom } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { placeOf, targetOf } from '../../packages/identity/src/eviction/eviction.ts'
 import { encodeEviction } from '../../packages/identity/src/eviction/eviction-codec.ts'

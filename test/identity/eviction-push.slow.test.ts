@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { systemDigest, systemVerifier } from '@leastwise/identity/node'
 import {
   createEvictionPublisher,
   EVICTION_BEAT_MS,
@@ -16,8 +17,7 @@ import {
   notEvicted,
   type RandomSource,
   verifyEvictionList,
-} from '@leastwise/identity'
-import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { type ManualClock, manualClock } from '../support/manual-clock.ts'

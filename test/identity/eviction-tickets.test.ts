@@ -8,8 +8,13 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
-import { type EvictionBook, evictionBook, formatCertificateChain, notEvicted, viewOf } from '@leastwise/identity'
-import { clientContextOptions, createConnectionRegistry, peerOf, serverContextOptions } from '@leastwise/identity/node'
+import {
+  clientContextOptions,
+  createConnectionRegistry,
+  peerOf,
+  serverContextOptions,
+} from '@leastwise/identity/node/parts'
+import { type EvictionBook, evictionBook, formatCertificateChain, notEvicted, viewOf } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestCluster, type TestNode, testCluster } from '../support/test-authority.ts'
 import { crossSigned } from './cross-signed.ts'

@@ -8,7 +8,7 @@ import {
   evictionsIn,
   noEvictions,
   withEvictionList,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'

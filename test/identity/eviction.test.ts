@@ -17,7 +17,7 @@ import {
   viewOf,
   withEvictions,
   withoutEnded,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testNodeId } from '../support/test-authority.ts'
 

@@ -1,5 +1,12 @@
 import { inspect } from 'node:util'
 import {
+  createNodeKey,
+  hmacAuthenticator,
+  systemDigest,
+  systemRandom,
+  systemVerifier as verifier,
+} from '@leastwise/identity/node/parts'
+import {
   type Certificate,
   createCsr,
   type ExternalAuthorityOptions,
@@ -11,14 +18,7 @@ import {
   parseCfsslUrl,
   parseCsr,
   verifyPeer,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  hmacAuthenticator,
-  systemDigest,
-  systemRandom,
-  systemVerifier as verifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { signingAuthorityContract } from '../ports/signing-authority.ts'
 import { testCluster } from '../support/test-authority.ts'

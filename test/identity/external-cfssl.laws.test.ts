@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { decodeCfsslAnswer, type HttpAnswer, IdentityError, parseCfsslUrl } from '@leastwise/identity'
+import { decodeCfsslAnswer, type HttpAnswer, IdentityError, parseCfsslUrl } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { answerOf } from './external-support.ts'

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
+import { createNodeKey, hmacAuthenticator, MIN_HMAC_KEY_BYTES } from '@leastwise/identity/node/parts'
 import {
   createCsr,
   decodeCfsslAnswer,
@@ -13,8 +14,7 @@ import {
   parseCertificate,
   parseCfsslUrl,
   parseCsr,
-} from '@leastwise/identity'
-import { createNodeKey, hmacAuthenticator, MIN_HMAC_KEY_BYTES } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { createCrossSignCsr } from '../../packages/identity/src/external/external-authority.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
+import { createNodeKey, systemVerifier as verifier } from '@leastwise/identity/node'
 import {
   allowShortLifetime,
   type Certificate,
@@ -20,8 +21,7 @@ import {
   verifyCrossSigned,
   verifyIssued,
   verifyPeer,
-} from '@leastwise/identity'
-import { createNodeKey, systemVerifier as verifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { encodeElement, encodeSequence, encodeText } from '../../packages/identity/src/der/writer.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'

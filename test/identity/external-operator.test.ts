@@ -1,3 +1,4 @@
+import { createNodeKey, systemVerifier as verifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   type Csr,
@@ -12,8 +13,7 @@ import {
   parseCsr,
   verifyOperator,
   verifyPeer,
-} from '@leastwise/identity'
-import { createNodeKey, systemVerifier as verifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 import {

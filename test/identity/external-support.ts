@@ -1,4 +1,5 @@
 import { generateKeyPairSync } from 'node:crypto'
+import { createNodeKey, openSigner } from '@leastwise/identity/node'
 import {
   type Certificate,
   type Grant,
@@ -8,8 +9,7 @@ import {
   parseCfsslUrl,
   type Signer,
   type SigningOptions,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { encodeElement, encodeSequence, encodeText } from '../../packages/identity/src/der/writer.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 import {

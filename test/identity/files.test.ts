@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { systemFiles } from '@leastwise/identity/node'
+import { systemFiles } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { filesContract } from '../ports/files.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -6,7 +6,14 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import { Code, ConnectError, createClient } from '@connectrpc/connect'
 import { connectNodeAdapter, createGrpcTransport } from '@connectrpc/connect-node'
 import * as grpc from '@grpc/grpc-js'
-import { type HotTls, hotAgent, hotDispatcher, hotGrpcChannel, hotHttp2, serveGrpc } from '@leastwise/identity/node'
+import {
+  type HotTls,
+  hotAgent,
+  hotDispatcher,
+  hotGrpcChannel,
+  hotHttp2,
+  serveGrpc,
+} from '@leastwise/identity/node/parts'
 import { Agent, request as undiciRequest } from 'undici'
 import { Dispatcher } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { type Gate, listening, type Stack } from './hot-tls-support.ts'

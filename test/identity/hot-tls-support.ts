@@ -1,14 +1,14 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import { evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity'
 import {
   type ConnectionRegistry,
   createConnectionRegistry,
   type HotTls,
   hotTls,
   peerOf,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { evictionBook, notEvicted, type PeerIdentity, viewOf } from '@leastwise/identity/parts'
 import { onTestFinished } from 'vitest'
 import { type TestCluster, type TestNode, testCluster } from '../support/test-authority.ts'
 import { identityOf } from './tls-support.ts'

@@ -1,5 +1,5 @@
-import { type Certificate, parseCertificate, parseTrustDomain, parseZone } from '@leastwise/identity'
 import { createNodeKey, type LocalSigner, openSigner } from '@leastwise/identity/node'
+import { type Certificate, parseCertificate, parseTrustDomain, parseZone } from '@leastwise/identity/parts'
 import { explicit } from '../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence } from '../../packages/identity/src/der/writer.ts'
 import type { TestCluster } from '../support/test-authority.ts'

@@ -1,3 +1,4 @@
+import { createNodeKey, type LocalSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type Authority,
   allowManagerIssuing,
@@ -10,8 +11,7 @@ import {
   issueIntermediate,
   openAuthority,
   parseCertificate,
-} from '@leastwise/identity'
-import { createNodeKey, type LocalSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { encodeElement, encodeSequence, encodeText } from '../../packages/identity/src/der/writer.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../support/test-authority.ts'
 import {

@@ -1,13 +1,5 @@
 import { connect } from 'node:tls'
 import {
-  type Certificate,
-  createCsr,
-  formatCertificateChain,
-  issueCertificate,
-  rootIdOf,
-  verifyPeerSync,
-} from '@leastwise/identity'
-import {
   clientContextOptions,
   createNodeKey,
   exportPrivateKey,
@@ -17,7 +9,15 @@ import {
   serverContextOptions,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  type Certificate,
+  createCsr,
+  formatCertificateChain,
+  issueCertificate,
+  rootIdOf,
+  verifyPeerSync,
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster, testNodeId } from '../support/test-authority.ts'
 import { codeOf } from './forge.ts'

@@ -1,3 +1,4 @@
+import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
 import {
   allowManagerIssuing,
   type Certificate,
@@ -23,8 +24,7 @@ import {
   type SyncVerifyPeerOptions,
   verifyPeerSync,
   viewOf,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import {

@@ -1,15 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import {
-  type Authority,
-  allowShortLifetime,
-  createCsr,
-  DEFAULT_LIFETIME_MS,
-  type NodeId,
-  openAuthority,
-  verifyPeerSync,
-} from '@leastwise/identity'
-import {
   type BatchRequest,
   type BatchResult,
   createIssuePool,
@@ -18,7 +9,16 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  type Authority,
+  allowShortLifetime,
+  createCsr,
+  DEFAULT_LIFETIME_MS,
+  type NodeId,
+  openAuthority,
+  verifyPeerSync,
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type TestCluster, testCluster, testNodeId } from '../support/test-authority.ts'

@@ -1,6 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import {
   type Authority,
   allowShortLifetime,
@@ -15,8 +16,7 @@ import {
   openAuthority,
   parseCsr,
   type Signer,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
@@ -264,7 +264,7 @@ describe('issueCertificate', () => {
 })
 
 const parseForged = async (signer: Signer): Promise<Certificate> => {
-  const { parseCertificate } = await import('@leastwise/identity')
+  const { parseCertificate } = await import('@leastwise/identity/parts')
   return parseCertificate(
     await forge({
       issuer: root.subject.der,

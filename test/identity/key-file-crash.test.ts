@@ -1,4 +1,4 @@
-import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node'
+import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'
 import { AFTERMATHS, codeOf, type MemoryDisk, memoryDisk } from './memory-disk.ts'

@@ -18,7 +18,7 @@ import {
   MAX_COMPANIONS,
   MAX_KEY_FILE_BYTES,
   openKeyFile,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -1,3 +1,4 @@
+import { systemDigest } from '@leastwise/identity/node'
 import {
   evictionsFrom,
   MAX_LIVE_CERTIFICATES,
@@ -11,8 +12,7 @@ import {
   nodeOf,
   type PeerIdentity,
   type Role,
-} from '@leastwise/identity'
-import { systemDigest } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 

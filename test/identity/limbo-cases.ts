@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
+import { systemVerifier } from '@leastwise/identity/node'
 import {
   type AltName,
   type Certificate,
@@ -8,8 +9,7 @@ import {
   parseCertificate,
   SERVER_AUTH,
   verifyPathSync,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 
 /** One native case of x509-limbo, as the test vectors store it. Certificates are indexes into a shared list. */
 export interface LimboCase {

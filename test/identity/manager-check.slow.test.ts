@@ -1,14 +1,6 @@
 import { once } from 'node:events'
 import type { ConnectionOptions } from 'node:tls'
 import {
-  type Certificate,
-  createCsr,
-  evictionBook,
-  formatCertificateChain,
-  issueCertificate,
-  viewOf,
-} from '@leastwise/identity'
-import {
   anonymousContextOptions,
   clientContextOptions,
   createNodeKey,
@@ -20,7 +12,15 @@ import {
   peerOf,
   serverContextOptions,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  type Certificate,
+  createCsr,
+  evictionBook,
+  formatCertificateChain,
+  issueCertificate,
+  viewOf,
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { managerBehind } from '../../packages/identity/src/node/tls/manager-check.ts'
 import { type TestCluster, type TestNode, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'

@@ -11,7 +11,7 @@ import {
   membershipEvents,
   nodeOf,
   unsignedNodes,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { testNodeId } from '../support/test-authority.ts'

@@ -11,7 +11,7 @@ import {
   membership,
   membershipEvents,
   nodeOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testNodeId } from '../support/test-authority.ts'
 

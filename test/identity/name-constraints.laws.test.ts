@@ -1,5 +1,5 @@
-import { parseCertificate } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
+import { parseCertificate } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readNameConstraints } from '../../packages/identity/src/certificate/name-constraints.ts'

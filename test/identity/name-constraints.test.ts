@@ -1,5 +1,5 @@
-import { type AltName, type Certificate, type NameConstraints, parseCertificate } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
+import { type AltName, type Certificate, type NameConstraints, parseCertificate } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { MAX_NAME_SUBTREES } from '../../packages/identity/src/certificate/name-constraints.ts'
 import { explicit } from '../../packages/identity/src/der/tags.ts'

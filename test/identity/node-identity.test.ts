@@ -1,4 +1,4 @@
-import { parseCertificate, parseClusterId, parseNodeId, parseNodeSubject } from '@leastwise/identity'
+import { parseCertificate, parseClusterId, parseNodeId, parseNodeSubject } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readName } from '../../packages/identity/src/certificate/name.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createSecureServer, type IncomingHttpHeaders } from 'node:http2'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
-import { clientContextOptions, hotHttp2, hotTls } from '@leastwise/identity/node'
+import { clientContextOptions, hotHttp2, hotTls } from '@leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { brokenConversation, brokenRequests } from '../support/broken-frames.ts'
 import { seededRandom } from '../support/seeded-random.ts'

@@ -1,5 +1,5 @@
-import { type Certificate, openAuthority, parseCertificate, type Signer } from '@leastwise/identity'
 import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
+import { type Certificate, openAuthority, parseCertificate, type Signer } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster } from '../support/test-authority.ts'
 import { basicConstraints, CA, CN, type Forgery, forge, forgeName, keyUsage, subjectKeyId, twinOf } from './forge.ts'

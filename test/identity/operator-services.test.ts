@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { connect, createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { createCsr, issueOperatorCertificate } from '@leastwise/identity'
 import {
   clientContextOptions,
   createNodeKey,
@@ -12,7 +11,8 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { createCsr, issueOperatorCertificate } from '@leastwise/identity/parts'
 import { ACCESS_TABLE } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'

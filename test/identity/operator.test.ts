@@ -1,5 +1,19 @@
 import { once } from 'node:events'
 import {
+  clientContextOptions,
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  operatorOf,
+  operatorServerOptions,
+  peerOf,
+  serverContextOptions,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+  type TlsIdentity,
+} from '@leastwise/identity/node/parts'
+import {
   activeOperator,
   type Certificate,
   createCsr,
@@ -26,21 +40,7 @@ import {
   type Signer,
   verifyOperator,
   verifyPeerSync,
-} from '@leastwise/identity'
-import {
-  clientContextOptions,
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  operatorOf,
-  operatorServerOptions,
-  peerOf,
-  serverContextOptions,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-  type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, type TestNode, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import {

@@ -2,17 +2,6 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { type ConnectionOptions, createServer, type TLSSocket } from 'node:tls'
 import {
-  allowRoles,
-  createCsr,
-  createEvictionPublisher,
-  type EvictionBook,
-  evictionBook,
-  formatCertificateChain,
-  type HeldEvictions,
-  holdEvictions,
-  issueCertificate,
-} from '@leastwise/identity'
-import {
   clientContextOptions,
   createNodeKey,
   createPeerGate,
@@ -26,7 +15,18 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  allowRoles,
+  createCsr,
+  createEvictionPublisher,
+  type EvictionBook,
+  evictionBook,
+  formatCertificateChain,
+  type HeldEvictions,
+  holdEvictions,
+  issueCertificate,
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../support/test-authority.ts'

@@ -1,5 +1,5 @@
-import { type PemFileKind, parseTrustBundle, pemInFile } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
+import { type PemFileKind, parseTrustBundle, pemInFile } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { ENGINES } from './forge.ts'
 

@@ -8,7 +8,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { openPkcs11With } from '../../packages/identity/src/node/extras/hsm/open-pkcs11.ts'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'

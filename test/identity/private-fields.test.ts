@@ -1,6 +1,6 @@
 import { createServer, type TLSSocket, type TlsOptions } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import { contextSettingsOf, type HotTls, hotGrpcChannel, hotTls, serveGrpc } from '@leastwise/identity/node'
+import { contextSettingsOf, type HotTls, hotGrpcChannel, hotTls, serveGrpc } from '@leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
   serverOf,

@@ -1,4 +1,5 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   createCsr,
@@ -7,8 +8,7 @@ import {
   parseCsr,
   verifyCsr,
   verifyPathSync,
-} from '@leastwise/identity'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { encodeElement, encodeSequence } from '../../packages/identity/src/der/writer.ts'

@@ -1,4 +1,12 @@
 import {
+  createNodeKey,
+  type LocalSigner,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node'
+import {
   type Csr,
   createCsr,
   createRecoveryChallenges,
@@ -12,16 +20,8 @@ import {
   type RecoveryRequest,
   type Role,
   signRecovery,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  type LocalSigner,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
-import { hashPublicKey } from '@leastwise/tokens'
+} from '@leastwise/identity/parts'
+import { hashPublicKey } from '@leastwise/tokens/parts'
 import { type TestCluster, type TestNode, testCluster, testNodeId } from '../support/test-authority.ts'
 
 export const hashOf = (publicKey: Uint8Array): string => hashPublicKey(publicKey, systemDigest)

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
   createRecoveryChallenges,
@@ -21,8 +22,7 @@ import {
   recoveries,
   recoveryClaimOf,
   recoveryEvents,
-} from '@leastwise/identity'
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testNodeId } from '../support/test-authority.ts'
 import { hashOf, type RecoveryScene, recoveryScene } from './recovery-support.ts'

@@ -1,5 +1,11 @@
-import { parseCertificateChain, renewals, type Validity, verifyPeer } from '@leastwise/identity'
-import { clearWrapper, type KeyFileContent, openKeyFile, openSigner, systemVerifier } from '@leastwise/identity/node'
+import {
+  clearWrapper,
+  type KeyFileContent,
+  openKeyFile,
+  openSigner,
+  systemVerifier,
+} from '@leastwise/identity/node/parts'
+import { parseCertificateChain, renewals, type Validity, verifyPeer } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { manualClock } from '../support/manual-clock.ts'
 import { type TestCluster, type TestNode, testCluster } from '../support/test-authority.ts'

@@ -6,7 +6,7 @@ import {
   dueRenewals,
   MAX_SCHEDULE_SLEEP_MS,
   type Schedule,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { type ManualClock, manualClock } from '../support/manual-clock.ts'
 

@@ -8,7 +8,7 @@ import {
   nextToShorten,
   overlongNodes,
   SKEW_TOLERANCE_MS,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { testNodeId } from '../support/test-authority.ts'

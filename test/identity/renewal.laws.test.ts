@@ -1,4 +1,4 @@
-import { RENEWAL_BASE_MS, RENEWAL_CAP_MS, renewalDelay, retryDelay } from '@leastwise/identity'
+import { RENEWAL_BASE_MS, RENEWAL_CAP_MS, renewalDelay, retryDelay } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 

@@ -8,7 +8,7 @@ import {
   type RenewalState,
   renewals,
   type Validity,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { type ManualClock, manualClock } from '../support/manual-clock.ts'
 

@@ -12,7 +12,7 @@ import {
   nodeOf,
   type PeerIdentity,
   type Role,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 

@@ -1,6 +1,6 @@
 import { createHash, webcrypto } from 'node:crypto'
-import { openAuthority, parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity'
 import { openSigner, systemVerifier } from '@leastwise/identity/node'
+import { openAuthority, parseTrustBundle, verifyTrustBundleRoots } from '@leastwise/identity/parts'
 import { createRoot, DEFAULT_ROOT_LIFETIME_MS, toX509Certificate } from '@leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'

@@ -1,11 +1,11 @@
+import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   crossSignRoot,
   DEFAULT_LIFETIME_MS,
   importAuthority,
   parseCertificate,
-} from '@leastwise/identity'
-import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster } from '../support/test-authority.ts'
 import {

@@ -17,7 +17,7 @@ import {
   type RotationRoster,
   rootIdOf,
   stragglersOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, expect, it } from 'vitest'
 import { testCluster, testNodeId } from '../support/test-authority.ts'

@@ -1,3 +1,4 @@
+import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
@@ -12,8 +13,7 @@ import {
   parseCertificate,
   type RotationMember,
   type RotationPolicy,
-} from '@leastwise/identity'
-import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { type TestCluster, testClusterId } from '../support/test-authority.ts'
 import { CA, forge, subjectKeyId, twinOf } from './forge.ts'

@@ -1,3 +1,4 @@
+import { openSigner, systemVerifier } from '@leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityState,
@@ -7,8 +8,7 @@ import {
   importAuthority,
   parseCertificate,
   planRotation,
-} from '@leastwise/identity'
-import { openSigner, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { encodeElement, encodeSequence, encodeText } from '../../packages/identity/src/der/writer.ts'
 import {

@@ -1,4 +1,3 @@
-import { type Certificate, formatCertificateChain, rootIdOf, selfIssuedBridges } from '@leastwise/identity'
 import {
   clientContextOptions,
   learnBridges,
@@ -6,7 +5,8 @@ import {
   peerOf,
   serverContextOptions,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { type Certificate, formatCertificateChain, rootIdOf, selfIssuedBridges } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, type TestNode, testCluster } from '../support/test-authority.ts'
 import { crossed, dockerCrossed, rootOfCluster } from './rotation-support.ts'

@@ -1,3 +1,4 @@
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
@@ -17,8 +18,7 @@ import {
   rotationRootsOf,
   trustBundleOf,
   verifyPeerSync,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, expect, it } from 'vitest'
 import { rememberingVerifier } from '../support/remembering-verifier.ts'

@@ -1,3 +1,4 @@
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type AuthorityCommand,
   type AuthorityEvent,
@@ -23,8 +24,7 @@ import {
   rotationRootsOf,
   stragglersOf,
   trustBundleOf,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import {

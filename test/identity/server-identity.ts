@@ -1,5 +1,5 @@
-import { type Certificate, parseCertificate } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
+import { type Certificate, parseCertificate } from '@leastwise/identity/parts'
 import { encodeText } from '../../packages/identity/src/der/writer.ts'
 import { altNames, DAY_MS, HOUR_MS, ipName, keyId } from './external-support.ts'
 import {

@@ -13,7 +13,7 @@ import {
   hotGrpcChannel,
   hotHttp2,
   hotTls,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { Agent, request as undiciRequest } from 'undici'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestNode, testCluster } from '../support/test-authority.ts'

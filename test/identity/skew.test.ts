@@ -7,7 +7,7 @@ import {
   type RenewalState,
   renewals,
   SKEW_TOLERANCE_MS,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../support/manual-clock.ts'

@@ -1,4 +1,5 @@
 import { createPublicKey } from 'node:crypto'
+import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   createCsr,
@@ -11,8 +12,7 @@ import {
   parseNodeId,
   parseNodeSubject,
   type Role,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'

@@ -1,4 +1,5 @@
 import { createPublicKey, X509Certificate } from 'node:crypto'
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   formatSpiffeBundle,
@@ -7,8 +8,7 @@ import {
   parseSpiffeBundle,
   type SpiffeBundle,
   selfSignedRoot,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { readStrictJson } from '../../packages/identity/src/extras/spiffe/strict-json.ts'

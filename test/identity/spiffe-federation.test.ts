@@ -1,3 +1,4 @@
+import { systemVerifier } from '@leastwise/identity/node'
 import {
   type Federation,
   type FederationCommand,
@@ -9,8 +10,7 @@ import {
   parseTrustDomain,
   type TrustDomain,
   verifySvidSync,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { NOW, type TestDomain, testDomain } from './spiffe-support.ts'

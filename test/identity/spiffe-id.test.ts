@@ -10,7 +10,7 @@ import {
   spiffePathOf,
   trustDomainOf,
   underSpiffePath,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 

@@ -1,3 +1,4 @@
+import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   createCsr,
@@ -14,8 +15,7 @@ import {
   verifyPeerSync,
   verifySvid,
   verifySvidSync,
-} from '@leastwise/identity'
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import { basicConstraints, CLIENT, extKeyUsage, forgeName, keyUsage, LEAF, SERVER } from './forge.ts'

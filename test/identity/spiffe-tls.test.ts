@@ -1,4 +1,16 @@
 import {
+  clientContextOptions,
+  createNodeKey,
+  exportPrivateKey,
+  peerOf,
+  serverContextOptions,
+  svidOf,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+  type TlsIdentity,
+} from '@leastwise/identity/node/parts'
+import {
   type Certificate,
   createCsr,
   evictionBook,
@@ -12,19 +24,7 @@ import {
   type Role,
   type TrustDomainRoots,
   viewOf,
-} from '@leastwise/identity'
-import {
-  clientContextOptions,
-  createNodeKey,
-  exportPrivateKey,
-  peerOf,
-  serverContextOptions,
-  svidOf,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-  type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import { bookWith, ofNode } from './eviction-support.ts'

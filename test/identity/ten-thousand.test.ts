@@ -11,7 +11,7 @@ import {
   nodeOf,
   type RotationMembers,
   rootIdOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { withEntry } from '../../packages/identity/src/sharded-map.ts'
 import { testCluster, testNodeId } from '../support/test-authority.ts'

@@ -4,15 +4,6 @@ import type { AddressInfo } from 'node:net'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import { inspect } from 'node:util'
 import {
-  type Certificate,
-  type ClusterId,
-  formatCertificateChain,
-  type MembershipCommand,
-  member,
-  membership,
-  parseTrustBundle,
-} from '@leastwise/identity'
-import {
   anonymousContextOptions,
   clientContextOptions,
   hotTls,
@@ -21,7 +12,16 @@ import {
   secureContextOptions,
   serverContextOptions,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  type Certificate,
+  type ClusterId,
+  formatCertificateChain,
+  type MembershipCommand,
+  member,
+  membership,
+  parseTrustBundle,
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type TestCluster, type TestNode, testCluster, testClusterId } from '../support/test-authority.ts'
 import { thrownBy } from '../support/thrown-by.ts'

@@ -1,11 +1,11 @@
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import {
   MAX_TRUST_BUNDLE_BYTES,
   MAX_TRUST_BUNDLE_ROOTS,
   parseCertificate,
   parseTrustBundle,
   verifyTrustBundleRoots,
-} from '@leastwise/identity'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { formatPem } from '../../packages/identity/src/pem.ts'
 import {

@@ -1,3 +1,4 @@
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   CLIENT_AUTH,
@@ -8,8 +9,7 @@ import {
   type SyncVerifyPathOptions,
   verifyPath,
   verifyPathSync,
-} from '@leastwise/identity'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { explicit } from '../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeText } from '../../packages/identity/src/der/writer.ts'

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   parseCertificate,
@@ -7,8 +8,7 @@ import {
   type SyncVerifyPeerOptions,
   verifyPeer,
   verifyPeerSync,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type TestCluster, testCluster, testClusterId, testNodeId } from '../support/test-authority.ts'
 import {

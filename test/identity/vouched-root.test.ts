@@ -1,3 +1,4 @@
+import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
 import {
   clusterAuthority,
   comesFromRoots,
@@ -8,8 +9,7 @@ import {
   parseCertificate,
   type RotationEvent,
   rootIdOf,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testCluster } from '../support/test-authority.ts'
 import { CA, forge, subjectKeyId, twinOf } from './forge.ts'

@@ -1,4 +1,4 @@
-import { createSchedule, MAX_SCHEDULED, type Schedule } from '@leastwise/identity'
+import { createSchedule, MAX_SCHEDULED, type Schedule } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 

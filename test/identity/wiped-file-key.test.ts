@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
+import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { testCluster } from '../support/test-authority.ts'

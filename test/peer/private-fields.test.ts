@@ -5,7 +5,7 @@ import { type AddressInfo, connect, type Server, type Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { createServer, type SecureContextOptions, type TLSSocket } from 'node:tls'
-import { secureContextOptions } from '@leastwise/identity/node'
+import { secureContextOptions } from '@leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import {
   checkEachRequest,

@@ -11,8 +11,14 @@ import { getEventListeners } from 'node:events'
 import { join } from 'node:path'
 import { loadCredentials, type Manager, type Node, openManager, openNode } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { holdEvictions, IdentityError, parseClusterId, parseTrustBundle, verifyPeerSync } from '@leastwise/identity'
-import { openKeyFile, systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node'
+import { openKeyFile, systemClock, systemDigest, systemVerifier } from '@leastwise/identity/node/parts'
+import {
+  holdEvictions,
+  IdentityError,
+  parseClusterId,
+  parseTrustBundle,
+  verifyPeerSync,
+} from '@leastwise/identity/parts'
 import { createPendingKey } from '@leastwise/swarm/node'
 import { CompactSign, decodeJwt, decodeProtectedHeader, EmbeddedJWK, jwtVerify } from 'jose'
 import { describe, expect, it, onTestFinished } from 'vitest'

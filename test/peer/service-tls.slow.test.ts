@@ -300,7 +300,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
 
 /** Reads the credentials as an attacker would from a copy of the node's disk. */
 async function credentialsOf(node: Node, directory: string, name = 'leaving') {
-  const { openKeyFile } = await import('@leastwise/identity/node')
+  const { openKeyFile } = await import('@leastwise/identity/node/parts')
   const { loadCredentials } = await import('@leastwise/cluster')
   const { createPrivateKey } = await import('node:crypto')
   const kept = await loadCredentials(await openKeyFile(join(directory, name, 'node.key')))

@@ -3,6 +3,16 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  type ClientIdentity,
+  createNodeKey,
+  hmacAuthenticator,
+  httpsPost,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier as verifier,
+} from '@leastwise/identity/node/parts'
+import {
   type Certificate,
   type CfsslUrl,
   createCsr,
@@ -17,17 +27,7 @@ import {
   selfSignedRoot,
   verifyOperator,
   verifyPeer,
-} from '@leastwise/identity'
-import {
-  type ClientIdentity,
-  createNodeKey,
-  hmacAuthenticator,
-  httpsPost,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier as verifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { signingAuthorityContract } from '../ports/signing-authority.ts'

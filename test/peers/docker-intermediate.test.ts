@@ -14,7 +14,7 @@ import {
   serverContextOptions,
   systemClock,
   systemRandom,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { createSessionRegistry, createSwarmRoutes } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it } from 'vitest'

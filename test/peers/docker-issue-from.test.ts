@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { managerOfIntermediate, parseCertificateChain } from '@leastwise/identity'
+import { managerOfIntermediate, parseCertificateChain } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import type { NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import { callManager } from '../../packages/operator/src/client.ts'

@@ -1,5 +1,5 @@
-import { createCsr, MIN_LIFETIME_MS } from '@leastwise/identity'
 import { createNodeKey } from '@leastwise/identity/node'
+import { createCsr, MIN_LIFETIME_MS } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { startDockerd } from './support/dockerd.ts'
 import { HEARTBEAT, keptManagers, keptSerial, logged, REGISTERED, swarmJoin, swarmOf } from './support/engine-swarm.ts'

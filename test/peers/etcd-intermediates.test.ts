@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import { managerOfIntermediate, parseCertificate } from '@leastwise/identity'
+import { managerOfIntermediate, parseCertificate } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
 import type { CaAnswer, IssuerAnswer, RootAnswer } from '../../packages/contract/src/answers/ca.ts'

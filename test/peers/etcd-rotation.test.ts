@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
-import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
+import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { startEtcd } from '../../examples/demo/etcd-members.ts'
 import type { CaAnswer, RootAnswer } from '../../packages/contract/src/answers/ca.ts'

@@ -2,7 +2,7 @@
 import '@leastwise/identity/x509'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createCrl, type Eviction, formatCertificateChain, MAX_CRL_ENTRIES } from '@leastwise/identity'
+import { createCrl, type Eviction, formatCertificateChain, MAX_CRL_ENTRIES } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { crossSigned } from '../identity/cross-signed.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -11,7 +11,7 @@ import {
 } from '@leastwise/cluster'
 import { etcdLog } from '@leastwise/cluster/etcd'
 import { postgresLog } from '@leastwise/cluster/postgres'
-import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog'
+import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog/parts'
 import { etcdClient } from '@leastwise/raftlog-etcd/node'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { type EtcdMembers, startEtcd } from '../../examples/demo/etcd-members.ts'

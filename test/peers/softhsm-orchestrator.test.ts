@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseCertificate } from '@leastwise/identity'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { CaAnswer, CrlAnswer, RootAnswer } from '../../packages/contract/src/answers/ca.ts'
 import type { OperatorIdentityAnswer } from '../../packages/contract/src/answers/operators.ts'

@@ -4,16 +4,6 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { inspect } from 'node:util'
 import {
-  type Certificate,
-  createCsr,
-  issueCertificate,
-  openAuthority,
-  parseSpiffeId,
-  parseTrustDomain,
-  selfSignedRoot,
-  verifyPeer,
-} from '@leastwise/identity'
-import {
   createNodeKey,
   openPkcs11,
   type Pkcs11Options,
@@ -23,9 +13,19 @@ import {
   systemVerifier,
   type TokenSigner,
   type TokenWrappingKey,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  type Certificate,
+  createCsr,
+  issueCertificate,
+  openAuthority,
+  parseSpiffeId,
+  parseTrustDomain,
+  selfSignedRoot,
+  verifyPeer,
+} from '@leastwise/identity/parts'
 import { anyOf, type KeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
-import { createLog, fileKeyStore, openLog, webCryptoWrapper } from '@leastwise/raftlog/node'
+import { createLog, fileKeyStore, openLog, webCryptoWrapper } from '@leastwise/raftlog/node/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { P11Crypto, P11Package } from '../../packages/identity/src/node/extras/hsm/p11-shape.ts'
 import { keyWrapperContract } from '../ports/key-wrapper.ts'

@@ -1,5 +1,5 @@
 import type { KeyWrapper, SealedLog } from '@leastwise/raftlog'
-import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
+import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 
 /** An optional capability of an engine. `raft node` means that it can store a hard state and replace entries. */

@@ -1,3 +1,4 @@
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import {
   allowShortLifetime,
   type Certificate,
@@ -9,8 +10,7 @@ import {
   type Role,
   type SigningAuthority,
   verifyPeer,
-} from '@leastwise/identity'
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { testClusterId, testNodeId } from '../support/test-authority.ts'
 

@@ -1,5 +1,5 @@
-import { createBackup, openSealedLog, restoreBackup, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { createBackup, openSealedLog, restoreBackup, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { crashDisk } from '../raftlog/crash-disk.ts'
 import { partsOn } from '../raftlog/log-support.ts'

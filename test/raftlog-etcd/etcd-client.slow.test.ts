@@ -2,7 +2,7 @@ import { createServer, type Http2Server, type ServerHttp2Session } from 'node:ht
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { Code, ConnectError, type ConnectRouter } from '@connectrpc/connect'
 import { connectNodeAdapter } from '@connectrpc/connect-node'
-import { serverContextOptions } from '@leastwise/identity/node'
+import { serverContextOptions } from '@leastwise/identity/node/parts'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { allowClearText, etcdClient } from '@leastwise/raftlog-etcd/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'

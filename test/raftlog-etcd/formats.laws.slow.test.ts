@@ -1,5 +1,5 @@
-import { dekId, FRAME_TYPE, type RandomSource } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { dekId, FRAME_TYPE, type RandomSource } from '@leastwise/raftlog/parts'
 import { createMemberKey } from '@leastwise/raftlog-etcd'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

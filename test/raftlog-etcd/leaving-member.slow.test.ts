@@ -1,5 +1,5 @@
 import { createSecureServer } from 'node:http2'
-import { serverContextOptions } from '@leastwise/identity/node'
+import { serverContextOptions } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { identityOf } from '../identity/tls-support.ts'
 import { lastLineOf, leavesAfterFirstCall } from '../support/leaving-peer.ts'

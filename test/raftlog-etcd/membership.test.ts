@@ -1,5 +1,5 @@
-import { type CipherSuite, dekId } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { type CipherSuite, dekId } from '@leastwise/raftlog/parts'
 import { type EtcdClient, EtcdLogError, type KeyPin, openMemberKey, openSharedLog } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
 import { openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { headStore, memoryAnchor, quorumAnchor } from '@leastwise/raftlog'
-import { fileAnchor } from '@leastwise/raftlog/node'
+import { fileAnchor } from '@leastwise/raftlog/node/parts'
+import { headStore, memoryAnchor, quorumAnchor } from '@leastwise/raftlog/parts'
 import { anchorContract } from '../ports/anchor.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { counted, fakeCounter, fakeFile, fakePeer } from './anchor-support.ts'

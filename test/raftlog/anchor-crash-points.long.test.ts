@@ -6,7 +6,7 @@ import {
   type SealedLog,
   type SealedLogParts,
   unlockKeyWrapper,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type CrashDisk, crashDisk, LOSSES, stopsIn } from './crash-disk.ts'

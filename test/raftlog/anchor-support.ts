@@ -1,3 +1,4 @@
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import {
   counterAnchor,
   type HeadFile,
@@ -5,8 +6,7 @@ import {
   type MonotonicCounter,
   type RollbackAnchor,
   remoteAnchor,
-} from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { CLUSTER, LOG } from './log-support.ts'
 

@@ -10,7 +10,7 @@ import {
   MAX_ANCHOR_MESSAGE_BYTES,
   MAX_HEAD_BYTES,
   memoryAnchor,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { headAt } from '../ports/anchor.ts'

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
+import { createLog, fileAnchor, fileKeyStore, headFile, openLog } from '@leastwise/raftlog/node/parts'
 import {
   type AnchorHead,
   type Anchoring,
@@ -13,8 +14,7 @@ import {
   type RaftLogError,
   type RollbackAnchor,
   type SealedLog,
-} from '@leastwise/raftlog'
-import { createLog, fileAnchor, fileKeyStore, headFile, openLog } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { headAt } from '../ports/anchor.ts'
 import { manualClock } from '../support/manual-clock.ts'
@@ -459,7 +459,7 @@ describe('an anchor on a counter', () => {
 describe('a head store and its remote anchor', () => {
   it('answer a caller only about the log of that caller', async () => {
     const keeper = headStore()
-    const { encodeAnchorRequest } = await import('@leastwise/raftlog')
+    const { encodeAnchorRequest } = await import('@leastwise/raftlog/parts')
     const nonce = new Uint8Array(16)
     const request = encodeAnchorRequest({ kind: 'advance', nonce, head: headAt(1n), after: null })
     await expect(keeper.answer(request, { clusterId: 'cluster-1', logId: 'node-2' })).rejects.toThrowCode('LOG_FOREIGN')
@@ -502,7 +502,7 @@ describe('a head store and its remote anchor', () => {
 
   it('refuse an answer that belongs to another request', async () => {
     const keeper = headStore()
-    const { remoteAnchor } = await import('@leastwise/raftlog')
+    const { remoteAnchor } = await import('@leastwise/raftlog/parts')
     const answers: Uint8Array[] = []
     const anchor = remoteAnchor({
       clusterId: 'cluster-1',

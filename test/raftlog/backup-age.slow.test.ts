@@ -1,6 +1,13 @@
 import { inspect } from 'node:util'
-import { anyOf, type KeyWrapper, memoryLog, restoreBackup, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog'
-import { ageWrapper, systemRandom } from '@leastwise/raftlog/node'
+import { ageWrapper, systemRandom } from '@leastwise/raftlog/node/parts'
+import {
+  anyOf,
+  type KeyWrapper,
+  memoryLog,
+  restoreBackup,
+  unlockKeyWrapper,
+  verifyBackup,
+} from '@leastwise/raftlog/parts'
 import {
   Decrypter,
   Encrypter,

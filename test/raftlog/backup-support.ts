@@ -1,3 +1,4 @@
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import {
   type BackupOptions,
   type BackupReceipt,
@@ -7,8 +8,7 @@ import {
   restoreBackup,
   type SealedLogParts,
   unlockKeyWrapper,
-} from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { seededRandom } from '../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'
 import { CLUSTER, LOG, partsOn } from './log-support.ts'

@@ -7,7 +7,7 @@ import {
   type RandomSource,
   unlockKeyWrapper,
   verifyBackup,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { headAt } from '../ports/anchor.ts'
 import { backupOf, inPieces, restoreOn, suite } from './backup-support.ts'

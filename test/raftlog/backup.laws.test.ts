@@ -1,4 +1,4 @@
-import { memoryLog, verifyBackup } from '@leastwise/raftlog'
+import { memoryLog, verifyBackup } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Backup, backupKey, backupOf, codeOf, inPieces, joined, restoreOn, suite } from './backup-support.ts'

@@ -1,6 +1,7 @@
 import { readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
+import { createLog, fileKeyStore, openLog, readBackupFile, restoreLog, writeBackupFile } from '@leastwise/raftlog/node'
 import {
   acceptRolledBackLog,
   clearWrapper,
@@ -10,8 +11,7 @@ import {
   type SealedLog,
   unlockKeyWrapper,
   verifyBackup,
-} from '@leastwise/raftlog'
-import { createLog, fileKeyStore, openLog, readBackupFile, restoreLog, writeBackupFile } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { clearWrapper, openSealedLog, RaftLogError } from '@leastwise/raftlog'
+import { clearWrapper, openSealedLog, RaftLogError } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { MAX_BODY_BYTES } from '../../packages/raftlog/src/format/frame.ts'
 import { FIXTURE_NAMES, type Fixture, fixture, IDENTITY } from './damaged-fixtures.ts'

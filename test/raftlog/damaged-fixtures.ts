@@ -7,7 +7,7 @@ import {
   openSealedLog,
   type RandomSource,
   unlockKeyWrapper,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/parts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'
 import { partsOn, readAll, utf8 } from './log-support.ts'
 import { type Directory, directoryOf, diskOf } from './tools-support.ts'

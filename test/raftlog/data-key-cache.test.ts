@@ -1,5 +1,5 @@
 import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog'
-import { dataKeyCache } from '@leastwise/raftlog/node'
+import { dataKeyCache } from '@leastwise/raftlog/node/parts'
 import { describe, expect, it } from 'vitest'
 import { manualClock } from '../support/manual-clock.ts'
 import { crashDisk } from './crash-disk.ts'

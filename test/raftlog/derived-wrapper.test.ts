@@ -1,4 +1,4 @@
-import { clearWrapper, derivedKeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
+import { clearWrapper, derivedKeyWrapper, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { crashDisk } from './crash-disk.ts'

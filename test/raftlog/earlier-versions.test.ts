@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import {
   clearWrapper,
   decodeKeyring,
@@ -9,8 +10,7 @@ import {
   openSealedLog,
   unlockKeyWrapper,
   wrapKeyring,
-} from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'

@@ -208,7 +208,7 @@ describe('a log in a directory', () => {
   it.runIf(existsSync('/dev/full'))('reports a full disk, and then stops', async () => {
     const options = place()
     const log = await createLog(options)
-    const { nodeFiles } = await import('@leastwise/raftlog/node')
+    const { nodeFiles } = await import('@leastwise/raftlog/node/parts')
     await log.close()
     // Simulate a full disk: every new file is opened as /dev/full.
     const files = nodeFiles(options.directory)

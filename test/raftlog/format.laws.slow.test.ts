@@ -1,3 +1,4 @@
+import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
 import {
   createDek,
   decodeFrameHead,
@@ -11,8 +12,7 @@ import {
   RaftLogError,
   sealFrame,
   verifyHeader,
-} from '@leastwise/raftlog'
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { hasNewGeneration } from '../../packages/raftlog/src/format/file-header.ts'

@@ -1,4 +1,4 @@
-import { decodeKeyring, type SealedLog } from '@leastwise/raftlog'
+import { decodeKeyring, type SealedLog } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'
 import { type CallFault, type FaultKind, type FaultyDisk, faultyDisk, HALVES } from './faulty-disk.ts'

@@ -15,7 +15,7 @@ import {
   operators,
   parseTrustDomain,
   recoveries,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { RaftLogError } from '@leastwise/raftlog'
 import { decodeEvent, encodeEvent, generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import {
@@ -26,8 +26,8 @@ import {
   secretCatalogue,
   secretHasValue,
   touchedSecrets,
-} from '@leastwise/secrets'
-import { TokenError, tokenRegistry } from '@leastwise/tokens'
+} from '@leastwise/secrets/parts'
+import { TokenError, tokenRegistry } from '@leastwise/tokens/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { ofNode } from '../identity/eviction-support.ts'
 import { bytesOf, createSecret, grantTask, textOf } from '../secrets/catalogue-driver.ts'

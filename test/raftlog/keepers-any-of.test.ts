@@ -1,5 +1,12 @@
-import { anyOf, clearWrapper, type KeyWrapper, RaftLogError, unlockKeyWrapper, wrapperIdsOf } from '@leastwise/raftlog'
-import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node'
+import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
+import {
+  anyOf,
+  clearWrapper,
+  type KeyWrapper,
+  RaftLogError,
+  unlockKeyWrapper,
+  wrapperIdsOf,
+} from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'

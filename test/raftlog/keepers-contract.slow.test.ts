@@ -6,7 +6,7 @@ import {
   splitUnlockKey,
   unlockKeyWrapper,
 } from '@leastwise/raftlog'
-import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node'
+import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
 import { keyWrapperContract } from '../ports/key-wrapper.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { startPlugIn } from './keepers-plug-in.ts'

@@ -15,7 +15,7 @@ import {
   FieldDescriptorProto_Type as Type,
 } from '@bufbuild/protobuf/wkt'
 import { Code, ConnectError, createConnectRouter } from '@connectrpc/connect'
-import { kmsWrapper } from '@leastwise/raftlog/node'
+import { kmsWrapper } from '@leastwise/raftlog/node/parts'
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'

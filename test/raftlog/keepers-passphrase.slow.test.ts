@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import type { KeyWrapper } from '@leastwise/raftlog'
-import { allowWeakScryptCost, type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node'
+import { allowWeakScryptCost, type PassphraseWrapperOptions, passphraseWrapper } from '@leastwise/raftlog/node/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeStretch, isAcceptedCost } from '../../packages/raftlog/src/extras/key-wrappers/passphrase-form.ts'

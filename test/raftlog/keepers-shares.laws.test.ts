@@ -1,4 +1,4 @@
-import { combineShares, describeShare, RaftLogError, splitUnlockKey } from '@leastwise/raftlog'
+import { combineShares, describeShare, RaftLogError, splitUnlockKey } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { invert, multiply } from '../../packages/raftlog/src/extras/key-wrappers/gf256.ts'

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { combineShares, describeShare, RaftLogError, splitUnlockKey } from '@leastwise/raftlog'
+import { combineShares, describeShare, RaftLogError, splitUnlockKey } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { formatShare, parseShare, type Share } from '../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
 import { subsets } from '../../packages/raftlog/src/extras/key-wrappers/unlock-shares.ts'

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
 import {
   clearWrapper,
   createDek,
@@ -11,8 +12,7 @@ import {
   RaftLogError,
   unlockKeyWrapper,
   wrapKeyring,
-} from '@leastwise/raftlog'
-import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'

@@ -1,5 +1,11 @@
-import { clearWrapper, createSealedLog, openSealedLog, type SealedLog, type SealedLogParts } from '@leastwise/raftlog'
-import { dataKeyCache } from '@leastwise/raftlog/node'
+import { dataKeyCache } from '@leastwise/raftlog/node/parts'
+import {
+  clearWrapper,
+  createSealedLog,
+  openSealedLog,
+  type SealedLog,
+  type SealedLogParts,
+} from '@leastwise/raftlog/parts'
 import { manualClock } from '../support/manual-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import type { CrashDisk } from './crash-disk.ts'

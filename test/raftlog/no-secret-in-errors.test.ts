@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { clearWrapper, decodeKeyring, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog'
+import { clearWrapper, decodeKeyring, RaftLogError, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { crashDisk } from './crash-disk.ts'

@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { generateUnlockKey, openJournal, openRaftStorage } from '@leastwise/raftlog/node'
 import {
   createRaftStorage,
   MAX_ENTRY_BYTES,
@@ -7,8 +8,7 @@ import {
   type RaftEntry,
   type RaftStorage,
   type RaftUpdate,
-} from '@leastwise/raftlog'
-import { generateUnlockKey, openJournal, openRaftStorage } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { type CrashDisk, stopsIn } from './crash-disk.ts'

@@ -1,3 +1,4 @@
+import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import {
   clearWrapper,
   type DekState,
@@ -7,8 +8,7 @@ import {
   type SealedLog,
   stepRotation,
   unlockKeyWrapper,
-} from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'

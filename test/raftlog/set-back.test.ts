@@ -1,5 +1,5 @@
-import { decodeFrameHead, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog'
 import { nodeCipherSuite as suite } from '@leastwise/raftlog/node'
+import { decodeFrameHead, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'

@@ -1,5 +1,5 @@
-import { clearWrapper, encodeKeyring, wrapKeyring } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { clearWrapper, encodeKeyring, wrapKeyring } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from './log-support.ts'

@@ -3,7 +3,6 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, 
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { clearWrapper, inspectLog, type LogFiles, RaftLogError, type ToolKeys, verifyLog } from '@leastwise/raftlog'
 import {
   createLog,
   dataKeyCache,
@@ -13,7 +12,15 @@ import {
   openLog,
   repairDirectory,
   systemRandom,
-} from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/node/parts'
+import {
+  clearWrapper,
+  inspectLog,
+  type LogFiles,
+  RaftLogError,
+  type ToolKeys,
+  verifyLog,
+} from '@leastwise/raftlog/parts'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { MAX_BODY_BYTES, MAX_FRAME_BYTES } from '../../packages/raftlog/src/format/frame.ts'
 import { manualClock } from '../support/manual-clock.ts'

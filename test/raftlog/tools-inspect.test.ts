@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { type Inspected, MAX_FINDINGS, unlockKeyWrapper } from '@leastwise/raftlog'
+import { type Inspected, MAX_FINDINGS, unlockKeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'

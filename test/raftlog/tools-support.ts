@@ -1,3 +1,4 @@
+import { dataKeyCache } from '@leastwise/raftlog/node/parts'
 import {
   clearWrapper,
   type Inspected,
@@ -9,8 +10,7 @@ import {
   type ToolKeys,
   type Verification,
   verifyLog,
-} from '@leastwise/raftlog'
-import { dataKeyCache } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { manualClock } from '../support/manual-clock.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'

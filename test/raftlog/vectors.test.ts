@@ -2,7 +2,13 @@ import { createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { clearWrapper, createSealedLog, openSealedLog, type RandomSource, unlockKeyWrapper } from '@leastwise/raftlog'
+import {
+  clearWrapper,
+  createSealedLog,
+  openSealedLog,
+  type RandomSource,
+  unlockKeyWrapper,
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { openBox } from '../../packages/raftlog/src/keys/secretbox.ts'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'

@@ -1,5 +1,5 @@
-import { type SealedLog, verifyLog } from '@leastwise/raftlog'
 import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { type SealedLog, verifyLog } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { type CrashDisk, crashDisk } from './crash-disk.ts'
 import { contains, createOn, openOn, readAll, utf8 } from './log-support.ts'

@@ -2,6 +2,14 @@ import { webcrypto } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  createLog,
+  fileKeyStore,
+  headFile,
+  nodeCipherSuite,
+  systemRandom,
+  webCryptoWrapper,
+} from '@leastwise/raftlog/node/parts'
+import {
   clearWrapper,
   combineShares,
   counterAnchor,
@@ -14,15 +22,7 @@ import {
   memoryLog,
   type SealedLog,
   unlockKeyWrapper,
-} from '@leastwise/raftlog'
-import {
-  createLog,
-  fileKeyStore,
-  headFile,
-  nodeCipherSuite,
-  systemRandom,
-  webCryptoWrapper,
-} from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { crashDisk } from './crash-disk.ts'

@@ -11,7 +11,7 @@ import {
   signEvictionList,
   verifyEvictionList,
   withEvictionList,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import type { Change, Order } from './replica.ts'
 import { codeOf, DAY_MS, later, SECOND_MS, type Sim, type SimNode } from './sim.ts'
 import type { BundleKind } from './trust-law.ts'

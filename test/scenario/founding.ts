@@ -1,5 +1,5 @@
-import { createSchedule, DEFAULT_LIFETIME_MS, verifyPeerSync } from '@leastwise/identity'
 import { systemRandom } from '@leastwise/identity/node'
+import { createSchedule, DEFAULT_LIFETIME_MS, verifyPeerSync } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { testClusterId } from '../support/test-authority.ts'
 import { drawsFrom } from './draws.ts'

@@ -1,3 +1,4 @@
+import { openSigner, systemDigest } from '@leastwise/identity/node'
 import {
   type Authority,
   type Certificate,
@@ -8,8 +9,7 @@ import {
   type NodeRecord,
   openAuthority,
   type SyncSignatureVerifier,
-} from '@leastwise/identity'
-import { openSigner, systemDigest } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { seededRandom } from '../support/seeded-random.ts'
 import type { Requests } from './requests.ts'
 import { standInSigner } from './stand-in.ts'

@@ -1,4 +1,5 @@
-import { joinBundleAt, joinBundlesOf, type Role } from '@leastwise/identity'
+import { joinBundleAt, joinBundlesOf, type Role } from '@leastwise/identity/parts'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import {
   createId,
   createTokenSecret,
@@ -10,8 +11,7 @@ import {
   TokenError,
   trustDigestOf,
   verifyTrustBundle,
-} from '@leastwise/tokens'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+} from '@leastwise/tokens/parts'
 import { ask, newNode } from './nodes.ts'
 import { NODES_PER_TOKEN } from './requests.ts'
 import { later, SECOND_MS, type Sim, type SimNode } from './sim.ts'

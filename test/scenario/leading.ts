@@ -8,7 +8,7 @@ import {
   type RotationMembers,
   type RotationRoster,
   stragglersOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { evictMany } from './evicting.ts'
 import { ask, connect, take, takeBundle } from './nodes.ts'
 import { codeOf, type Leader, later, MINUTE_MS, type RotationFacts, SECOND_MS, type Sim, type SimNode } from './sim.ts'

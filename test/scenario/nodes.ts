@@ -11,7 +11,7 @@ import {
   rotationRootsOf,
   trustBundleOf,
   verifyPeerSync,
-} from '@leastwise/identity'
+} from '@leastwise/identity/parts'
 import { testNodeId } from '../support/test-authority.ts'
 import { fetchList } from './evicting.ts'
 import type { Issued } from './issuer.ts'

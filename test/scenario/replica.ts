@@ -17,8 +17,8 @@ import {
   type MembershipEvent,
   membership,
   membershipEvents,
-} from '@leastwise/identity'
-import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens'
+} from '@leastwise/identity/parts'
+import { type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens/parts'
 
 /** Everything durable of the cluster. */
 export interface ClusterState {

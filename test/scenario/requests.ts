@@ -1,7 +1,7 @@
 import { type Csr, createCsr, type Signer, verifyCsr } from '@leastwise/identity'
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
-import { hashPublicKey } from '@leastwise/tokens'
 import { systemDigest } from '@leastwise/tokens/node'
+import { hashPublicKey } from '@leastwise/tokens/parts'
 
 /** A key with its request. */
 export interface Request {

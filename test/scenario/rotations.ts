@@ -1,5 +1,5 @@
-import { crossSignRoot, parseCertificate, type StragglerPolicy } from '@leastwise/identity'
 import { openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { crossSignRoot, parseCertificate, type StragglerPolicy } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import type { JoinToken } from '@leastwise/tokens'
 import { join, mintToken } from './joining.ts'

@@ -1,4 +1,4 @@
-import { DEFAULT_ROTATION_POLICY, type RotationPolicy } from '@leastwise/identity'
+import { DEFAULT_ROTATION_POLICY, type RotationPolicy } from '@leastwise/identity/parts'
 import { DAY_MS, HOUR_MS } from './sim.ts'
 
 export const START: number = Date.UTC(2027, 0, 1)

@@ -1,4 +1,4 @@
-import { member, type Role } from '@leastwise/identity'
+import { member, type Role } from '@leastwise/identity/parts'
 import type { JoinToken } from '@leastwise/tokens'
 import { evictByHand, judged, LIST_SPACING_MS, prolong, push } from './evicting.ts'
 import { found } from './founding.ts'

@@ -10,7 +10,7 @@ import {
   MAX_CURSOR_LENGTH,
   MAX_TASK_SECRETS,
   Secret,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { bytesOf } from './catalogue-driver.ts'
 

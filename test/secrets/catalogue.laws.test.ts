@@ -16,7 +16,7 @@ import {
   SecretsError,
   secretCatalogue,
   secretVersions,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { bytesOf, createSecret, driveCatalogue, textOf } from './catalogue-driver.ts'

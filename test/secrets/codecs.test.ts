@@ -10,7 +10,7 @@ import {
   encodeAssignmentSet,
   encodeCatalogueEvent,
   incrementalSet,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { bytesOf, createSecret, driveCatalogue, grantTask, textOf } from './catalogue-driver.ts'
 

@@ -10,7 +10,7 @@ import {
   SecretsError,
   withdraw,
   withdrawExcept,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { fullMountContract, secretMountContract } from '../ports/secret-mount.ts'
 import { bytesOf, textOf } from './catalogue-driver.ts'

@@ -7,7 +7,7 @@ import {
   type Hold,
   incrementalSet,
   Secret,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { secretReaderContract } from '../ports/secret-reader.ts'
 import { bytesOf, textOf } from './catalogue-driver.ts'

@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { readlinkSync, rmSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import { deliver, type GrantReference, planDelivery, Secret, type SecretReader, withdraw } from '@leastwise/secrets'
 import {
   allocateTaskUser,
   type IsolationCapabilities,
@@ -12,7 +11,15 @@ import {
   probeIsolation,
   startTask,
   type TmpfsMount,
-} from '@leastwise/secrets/node'
+} from '@leastwise/secrets/node/parts'
+import {
+  deliver,
+  type GrantReference,
+  planDelivery,
+  Secret,
+  type SecretReader,
+  withdraw,
+} from '@leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { asOrdinaryUser, canDropUser } from './as-ordinary-user.ts'
 import { bytesOf } from './catalogue-driver.ts'

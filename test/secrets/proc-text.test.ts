@@ -1,4 +1,4 @@
-import { MAX_PROC_TEXT_LENGTH, mountOf, parseMountInfo, parseSwaps, SecretsError } from '@leastwise/secrets'
+import { MAX_PROC_TEXT_LENGTH, mountOf, parseMountInfo, parseSwaps, SecretsError } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { handlesSignal, parseProcessStat, parseProcessUsers } from '../../packages/secrets/src/proc-text.ts'

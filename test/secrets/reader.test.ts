@@ -1,5 +1,5 @@
-import { restrict, Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
-import { cachedReader } from '@leastwise/secrets/node'
+import { cachedReader } from '@leastwise/secrets/node/parts'
+import { restrict, Secret, type SecretReader, SecretsError } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { secretReaderContract } from '../ports/secret-reader.ts'
 import { manualClock } from '../support/manual-clock.ts'

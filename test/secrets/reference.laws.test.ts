@@ -5,7 +5,7 @@ import {
   parseSecretName,
   type Reference,
   SecretsError,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { codePoint } from '../support/code-point.ts'

@@ -4,7 +4,7 @@ import {
   MAX_TARGET_BYTES,
   parseReference,
   type Reference,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import vectors from '../vectors/secrets/references.json' with { type: 'json' }
 

@@ -1,4 +1,4 @@
-import { MAX_SECRET_NAME_LENGTH, parseSecretName } from '@leastwise/secrets'
+import { MAX_SECRET_NAME_LENGTH, parseSecretName } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import { planIsolation, startTask } from '@leastwise/secrets/node'
+import { planIsolation, startTask } from '@leastwise/secrets/node/parts'
 import { expect, it } from 'vitest'
 import { isRoot } from './tmpfs-root.ts'
 

@@ -5,7 +5,7 @@ import {
   planIsolation,
   SECRETS_DIR_VARIABLE,
   TASK_USER_RANGE,
-} from '@leastwise/secrets/node'
+} from '@leastwise/secrets/node/parts'
 import { describe, expect, it } from 'vitest'
 
 const programs = { unshare: '/usr/bin/unshare', setpriv: '/usr/bin/setpriv', mount: '/usr/bin/mount', sh: '/bin/sh' }

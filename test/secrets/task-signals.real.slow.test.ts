@@ -1,7 +1,6 @@
 import { chmodSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { planDelivery } from '@leastwise/secrets'
 import {
   drawTaskUser,
   type IsolationCapabilities,
@@ -11,7 +10,8 @@ import {
   probeIsolation,
   startTask,
   type TmpfsMount,
-} from '@leastwise/secrets/node'
+} from '@leastwise/secrets/node/parts'
+import { planDelivery } from '@leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest'
 import { freshRootUntil, isRoot, tmpfsMissing } from './tmpfs-root.ts'
 

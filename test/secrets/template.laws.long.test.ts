@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { parseTemplate, renderTemplate, Secret, SecretsError, type TemplateFormat } from '@leastwise/secrets'
+import { parseTemplate, renderTemplate, Secret, SecretsError, type TemplateFormat } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import ini from 'ini'
 import { expect, it } from 'vitest'

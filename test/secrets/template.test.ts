@@ -5,7 +5,7 @@ import {
   renderTemplate,
   Secret,
   type TemplateFormat,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 
 const secret = (value: string): ReadonlyMap<string, Secret> => new Map([['a', Secret.copyOf(Buffer.from(value))]])

@@ -24,14 +24,20 @@ import {
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import {
+  chooseTmpfs,
+  openTmpfsMount,
+  swapActive,
+  type TmpfsMount,
+  tmpfsCandidates,
+} from '@leastwise/secrets/node/parts'
+import {
   type FileOwner,
   MAX_SECRET_BYTES,
   Secret,
   type SecretFile,
   SecretsError,
   withdrawExcept,
-} from '@leastwise/secrets'
-import { chooseTmpfs, openTmpfsMount, swapActive, type TmpfsMount, tmpfsCandidates } from '@leastwise/secrets/node'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { fullMountContract, secretMountContract } from '../ports/secret-mount.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -1,3 +1,4 @@
+import { planIsolation } from '@leastwise/secrets/node/parts'
 import {
   assignmentsOf,
   catalogueHistory,
@@ -22,8 +23,7 @@ import {
   secretHasValue,
   withdraw,
   withdrawExcept,
-} from '@leastwise/secrets'
-import { planIsolation } from '@leastwise/secrets/node'
+} from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { bytesOf, createSecret, driveCatalogue, grantTask } from './catalogue-driver.ts'
 

@@ -1,3 +1,4 @@
+import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   type Authorizer,
   allowShortLifetime,
@@ -10,8 +11,7 @@ import {
   parseNodeId,
   type Role,
   verifyCsr,
-} from '@leastwise/identity'
-import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import {
   type AssignmentSet,
   type CertificateStatus,

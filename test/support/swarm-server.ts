@@ -2,8 +2,8 @@ import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { createServer, type Server } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
-import { type Authorizer, allOf } from '@leastwise/identity'
-import { peerOf, serverContextOptions, systemClock, systemDigest, systemRandom } from '@leastwise/identity/node'
+import { peerOf, serverContextOptions, systemClock, systemDigest, systemRandom } from '@leastwise/identity/node/parts'
+import { type Authorizer, allOf } from '@leastwise/identity/parts'
 import {
   type Clock,
   createSessionRegistry,
@@ -18,7 +18,7 @@ import {
   type SwarmManager,
 } from '@leastwise/swarm'
 import { createSwarmServer, type RefusedConnection, type ServerLimits, type SwarmServer } from '@leastwise/swarm/node'
-import { createJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { createJoinToken, trustDigestOf } from '@leastwise/tokens/parts'
 import { onTestFinished } from 'vitest'
 import { type FakeManager, fakeManager } from './swarm-fake.ts'
 import { type TestCluster, type TestNode, type TestNodeOptions, testCluster } from './test-authority.ts'

@@ -1,4 +1,12 @@
 import {
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node'
+import {
   type Authority,
   allowShortLifetime,
   type Certificate,
@@ -12,15 +20,7 @@ import {
   parseClusterId,
   parseNodeId,
   type Role,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 
 /** A node of a {@link TestCluster}, with everything that it would hold. */

@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { IdentityError } from '@leastwise/identity'
-import { clientContextOptions, systemClock } from '@leastwise/identity/node'
+import { clientContextOptions, systemClock } from '@leastwise/identity/node/parts'
 import { ACCESS_TABLE, checkAccess, type NodeCredentials, RENEWAL_METHODS } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { field, openCall, rawCall, rawHttp2 } from '../support/swarm-raw.ts'

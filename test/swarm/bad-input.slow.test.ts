@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { create, type DescMessage, fromBinary, toBinary } from '@bufbuild/protobuf'
-import { clientContextOptions } from '@leastwise/identity/node'
+import { clientContextOptions } from '@leastwise/identity/node/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import {

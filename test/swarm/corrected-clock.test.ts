@@ -1,5 +1,5 @@
-import { renewals } from '@leastwise/identity'
 import { systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { renewals } from '@leastwise/identity/parts'
 import type { AgentEvent } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createManagerPool } from '../../packages/swarm/src/client/manager-pool.ts'

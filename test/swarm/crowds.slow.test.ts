@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { fromBinary } from '@bufbuild/protobuf'
-import { clientContextOptions } from '@leastwise/identity/node'
+import { clientContextOptions } from '@leastwise/identity/node/parts'
 import type { AssignmentChange, NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { SessionMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'

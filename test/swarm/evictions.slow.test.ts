@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { ConnectError } from '@connectrpc/connect'
+import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createEvictionPublisher,
   type EvictionBook,
@@ -8,8 +9,7 @@ import {
   holdEvictions,
   isNodeEvicted,
   type ListSigner,
-} from '@leastwise/identity'
-import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import type { Clock, EvictionsPort } from '@leastwise/swarm'
 import { type LinkTrust, openManagerLink } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished } from 'vitest'

@@ -1,5 +1,5 @@
 import { IdentityError } from '@leastwise/identity'
-import { createPendingKey } from '@leastwise/identity/node'
+import { createPendingKey } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { hurriedClock } from '../support/hurried-clock.ts'
 import { probeAgent } from '../support/swarm-probe.ts'

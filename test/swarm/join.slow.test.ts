@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net'
 import { createServer, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { inspect } from 'node:util'
-import { secureContextOptions, systemClock, systemRandom } from '@leastwise/identity/node'
+import { secureContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import { type Clock, parseManagerAddress, SwarmError } from '@leastwise/swarm'
 import { createPendingKey, fetchTrustBundle, joinCluster, openManagerLink } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished } from 'vitest'

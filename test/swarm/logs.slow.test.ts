@@ -1,6 +1,6 @@
 import type { TLSSocket } from 'node:tls'
 import { toBinary } from '@bufbuild/protobuf'
-import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node'
+import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import {
   createLogBroker,
   type LogBroker,

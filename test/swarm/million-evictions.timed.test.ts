@@ -1,3 +1,4 @@
+import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createEvictionPublisher,
   type Eviction,
@@ -6,8 +7,7 @@ import {
   holdEvictions,
   isSerialEvicted,
   MAX_EVICTIONS,
-} from '@leastwise/identity'
-import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
 import { signerOf } from '../identity/eviction-support.ts'
 import { probeAgent } from '../support/swarm-probe.ts'

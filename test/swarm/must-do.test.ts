@@ -1,6 +1,6 @@
 import { connect as tlsConnect } from 'node:tls'
 import { fromBinary } from '@bufbuild/protobuf'
-import { clientContextOptions, systemClock } from '@leastwise/identity/node'
+import { clientContextOptions, systemClock } from '@leastwise/identity/node/parts'
 import type { Clock, NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { SessionMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'

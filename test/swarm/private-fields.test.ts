@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Duplex } from 'node:stream'
 import { connect, createServer, type TLSSocket } from 'node:tls'
-import { secureContextOptions } from '@leastwise/identity/node'
+import { secureContextOptions } from '@leastwise/identity/node/parts'
 import { expect, it, onTestFinished } from 'vitest'
 import { underlyingStreamOf } from '../../packages/swarm/src/node/private-fields.ts'
 import { testCluster } from '../support/test-authority.ts'

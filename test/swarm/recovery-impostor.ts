@@ -8,7 +8,7 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { onTestFinished } from 'vitest'
 import { type TestCluster, testNodeId } from '../support/test-authority.ts'
 

@@ -1,6 +1,14 @@
 import { createSecureServer } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import {
+  peerOf,
+  serverContextOptions,
+  systemClock,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node/parts'
+import {
   createRecoveryChallenges,
   type Membership,
   type MembershipCommand,
@@ -11,18 +19,10 @@ import {
   type Recoveries,
   type RecoveryCommand,
   recoveries,
-} from '@leastwise/identity'
-import {
-  peerOf,
-  serverContextOptions,
-  systemClock,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createSessionRegistry, createSwarmRoutes, type NodeCredentials, type SwarmManager } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
-import { hashPublicKey } from '@leastwise/tokens'
+import { hashPublicKey } from '@leastwise/tokens/parts'
 import { onTestFinished } from 'vitest'
 import { type FakeManager, fakeManager } from '../support/swarm-fake.ts'
 import { credentialsOf } from '../support/swarm-server.ts'

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { createClient, createRouterTransport } from '@connectrpc/connect'
-import { listRecoveryClaims, parseCertificateChain } from '@leastwise/identity'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
+import { listRecoveryClaims, parseCertificateChain } from '@leastwise/identity/parts'
 import { createSessionRegistry, createSwarmRoutes } from '@leastwise/swarm'
 import { type PendingKey, runAgent } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'

@@ -6,10 +6,10 @@ import {
   systemClock,
   systemDigest,
   systemRandom,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { TRUST_DIGEST_HEADER } from '@leastwise/swarm'
 import { joinCluster } from '@leastwise/swarm/node'
-import { trustDigestOf } from '@leastwise/tokens'
+import { trustDigestOf } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { dockerCrossed, rootOfCluster } from '../identity/rotation-support.ts'
 import { probeAgent } from '../support/swarm-probe.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { IdentityError, parseCertificateChain } from '@leastwise/identity'
-import { secureContextOptions, systemClock } from '@leastwise/identity/node'
+import { secureContextOptions, systemClock } from '@leastwise/identity/node/parts'
 import type { Clock } from '@leastwise/swarm'
 import { expect, it, onTestFinished } from 'vitest'
 import { openManagerLink } from '../../packages/swarm/src/node/client/manager-link.ts'

@@ -1,5 +1,5 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
-import { clientContextOptions, systemRandom } from '@leastwise/identity/node'
+import { clientContextOptions, systemRandom } from '@leastwise/identity/node/parts'
 import { createSessionRegistry, HEARTBEAT_PERIOD_MS, SwarmError } from '@leastwise/swarm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2'
-import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node'
+import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { joinCluster } from '@leastwise/swarm/node'
 import { describe, expect, it } from 'vitest'

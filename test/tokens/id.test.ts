@@ -1,4 +1,4 @@
-import { createId, parseId } from '@leastwise/tokens'
+import { createId, parseId } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, idVectors } from './vectors.ts'

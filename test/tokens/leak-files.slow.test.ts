@@ -3,7 +3,12 @@ import { mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { findLeaks } from '@leastwise/tokens'
-import { type FileFinding, MAX_SCANNED_FILE_BYTES, type ScanFilesOptions, scanFiles } from '@leastwise/tokens/node'
+import {
+  type FileFinding,
+  MAX_SCANNED_FILE_BYTES,
+  type ScanFilesOptions,
+  scanFiles,
+} from '@leastwise/tokens/node/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { byteReader } from '../../packages/tokens/src/node/extras/leak-scanner/leak-byte-reader.ts'

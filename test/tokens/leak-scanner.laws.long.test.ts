@@ -7,7 +7,7 @@ import {
   redact,
   TokenSecret,
   UnlockKey,
-} from '@leastwise/tokens'
+} from '@leastwise/tokens/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { codePoint } from '../support/code-point.ts'

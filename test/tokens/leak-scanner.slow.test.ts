@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { createLeakScanner, findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens'
+import { createLeakScanner, findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import {
   DIGEST,

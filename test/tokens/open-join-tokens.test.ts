@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseJoinToken, parseUnlockKey, verifyTrustBundle } from '@leastwise/tokens'
 import { generateUnlockKey, type JoinTokensOptions, openJoinTokens, systemDigest } from '@leastwise/tokens/node'
+import { parseJoinToken, parseUnlockKey, verifyTrustBundle } from '@leastwise/tokens/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../support/manual-clock.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -7,7 +7,7 @@ import {
   type TokenHash,
   type TokenRegistry,
   tokenRegistry,
-} from '@leastwise/tokens'
+} from '@leastwise/tokens/parts'
 
 export const NOW: number = Date.UTC(2026, 10, 21, 12)
 export const MINUTE = 60_000

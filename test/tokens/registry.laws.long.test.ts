@@ -7,7 +7,7 @@ import {
   type TokenEvent,
   type TokenRegistry,
   tokenRegistry,
-} from '@leastwise/tokens'
+} from '@leastwise/tokens/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { RegistryOracle } from './registry-oracle.ts'

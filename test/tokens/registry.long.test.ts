@@ -12,7 +12,7 @@ import {
   type TokenError,
   type TokenEvent,
   tokenRegistry,
-} from '@leastwise/tokens'
+} from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { after, applyAll, DAY, hash, id, key, MINUTE, mint, NOW, next, nodeId, redeem } from './registry-support.ts'
 

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { systemDigest } from '@leastwise/tokens/node'
 import {
   createJoinToken,
   createUnlockKey,
@@ -11,8 +12,7 @@ import {
   tokenRegistry,
   trustDigestOf,
   UnlockKey,
-} from '@leastwise/tokens'
-import { systemDigest } from '@leastwise/tokens/node'
+} from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { thrownBy } from '../support/thrown-by.ts'

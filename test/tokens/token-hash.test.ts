@@ -1,5 +1,5 @@
-import { hashPublicKey, hashTokenSecret, TokenSecret } from '@leastwise/tokens'
 import { systemDigest } from '@leastwise/tokens/node'
+import { hashPublicKey, hashTokenSecret, TokenSecret } from '@leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 import { fromHex, tokenHashVectors } from './vectors.ts'
 

@@ -1,5 +1,5 @@
-import { parseJoinToken, TokenError, trustDigestOf, verifyTrustBundle } from '@leastwise/tokens'
 import { systemDigest } from '@leastwise/tokens/node'
+import { parseJoinToken, TokenError, trustDigestOf, verifyTrustBundle } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { engineVectors, toHex } from './vectors.ts'
 

@@ -1,3 +1,4 @@
+import { systemDigest, systemRandom } from '@leastwise/tokens/node'
 import {
   createId,
   createJoinToken,
@@ -13,8 +14,7 @@ import {
   tokenRegistry,
   UnlockKey,
   verifyTrustBundle,
-} from '@leastwise/tokens'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+} from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 
 /** Passes a value that the compiler would refuse, as plain JavaScript can. */

@@ -1,6 +1,6 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { clearWrapper, createNodeKey } from '@leastwise/identity/node'
+import { clearWrapper, createNodeKey } from '@leastwise/identity/node/parts'
 import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createTrust } from '@leastwise/trust'
 import { directorySource, openPublisher, openReaderKey, systemTrust } from '@leastwise/trust/node'
 import { expect, it } from 'vitest'

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createTrust, type Repository } from '@leastwise/trust'
 import {
   createPublisher,

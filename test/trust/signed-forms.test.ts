@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import {
   admit,

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { acquireSocketLock } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
-import { systemFiles } from '@leastwise/identity/node'
+import { systemFiles } from '@leastwise/identity/node/internal'
 
 const LOCK_TIMEOUT_MS = 30_000
 const LOCK_POLL_MS = 50

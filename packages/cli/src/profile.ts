@@ -1,4 +1,4 @@
-import type { Role } from '@leastwise/tokens'
+import type { Role } from '@leastwise/tokens/internal'
 
 /** The names under which the command-line program is installed. */
 export type CommandName = 'leastwise' | 'leastwise-orchestrator'

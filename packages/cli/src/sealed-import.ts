@@ -7,7 +7,7 @@ import {
   type SecretImport,
 } from '@leastwise/contract'
 import { readImportedValues } from '@leastwise/manager'
-import { SecretsError } from '@leastwise/secrets'
+import { SecretsError } from '@leastwise/secrets/internal'
 import type { Sealer } from '@leastwise/trust/node'
 
 /** The steps of `secret seal`, which an import takes for each variable. */

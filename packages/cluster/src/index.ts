@@ -82,8 +82,8 @@ export {
   type TokenRotation,
   type VersionHolders,
 } from '@leastwise/contract'
-export type { DispatcherOptions } from '@leastwise/identity/node'
-export { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+export type { DispatcherOptions } from '@leastwise/identity/node/internal'
+export { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
 export {
   type ActualService,
   type AnyDecider,
@@ -113,7 +113,7 @@ export type {
   ServiceTls,
 } from '@leastwise/peer'
 export type { NodeTrust } from '@leastwise/peer/node-trust'
-export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node'
+export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node/internal'
 export type { Node } from '@leastwise/runner/open-node'
 export { type RunWithSecretsOptions, runWithSecrets } from '@leastwise/runner/run-with-secrets'
 export type { TunnelOptions } from '@leastwise/swarm/node'

@@ -1,13 +1,13 @@
 import { isBytes } from '@leastwise/base'
 import { CLUSTER_ERROR_CODES, ClusterError, extractCredential } from '@leastwise/contract'
-import { RaftLogError } from '@leastwise/raftlog'
+import { RaftLogError } from '@leastwise/raftlog/internal'
 import {
   type DeciderJournal,
   type JournalOptions,
   openJournal as openInRaftlog,
   type StoreJournalOptions,
-} from '@leastwise/raftlog/node'
-import { parseUnlockKey } from '@leastwise/tokens'
+} from '@leastwise/raftlog/node/internal'
+import { parseUnlockKey } from '@leastwise/tokens/internal'
 
 // The journal is a part of raftlog, which throws `RaftLogError`. Programs that import `openJournal` from `leastwise`
 // may test for `ClusterError` and `TokenError`, so this file converts the errors.

@@ -9,7 +9,7 @@ import {
 import type { AnyDecider, Deciders, ManagerOptions } from '@leastwise/manager'
 import type { Manager } from '@leastwise/manager/open-manager'
 import type { Restored, RestoreOptions } from '@leastwise/manager/restore'
-import type { DeciderJournal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node'
+import type { DeciderJournal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node/internal'
 import type { Node } from '@leastwise/runner/open-node'
 
 // Each function in this file imports its implementation on demand. So a program spends no start time or memory on the

@@ -13,8 +13,8 @@ import {
   IdentityError,
   parseTrustBundle,
   pemInFile,
-} from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, type ManagerTrust, type TlsIdentity } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { createNodeKey, exportPrivateKey, type ManagerTrust, type TlsIdentity } from '@leastwise/identity/node/internal'
 import { readEvictionsPemBlock } from './known-evictions.ts'
 
 /**

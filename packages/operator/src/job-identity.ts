@@ -8,15 +8,20 @@ import {
   JOB_LOGIN_PATHS,
   type OperatorIdentityAnswer,
 } from '@leastwise/contract'
-import { createCsr, parseCertificate, parseClusterId } from '@leastwise/identity'
-import { anonymousContextOptions, createNodeKey, exportPrivateKey, systemDigest } from '@leastwise/identity/node'
+import { createCsr, parseCertificate, parseClusterId } from '@leastwise/identity/internal'
+import {
+  anonymousContextOptions,
+  createNodeKey,
+  exportPrivateKey,
+  systemDigest,
+} from '@leastwise/identity/node/internal'
 import {
   createJoinTokenWithZeroSecret,
   createRuleJoin,
   type RuleJoinOptions,
   validateRuleJoinOptions,
 } from '@leastwise/peer'
-import { parseJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { parseJoinToken, trustDigestOf } from '@leastwise/tokens/internal'
 import { sendCall } from './client.ts'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 import { readEvictionsPemBlock } from './known-evictions.ts'

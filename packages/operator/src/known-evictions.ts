@@ -8,8 +8,8 @@ import {
   encodeEvictionView,
   parseClusterId,
   viewOf,
-} from '@leastwise/identity'
-import { systemDigest } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemDigest } from '@leastwise/identity/node/internal'
 
 const EVICTIONS_BLOCK_PATTERN = /-----BEGIN LEASTWISE EVICTIONS-----([^-]*)-----END LEASTWISE EVICTIONS-----/
 const ORGANIZATION_OID = '2.5.4.10'

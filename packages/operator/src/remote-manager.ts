@@ -8,7 +8,7 @@ import {
   formatAddress,
   parseTunnelOptions,
 } from '@leastwise/contract'
-import { clientContextOptions } from '@leastwise/identity/node'
+import { clientContextOptions } from '@leastwise/identity/node/internal'
 import type { TunnelOptions } from '@leastwise/swarm/node'
 import type { OperatorTlsIdentity } from './identity-file.ts'
 

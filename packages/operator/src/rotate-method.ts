@@ -8,8 +8,8 @@ import {
   type SecretMethods,
   validateOptions,
 } from '@leastwise/contract'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import { createId } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 import { createSecretRotationCalls, rotateSecret } from './rotate-secret.ts'
 
 /** Returns the method `secrets.rotate`. */

@@ -17,7 +17,7 @@ import {
   type SecretRotationStage,
   switchSecretValue,
 } from '@leastwise/contract'
-import type { SecretVersion } from '@leastwise/secrets'
+import type { SecretVersion } from '@leastwise/secrets/internal'
 
 // Table (stopped rotations):
 // - does not get the value | repair its node, or remove the task

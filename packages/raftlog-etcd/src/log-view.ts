@@ -1,5 +1,5 @@
 import { createNotifier, equalBytes } from '@leastwise/base'
-import { FRAME_TYPE, RaftLogError } from '@leastwise/raftlog'
+import { FRAME_TYPE, RaftLogError } from '@leastwise/raftlog/internal'
 import type { KeyValue, Operation } from './etcd/etcd.ts'
 import { decodeHead, encodeHead, type HeadRecord } from './head/head-record.ts'
 import type { Places } from './head/places.ts'

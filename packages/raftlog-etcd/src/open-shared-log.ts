@@ -1,4 +1,4 @@
-import { createDek, RaftLogError } from '@leastwise/raftlog'
+import { createDek, RaftLogError } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from './errors.ts'
 import type { HeadRecord } from './head/head-record.ts'
 import { placesOf } from './head/places.ts'

@@ -8,7 +8,7 @@ import type {
   SealedLog,
   Snapshot,
   SnapshotSource,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/internal'
 import type { CallOptions, KeyValueStore } from './etcd/etcd.ts'
 import type { MemberKey } from './keys/member-key.ts'
 

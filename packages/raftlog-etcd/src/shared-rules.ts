@@ -5,7 +5,7 @@ import {
   type Position,
   RaftLogError,
   type Snapshot,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/internal'
 import { EtcdLogError } from './errors.ts'
 
 /** The size limit for all entries of one append. It leaves room for other data in etcd's request limit of 1.5 MiB. */

@@ -1,5 +1,5 @@
 import { type ContextKey, createContextKey, type HandlerContext, type Interceptor } from '@connectrpc/connect'
-import { type Authorizer, IdentityError, type PeerIdentity } from '@leastwise/identity'
+import { type Authorizer, IdentityError, type PeerIdentity } from '@leastwise/identity/internal'
 import { SwarmError } from './errors.ts'
 import type { NodeRole } from './node-description.ts'
 import type { Clock } from './ports.ts'

@@ -1,5 +1,5 @@
 import { systemClock } from '@leastwise/identity/node'
-import { memoryMount, Secret, SecretsError } from '@leastwise/secrets'
+import { memoryMount, Secret, SecretsError } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { createFileRemover } from '../../../packages/agent/src/secrets/remove-files.ts'
 import { until } from '../../support/until.ts'

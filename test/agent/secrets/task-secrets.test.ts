@@ -6,7 +6,7 @@ import {
   SecretsError,
   type Template,
   type TemplateFormat,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
 import { openTaskSecrets } from '../../../packages/agent/src/secrets/task-secrets.ts'
 

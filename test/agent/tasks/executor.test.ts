@@ -1,5 +1,5 @@
 import { systemClock } from '@leastwise/identity/node'
-import { openTmpfsMount } from '@leastwise/secrets/node'
+import { openTmpfsMount } from '@leastwise/secrets/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createExecutor } from '../../../packages/agent/src/tasks/assignment-executor.ts'
 import { openTaskHistory } from '../../../packages/agent/src/tasks/task-history.ts'

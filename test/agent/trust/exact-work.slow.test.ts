@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { parseTemplate, type Template, type TemplateFormat } from '@leastwise/secrets'
+import { parseTemplate, type Template, type TemplateFormat } from '@leastwise/secrets/parts'
 import type { ContainerSpec, Task } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import {

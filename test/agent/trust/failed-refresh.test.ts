@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createPublisher, directorySource, systemTrust } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
 import { describeHealthCondition } from '../../../packages/cli/src/output/condition-in-words.ts'

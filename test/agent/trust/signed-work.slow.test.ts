@@ -3,7 +3,7 @@ import { cpSync, type FSWatcher, mkdtempSync, readdirSync, readFileSync, rmSync,
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, type Node, type NodeOptions, openManager, openNode } from '@leastwise/cluster'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import type { MetadataSource } from '@leastwise/trust'
 import { createPublisher, directorySource, type Publisher, systemTrust } from '@leastwise/trust/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { callManager } from '@leastwise/cluster/operator'
 import { fileRoot } from '@leastwise/cluster/root'
-import { parseCertificate, parseTrustBundle } from '@leastwise/identity'
+import { parseCertificate, parseTrustBundle } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
-import { fileAnchor } from '@leastwise/raftlog/node'
+import { fileAnchor } from '@leastwise/raftlog/node/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let directory: string

@@ -1,5 +1,5 @@
 import { systemClock } from '@leastwise/identity/node'
-import { memoryMount, SecretsError } from '@leastwise/secrets'
+import { memoryMount, SecretsError } from '@leastwise/secrets/parts'
 import type { AssignmentChange, Task, TaskStatusUpdate } from '@leastwise/swarm'
 import { onTestFinished } from 'vitest'
 import type { DeliveryMount } from '../../../packages/agent/src/secrets/delivery-place.ts'

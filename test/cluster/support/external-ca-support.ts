@@ -6,6 +6,14 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { TLSSocket } from 'node:tls'
 import {
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node'
+import {
   type Certificate,
   issueCertificate,
   issueOperatorCertificate,
@@ -15,15 +23,7 @@ import {
   parseCsr,
   parseNodeId,
   type Role,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { altNames, ipName } from '../../identity/external-support.ts'
 import {
   authorityKeyId,

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import { nodeOf, parseNodeId } from '@leastwise/identity'
+import { nodeOf, parseNodeId } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { createJob } from '../../../packages/contract/src/events/job.ts'
 import { removeExpiredEntries } from '../../../packages/manager/src/nodes/eviction/remove-expired.ts'

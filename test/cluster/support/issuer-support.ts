@@ -1,13 +1,6 @@
 import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
 import {
-  type Certificate,
-  formatCertificateChain,
-  parseCertificate,
-  parseCertificateChain,
-  parseNodeSubject,
-} from '@leastwise/identity'
-import {
   clearWrapper,
   clientContextOptions,
   createNodeKey,
@@ -15,7 +8,14 @@ import {
   type LocalSigner,
   openSigner,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import {
+  type Certificate,
+  formatCertificateChain,
+  parseCertificate,
+  parseCertificateChain,
+  parseNodeSubject,
+} from '@leastwise/identity/parts'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/manager/src/ca/issuing/issuer-key.ts'
 import { decryptKeyFileEntries } from '../../../packages/manager/src/keys/manager-keys.ts'
 import { authorityKeyId, basicConstraints, type Forgery, forge, keyUsage, subjectKeyId } from '../../identity/forge.ts'

@@ -1,6 +1,6 @@
 import type { SecretSource } from '@leastwise/cluster/sources'
 import { memoryLog, RaftLogError } from '@leastwise/raftlog'
-import { inspectSecret, Secret, SecretsError, secretHasValue } from '@leastwise/secrets'
+import { inspectSecret, Secret, SecretsError, secretHasValue } from '@leastwise/secrets/parts'
 import { onTestFinished } from 'vitest'
 import {
   createExternalSources,

@@ -1,5 +1,4 @@
 import { X509Certificate } from 'node:crypto'
-import { localAuthority, type SigningAuthority, selfSignedRoot } from '@leastwise/identity'
 import {
   createNodeKey,
   exportPrivateKey,
@@ -9,6 +8,7 @@ import {
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node'
+import { localAuthority, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { listSignerId } from '../../../packages/identity/src/blocks/list-roots.ts'
 import { testCluster } from '../../support/test-authority.ts'

@@ -9,7 +9,7 @@ import {
   exportPrivateKey,
   type Identity,
   openIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import * as undici from 'undici'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'

@@ -3,14 +3,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, get } from 'node:https'
 import { join as joinPath } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { parseCertificate } from '@leastwise/identity'
 import {
   anonymousContextOptions,
   type JoiningIdentityOptions,
   memoryStore,
   openIdentity,
   secureContextOptions,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
 import { manualClock } from '../../support/manual-clock.ts'

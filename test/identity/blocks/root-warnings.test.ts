@@ -1,5 +1,5 @@
-import { parseCertificate } from '@leastwise/identity'
 import { memoryStore } from '@leastwise/identity/node'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { manualClock } from '../../support/manual-clock.ts'
 import { memoryCa, newCsr, newGrant } from './support.ts'

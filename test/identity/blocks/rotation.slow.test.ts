@@ -4,6 +4,15 @@ import { Agent } from 'node:https'
 import { join as joinPath } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  createNodeKey,
+  exportPrivateKey,
+  memoryStore,
+  openIdentity,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node'
+import {
   createCsr,
   crossSignRoot,
   issueCertificate,
@@ -13,16 +22,7 @@ import {
   parseNodeId,
   selfSignedRoot,
   signEvictionList,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  memoryStore,
-  openIdentity,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeListRoots } from '../../../packages/identity/src/blocks/list-roots.ts'

@@ -1,7 +1,7 @@
 import { copyFileSync, rmSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
-import { parseCertificate } from '@leastwise/identity'
 import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { parseCertificate } from '@leastwise/identity/parts'
 import { toX509Crl } from '@leastwise/identity/x509'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'

@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
+import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from '@leastwise/identity/node/parts'
 import {
   createCsr,
   formatCertificateChain,
@@ -11,8 +12,7 @@ import {
   parseNodeId,
   parseNodeSubject,
   parseTrustBundle,
-} from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, httpsPost, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { ParsedArguments } from '../../../packages/cli/src/flags/command.ts'
 import { readExternalCaFlags } from '../../../packages/cli/src/flags/external-ca-flags.ts'

@@ -1,5 +1,5 @@
-import { managerOfIntermediate, parseCertificate, verifyPeer } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
+import { managerOfIntermediate, parseCertificate, verifyPeer } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { CaAnswer, IssuerAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'
 import type { NodeAnswer } from '../../../packages/contract/src/answers/nodes.ts'

@@ -1,4 +1,12 @@
 import {
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node'
+import {
   createCsr,
   evictionsIn,
   formatCertificateChain,
@@ -11,17 +19,9 @@ import {
   parseCertificateChain,
   parseNodeId,
   type Role,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
-import { createId, hashPublicKey } from '@leastwise/tokens'
+import { createId, hashPublicKey } from '@leastwise/tokens/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { decodeIssuer, ISSUER_ENTRY_NAME } from '../../../packages/manager/src/ca/issuing/issuer-key.ts'
 import {

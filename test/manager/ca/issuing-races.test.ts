@@ -1,3 +1,4 @@
+import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
   issuingPartsOf,
@@ -6,10 +7,9 @@ import {
   openAuthority,
   parseCertificateChain,
   type SigningAuthority,
-} from '@leastwise/identity'
-import { createNodeKey, openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
-import { hashPublicKey } from '@leastwise/tokens'
+import { hashPublicKey } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'

@@ -1,5 +1,5 @@
-import { DEFAULT_SHORTENING_WINDOW } from '@leastwise/identity'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
+import { DEFAULT_SHORTENING_WINDOW } from '@leastwise/identity/parts'
 import { joinCluster, type ManagerLink, openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { ClusterSettingsAnswer } from '../../../packages/contract/src/answers/settings.ts'

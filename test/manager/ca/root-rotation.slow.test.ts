@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { parseCertificate, parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
+import { parseCertificate, parseCertificateChain, parseTrustBundle } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { CaAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'
 import type { NewTokenAnswer } from '../../../packages/contract/src/answers/tokens.ts'

@@ -1,11 +1,11 @@
+import { systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   parseSpiffeBundle,
   parseTrustDomain,
   type SvidIdentity,
   verifySvid,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { BundleAnswer, IssuerAnswer, RootAnswer } from '../../../packages/contract/src/answers/ca.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../../cluster/support/cluster-processes.ts'

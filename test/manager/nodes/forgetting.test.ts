@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { isSerialEvicted, parseNodeId } from '@leastwise/identity'
+import { isSerialEvicted, parseNodeId } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import {

@@ -1,6 +1,15 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+  type TlsIdentity,
+} from '@leastwise/identity/node'
+import {
   createCsr,
   formatCertificateChain,
   issueCertificate,
@@ -11,16 +20,7 @@ import {
   parseClusterId,
   parseNodeId,
   parseNodeSubject,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-  type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { CODE_TRAILER } from '@leastwise/swarm'
 import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

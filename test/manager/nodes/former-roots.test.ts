@@ -1,4 +1,4 @@
-import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity'
+import { DEFAULT_ROTATION_POLICY, listNodes } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { expect, it } from 'vitest'
 import { shouldDrainOldRootConnections } from '../../../packages/manager/src/ca/root/exposed-root.ts'

@@ -13,7 +13,7 @@ import {
   exportPrivateKey,
   serverContextOptions,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { createPeerIdentifier } from '../../../packages/manager/src/nodes/identify.ts'
 import { createPeerAuthorization } from '../../../packages/manager/src/nodes/peer-authorization.ts'

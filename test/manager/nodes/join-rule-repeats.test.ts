@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { type NodeOptions, openManager, openNode } from '@leastwise/cluster'
-import { openKeyFile, systemClock, systemRandom } from '@leastwise/identity/node'
+import { openKeyFile, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import { createPendingKey, joinCluster } from '@leastwise/swarm/node'
 import { expect, it } from 'vitest'
 import { readRuleJoinRecord } from '../../../packages/agent/src/directory/identity-store.ts'

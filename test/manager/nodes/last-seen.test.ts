@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { nodeOf, parseNodeId } from '@leastwise/identity'
+import { nodeOf, parseNodeId } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { ManagerAnnouncement } from '../../../packages/contract/src/events/events.ts'

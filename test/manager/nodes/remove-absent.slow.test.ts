@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { isNodeEvicted, isSerialEvicted, MAX_EVICTIONS, nodeOf, parseNodeId } from '@leastwise/identity'
-import { listTokens } from '@leastwise/tokens'
+import { isNodeEvicted, isSerialEvicted, MAX_EVICTIONS, nodeOf, parseNodeId } from '@leastwise/identity/parts'
+import { listTokens } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { checkEvictionListHasRoom } from '../../../packages/manager/src/nodes/temporary/departure.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'

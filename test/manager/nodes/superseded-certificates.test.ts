@@ -1,4 +1,10 @@
-import { type MembershipCommand, nodeOf, type PeerIdentity, parseClusterId, parseNodeId } from '@leastwise/identity'
+import {
+  type MembershipCommand,
+  nodeOf,
+  type PeerIdentity,
+  parseClusterId,
+  parseNodeId,
+} from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { createId } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'

@@ -1,4 +1,4 @@
-import { parseNodeId, parseZone } from '@leastwise/identity'
+import { parseNodeId, parseZone } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 import type { SecretReport } from '@leastwise/swarm'

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { parseNodeId, parseZone } from '@leastwise/identity'
+import { parseNodeId, parseZone } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import type { AssignmentSet } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 import { memoryLog } from '@leastwise/raftlog'
-import { parseTemplate, secretHasValue, secretVersions } from '@leastwise/secrets'
+import { parseTemplate, secretHasValue, secretVersions } from '@leastwise/secrets/parts'
 import type { SecretReport } from '@leastwise/swarm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { OperationContext } from '../../../packages/manager/src/operations/operation-context.ts'

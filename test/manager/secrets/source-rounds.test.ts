@@ -1,4 +1,4 @@
-import { MAX_SECRET_BYTES } from '@leastwise/secrets'
+import { MAX_SECRET_BYTES } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { ROUND_MS, secretOf, sourceBench, storingSource } from '../../cluster/support/source-bench.ts'
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { serverContextOptions } from '@leastwise/identity/node'
+import { serverContextOptions } from '@leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterError } from '../../../packages/contract/src/errors.ts'
 import { createOperatorPort, type OperatorPortOptions } from '../../../packages/manager/src/server/operator-port.ts'

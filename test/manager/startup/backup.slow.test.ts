@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { verifyBackup } from '@leastwise/raftlog'
 import { nodeCipherSuite, readBackupFile } from '@leastwise/raftlog/node'
+import { verifyBackup } from '@leastwise/raftlog/parts'
 import { createUnlockKey, formatUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { issuerClock } from '@leastwise/identity'
+import { issuerClock } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { CLOCK_CORRECTION_WAIT_MS, createManagerClock } from '../../../packages/manager/src/startup/manager-clock.ts'
 

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { systemClock } from '@leastwise/identity/node'
 import { memoryLog, type SealedLog } from '@leastwise/raftlog'
-import { secretVersions } from '@leastwise/secrets'
+import { secretVersions } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { followSecretRotation } from '../../../packages/contract/src/operations/secret-rotation.ts'
 import { createTaskMethods } from '../../../packages/contract/src/operations/tasks.ts'

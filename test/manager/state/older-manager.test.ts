@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { memoryLog } from '@leastwise/raftlog'
-import { inspectSecret } from '@leastwise/secrets'
+import { inspectSecret } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { reannounceEventGeneration } from '../../../packages/manager/src/startup/announce-again.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'

@@ -1,5 +1,5 @@
 import { clearWrapper, memoryLog, RaftLogError, type SealedLog } from '@leastwise/raftlog'
-import { inspectSecret, listSecrets, secretByName } from '@leastwise/secrets'
+import { inspectSecret, listSecrets, secretByName } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import type { ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { openStore } from '../../../packages/manager/src/state/store.ts'

@@ -1,4 +1,4 @@
-import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
+import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-restore.ts'

@@ -1,4 +1,4 @@
-import { authorityEvents, rootIdOf, trustBundleOf } from '@leastwise/identity'
+import { authorityEvents, rootIdOf, trustBundleOf } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { listSecrets } from '@leastwise/secrets'
 import { beforeAll, describe, expect, it } from 'vitest'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
+import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
 import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient, EtcdLogError, openMemberKey } from '@leastwise/raftlog-etcd'

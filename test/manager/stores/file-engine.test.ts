@@ -1,17 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
-import {
-  createBackup,
-  decodeKeyring,
-  encodeKeyring,
-  type LogFiles,
-  openKeyring,
-  RaftLogError,
-  type SealedLog,
-  unlockKeyWrapper,
-  wrapKeyring,
-} from '@leastwise/raftlog'
+import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
 import {
   createLog,
   fileKeyStore,
@@ -22,7 +11,18 @@ import {
   restoreLog,
   systemRandom,
   writeBackupFile,
-} from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/node/parts'
+import {
+  createBackup,
+  decodeKeyring,
+  encodeKeyring,
+  type LogFiles,
+  openKeyring,
+  RaftLogError,
+  type SealedLog,
+  unlockKeyWrapper,
+  wrapKeyring,
+} from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
 import { createManagerKeys } from '../../../packages/manager/src/keys/manager-keys.ts'

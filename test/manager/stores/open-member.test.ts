@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { clearWrapper, openKeyFile } from '@leastwise/identity/node'
+import { clearWrapper, openKeyFile } from '@leastwise/identity/node/parts'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient, memoryEtcd, type SharedLog } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'

@@ -1,7 +1,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog'
+import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog/parts'
 import { type EtcdClient, memoryEtcd } from '@leastwise/raftlog-etcd'
 import { expect, it, onTestFinished } from 'vitest'
 import { planRestore } from '../../../packages/manager/src/state/incident-plans.ts'

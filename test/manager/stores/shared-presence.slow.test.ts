@@ -1,4 +1,12 @@
 import {
+  createNodeKey,
+  exportPrivateKey,
+  openSigner,
+  systemDigest,
+  systemRandom,
+  systemVerifier,
+} from '@leastwise/identity/node'
+import {
   createCsr,
   formatCertificateChain,
   issueCertificate,
@@ -7,17 +15,9 @@ import {
   parseClusterId,
   parseNodeId,
   type Role,
-} from '@leastwise/identity'
-import {
-  createNodeKey,
-  exportPrivateKey,
-  openSigner,
-  systemDigest,
-  systemRandom,
-  systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
-import { createId, hashPublicKey } from '@leastwise/tokens'
+import { createId, hashPublicKey } from '@leastwise/tokens/parts'
 import { expect, it } from 'vitest'
 import { VERSION } from '../../../packages/contract/src/system/version.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'

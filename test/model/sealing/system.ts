@@ -1,7 +1,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Agent } from '@leastwise/cluster/agent'
-import { clearWrapper } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { openPublisher } from '@leastwise/trust/node'
 import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'

@@ -1,6 +1,6 @@
 import { createSecureServer } from 'node:http2'
 import type { TLSSocket } from 'node:tls'
-import { peerOf, serverContextOptions, systemClock, systemRandom } from '@leastwise/identity/node'
+import { peerOf, serverContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import { createLogBroker, createSessionRegistry, createSwarmRoutes, type LogBroker } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { type FakeManager, fakeManager } from '../../support/swarm-fake.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { createServer } from 'node:tls'
-import { serverContextOptions } from '@leastwise/identity/node'
+import { serverContextOptions } from '@leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { block, frame } from '../../support/broken-frames.ts'
 import { field, rawCall, rawHttp2, rawTls } from '../../support/swarm-raw.ts'

@@ -6,7 +6,7 @@ import {
   type NodeAnnouncement,
   validateOptions,
 } from '@leastwise/contract'
-import type { HeldEvictions } from '@leastwise/identity'
+import type { HeldEvictions } from '@leastwise/identity/internal'
 import { SwarmError } from '@leastwise/swarm'
 import { evictedError } from '../joining/evicted-error.ts'
 import { type AnyNodeOptions, type OpenCall, validateNodeOptions } from '../settings/node-options.ts'

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { type HeldEvictions, holdEvictions, IdentityError, parseClusterId } from '@leastwise/identity'
-import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node'
+import { type HeldEvictions, holdEvictions, IdentityError, parseClusterId } from '@leastwise/identity/internal'
+import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeSettings } from '../settings/node-settings.ts'
 

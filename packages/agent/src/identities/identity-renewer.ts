@@ -7,7 +7,7 @@ import {
   listIdentityFiles,
   toPublicError,
 } from '@leastwise/contract'
-import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
+import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets/internal'
 import type { AskForTaskIdentity, Task } from '@leastwise/swarm'
 import { identityFileIdAt, isIdentityFileId, readAssignedIdentity } from './identity-files.ts'
 import { type IdentityFileContent, requestIdentityFileContent, wipeIdentityFileContent } from './identity-requests.ts'

@@ -1,8 +1,8 @@
 import type { Clock } from '@leastwise/base'
 import { ClusterError, type IdentityFile } from '@leastwise/contract'
-import { createCsr, parseCertificate } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
-import { Secret } from '@leastwise/secrets'
+import { createCsr, parseCertificate } from '@leastwise/identity/internal'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/internal'
+import { Secret } from '@leastwise/secrets/internal'
 import { type AskForTaskIdentity, SwarmError } from '@leastwise/swarm'
 
 /** The content of an identity file. The code that holds this object must wipe the `Secret` values in it. */

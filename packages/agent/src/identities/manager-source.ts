@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/base'
 import { ClusterError, isIdentityLifetime } from '@leastwise/contract'
-import { parseCertificate, parseTrustDomain } from '@leastwise/identity'
+import { parseCertificate, parseTrustDomain } from '@leastwise/identity/internal'
 import { type IdentityUpdate, type ServiceIdentityCalls, SwarmError } from '@leastwise/swarm'
 import type { IdentityBundle } from './identity-api.ts'
 import { requestCredential } from './identity-requests.ts'

@@ -8,7 +8,7 @@ import {
   toPublicError,
   validateOptions,
 } from '@leastwise/contract'
-import { parseService } from '@leastwise/secrets'
+import { parseService } from '@leastwise/secrets/internal'
 import { type CredentialCache, createCredentialCache } from './credential-cache.ts'
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'
 import type { CredentialName, IdentityLine, IdentitySource } from './identity-source.ts'

@@ -1,4 +1,4 @@
-import type { Secret } from '@leastwise/secrets'
+import type { Secret } from '@leastwise/secrets/internal'
 import { looksLikeSetting } from './setting-values.ts'
 
 /** A value that a node holds. The name of its secret is known only for a granted value. */

@@ -1,4 +1,4 @@
-import type { Secret } from '@leastwise/secrets'
+import type { Secret } from '@leastwise/secrets/internal'
 
 /** `phrase` is several words, which may be a passphrase or a name. */
 type ValueForm = 'other' | 'phrase' | 'setting'

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Secret } from '@leastwise/secrets'
+import type { Secret } from '@leastwise/secrets/internal'
 import type { HeldValues } from './held-values.ts'
 import type { OutputWriter } from './output-store.ts'
 import { createSecretMask, isMaskedInResults, maskMessage } from './secret-mask.ts'

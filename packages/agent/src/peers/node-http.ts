@@ -7,8 +7,8 @@ import {
   notEvicted,
   type PeerIdentity,
   verifyPeerSync,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemVerifier } from '@leastwise/identity/node/internal'
 import {
   type CurrentTrustProvider,
   createRequestVerifier,

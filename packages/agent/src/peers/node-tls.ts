@@ -1,5 +1,5 @@
-import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
-import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node'
+import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity/internal'
+import { createPeerGate, peerOf, type TlsIdentity } from '@leastwise/identity/node/internal'
 import {
   type CreateConnectionVerifier,
   createConnectionTrustCheck,

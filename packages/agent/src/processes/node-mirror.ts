@@ -8,8 +8,8 @@ import {
   type HeldEvictions,
   holdEvictions,
   parseClusterId,
-} from '@leastwise/identity'
-import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import { parseOrigins } from '@leastwise/peer'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { openLastProofUse } from '../directory/last-proof.ts'

@@ -10,7 +10,7 @@ import {
   translateFileSystemError,
   workerSocketPath,
 } from '@leastwise/contract'
-import { systemFiles } from '@leastwise/identity/node'
+import { systemFiles } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { readRuleJoinRecord } from '../directory/identity-store.ts'
 import { evictedError } from '../joining/evicted-error.ts'

@@ -1,6 +1,6 @@
 import { createNotifier, joinSignals } from '@leastwise/base'
 import { errorCodeOf } from '@leastwise/contract'
-import { Secret } from '@leastwise/secrets'
+import { Secret } from '@leastwise/secrets/internal'
 import { type GrantAccess, type GrantedFileValues, openGrantedFileValues } from '../secrets/granted-files.ts'
 import { createSecretReporter } from '../secrets/secret-reports.ts'
 import { notGrantedError } from '../secrets/secret-requests.ts'

@@ -8,7 +8,7 @@ import {
   toPublicError,
   validateOptions,
 } from '@leastwise/contract'
-import { parseSecretName, SecretsError } from '@leastwise/secrets'
+import { parseSecretName, SecretsError } from '@leastwise/secrets/internal'
 import { SwarmError } from '@leastwise/swarm'
 import { validateEnvOptions } from '../secrets/secret-variables.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'

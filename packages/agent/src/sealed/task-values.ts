@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { Secret, type SecretReader } from '@leastwise/secrets'
+import { Secret, type SecretReader } from '@leastwise/secrets/internal'
 import { stripRotationSuffix } from '../secrets/task-contents.ts'
 import type { ValueVerifier } from './value-verifier.ts'
 

@@ -1,5 +1,5 @@
-import type { ExchangeableMount } from '@leastwise/secrets'
-import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node'
+import type { ExchangeableMount } from '@leastwise/secrets/internal'
+import type { IsolationCapabilities, TmpfsMount } from '@leastwise/secrets/node/internal'
 
 // Table (levels of isolation):
 // - `namespace` | root, or user namespaces; util-linux | every other task

@@ -6,7 +6,7 @@ import {
   SEALED_LABEL,
   VERSION_LABEL,
 } from '@leastwise/contract'
-import { Secret, SecretsError } from '@leastwise/secrets'
+import { Secret, SecretsError } from '@leastwise/secrets/internal'
 import type { AssignedSecret, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import type { NamedValue } from '../output/held-values.ts'
 import type { SecretReporter } from './secret-reports.ts'

@@ -1,5 +1,5 @@
 import { VERSION_LABEL } from '@leastwise/contract'
-import { type AssignedTask, Secret, type AssignmentSet as SecretSet } from '@leastwise/secrets'
+import { type AssignedTask, Secret, type AssignmentSet as SecretSet } from '@leastwise/secrets/internal'
 import type { AssignmentSet, Task } from '@leastwise/swarm'
 
 /** A task in the worker's in-memory store of secrets, with its full assignment. */

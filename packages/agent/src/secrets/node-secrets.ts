@@ -9,10 +9,10 @@ import {
   NODE_READER_LABEL,
   validateOptions,
 } from '@leastwise/contract'
-import { parseSecretName, type Secret } from '@leastwise/secrets'
+import { parseSecretName, type Secret } from '@leastwise/secrets/internal'
 import { type AskForSecrets, createSecretReportQueue, type Worker } from '@leastwise/swarm'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import { createId } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 import type { GrantAccess } from './granted-files.ts'
 import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
 import {

@@ -1,4 +1,4 @@
-import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets'
+import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets/internal'
 import { isIdentityFileId } from '../identities/identity-files.ts'
 import type { SecretValuePool } from './shared-values.ts'
 import { withoutTrailingLineBreaks } from './task-environment.ts'

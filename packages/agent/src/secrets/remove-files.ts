@@ -1,7 +1,7 @@
 import { type Clock, createBackoff } from '@leastwise/base'
 import { type AnnounceNodeEvent, createSharedAbortController, toPublicError } from '@leastwise/contract'
-import { withdraw } from '@leastwise/secrets'
-import type { TmpfsMount } from '@leastwise/secrets/node'
+import { withdraw } from '@leastwise/secrets/internal'
+import type { TmpfsMount } from '@leastwise/secrets/node/internal'
 
 const FIRST_RETRY_PAUSE_MS = 100
 const MAX_RETRY_PAUSE_MS = 60_000

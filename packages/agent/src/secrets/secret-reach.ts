@@ -1,6 +1,6 @@
 import { ClusterError, RESTRICTIONS_LABEL } from '@leastwise/contract'
-import { parseCertificateChain, parseNodeSubject, readNodeNames } from '@leastwise/identity'
-import { checkPlace, type Reach } from '@leastwise/secrets'
+import { parseCertificateChain, parseNodeSubject, readNodeNames } from '@leastwise/identity/internal'
+import { checkPlace, type Reach } from '@leastwise/secrets/internal'
 import type { Task } from '@leastwise/swarm'
 
 /** Returns the zone in the node's own certificate. */

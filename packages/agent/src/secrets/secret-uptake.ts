@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Secret } from '@leastwise/secrets'
-import type { RunningTask } from '@leastwise/secrets/node'
+import type { Secret } from '@leastwise/secrets/internal'
+import type { RunningTask } from '@leastwise/secrets/node/internal'
 import type { TaskSecrets, VersionsBySecretId } from './task-secrets.ts'
 
 /**

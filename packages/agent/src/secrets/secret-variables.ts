@@ -8,7 +8,7 @@ import {
   refuseUndefinedOptions,
   validateOptions,
 } from '@leastwise/contract'
-import { type Secret, SecretsError } from '@leastwise/secrets'
+import { type Secret, SecretsError } from '@leastwise/secrets/internal'
 import type { GrantedNames } from './granted-names.ts'
 import type { GrantedSecretStore } from './granted-values.ts'
 import {

@@ -1,4 +1,4 @@
-import type { Secret } from '@leastwise/secrets'
+import type { Secret } from '@leastwise/secrets/internal'
 
 /** The secret values of all tasks of a worker. A value that several tasks use is in memory only once. */
 export interface SecretValuePool {

@@ -8,7 +8,7 @@ import {
   type SecretFile,
   SecretsError,
   type Template,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 
 /** One version of a secret. */
 export interface VersionedSecretValue {

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { filesOf, renderTemplate, Secret, type Template } from '@leastwise/secrets'
+import { filesOf, renderTemplate, Secret, type Template } from '@leastwise/secrets/internal'
 
 /** The directory of secrets in a container. Environment variables refer to secret files by this path. */
 const CONTAINER_SECRETS_DIRECTORY = '/run/secrets/'

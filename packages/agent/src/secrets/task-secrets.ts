@@ -6,7 +6,7 @@ import {
   type SecretReader,
   SecretsError,
   type Template,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { DeliveryMount } from './delivery-place.ts'
 import { createMaskedValueStore } from './printable-values.ts'
 import { type SecretValuePool, secretValuePoolOf } from './shared-values.ts'

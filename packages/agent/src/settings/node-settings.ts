@@ -9,7 +9,7 @@ import {
   parseAddress,
   parseTunnelOptions,
 } from '@leastwise/contract'
-import type { ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity'
+import type { ClockSkew, EvictionView, HeldEvictions } from '@leastwise/identity/internal'
 import type { NodeHttp, ServiceTls } from '@leastwise/peer'
 import type { NodeTrust } from '@leastwise/peer/node-trust'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'

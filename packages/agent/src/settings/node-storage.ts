@@ -1,4 +1,4 @@
-import type { HeldEvictions } from '@leastwise/identity'
+import type { HeldEvictions } from '@leastwise/identity/internal'
 import type { LastUseRecord, MetadataVerifiedMarker } from '@leastwise/peer'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey, RunAgentOptions } from '@leastwise/swarm/node'

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isContainerTask, OLDER_VERSION_REASON } from '@leastwise/contract'
-import { createHold, type Hold, type RefusedValue } from '@leastwise/secrets'
+import { createHold, type Hold, type RefusedValue } from '@leastwise/secrets/internal'
 import { type AssignmentSet, createSecretReportQueue, type Task, type TaskState, type Worker } from '@leastwise/swarm'
 import { hasIdentity } from '../identities/identity-files.ts'
 import { createTaskIdentityRenewer } from '../identities/identity-renewer.ts'

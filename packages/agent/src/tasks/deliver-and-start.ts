@@ -9,8 +9,8 @@ import {
   SECRET_SIGNAL_LABEL,
   SPEC_LABEL,
 } from '@leastwise/contract'
-import { filesOf, type Secret, type SecretReader } from '@leastwise/secrets'
-import type { RunningTask } from '@leastwise/secrets/node'
+import { filesOf, type Secret, type SecretReader } from '@leastwise/secrets/internal'
+import type { RunningTask } from '@leastwise/secrets/node/internal'
 import type { Task } from '@leastwise/swarm'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
 import { hasIdentity, readAssignedIdentity } from '../identities/identity-files.ts'

@@ -13,7 +13,7 @@ import {
   type SecretReader,
   type Template,
   withTemplates,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { SecretFile, Task } from '@leastwise/swarm'
 import { identityReferencesOf } from '../identities/identity-files.ts'
 

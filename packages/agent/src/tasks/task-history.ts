@@ -3,7 +3,7 @@ import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { DURABLE_WRITES_FLAG, syncFile, writeDurably } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { systemFiles } from '@leastwise/identity/node'
+import { systemFiles } from '@leastwise/identity/node/internal'
 import type { TaskState } from '@leastwise/swarm'
 
 /** How a task ended on this node, as reported to the manager. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '@leastwise/base'
 import { type AnnounceNodeEvent, stopGracefully } from '@leastwise/contract'
-import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node'
+import type { IsolationLevel, RunningTask } from '@leastwise/secrets/node/internal'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
 import { createSecretUpdater } from '../secrets/secret-updates.ts'
 import { createSecretUseTracker, type SecretUseTracker } from '../secrets/secret-uptake.ts'

@@ -6,7 +6,7 @@ import {
   parseSignal,
   timeLimitOf,
 } from '@leastwise/contract'
-import { readTemplates, type Template } from '@leastwise/secrets'
+import { readTemplates, type Template } from '@leastwise/secrets/internal'
 import type { ContainerSpec, SecretFile, Task } from '@leastwise/swarm'
 import type { ExactFields } from '@leastwise/trust'
 import { sealedFilesOf } from '../secrets/sealed-files.ts'

@@ -51,7 +51,8 @@ const KEYS_UNCHANGED_ERROR_CODES: ReadonlySet<string> = new Set([
 ])
 
 /** The module loads lazily, since most commands do not need it. */
-const createUnlockKeyText = async (): Promise<string> => (await import('@leastwise/tokens/node')).generateUnlockKey()
+const createUnlockKeyText = async (): Promise<string> =>
+  (await import('@leastwise/tokens/node/internal')).generateUnlockKey()
 
 function formatAutolockNotice(answer: AutolockAnswer, profile: CommandProfile): string | null {
   const lines = [

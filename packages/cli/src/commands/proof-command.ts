@@ -5,8 +5,8 @@ import type { Writable } from 'node:stream'
 import { resolveDataDirectory, systemClock } from '@leastwise/base/node'
 import { ClusterError, loadCredentials, printAndFlush, toTerminalSafeJson } from '@leastwise/contract'
 import { describeReadError } from '@leastwise/contract/read-file'
-import { IdentityError } from '@leastwise/identity'
-import { openKeyFile, systemFiles } from '@leastwise/identity/node'
+import { IdentityError } from '@leastwise/identity/internal'
+import { openKeyFile, systemFiles } from '@leastwise/identity/node/internal'
 import {
   createProofSigner,
   EMPTY_CONTENT_DIGEST,

@@ -51,8 +51,8 @@ async function* runSecretRotation(
     await Promise.all([
       import('@leastwise/operator/rotate-secret'),
       import('@leastwise/operator/remote-caller'),
-      import('@leastwise/tokens'),
-      import('@leastwise/tokens/node'),
+      import('@leastwise/tokens/internal'),
+      import('@leastwise/tokens/node/internal'),
     ])
   let value: Uint8Array = new Uint8Array()
   const prepare: RotateSecretOptions['prepare'] = async () => {

@@ -3,7 +3,7 @@ import { appendFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceAtomically, syncDirectory } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity'
+import { parseZone } from '@leastwise/identity/internal'
 import { createAgeKey, createPublisher, openPublisher, type PublisherOptions } from '@leastwise/trust/node'
 
 /** Git must take no private key, and must not convert the line ends of files whose digests are signed. */

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { type Anchoring, acceptRolledBackLog } from '@leastwise/raftlog'
-import { fileAnchor } from '@leastwise/raftlog/node'
+import { type Anchoring, acceptRolledBackLog } from '@leastwise/raftlog/internal'
+import { fileAnchor } from '@leastwise/raftlog/node/internal'
 import { type ParsedArguments, readStringOption } from './command.ts'
 
 /**

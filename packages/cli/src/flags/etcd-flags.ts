@@ -1,6 +1,6 @@
 import { ClusterError, formatPrivateKey } from '@leastwise/contract'
 import type { EtcdLogOptions } from '@leastwise/manager'
-import { acceptRolledBackLog } from '@leastwise/raftlog'
+import { acceptRolledBackLog } from '@leastwise/raftlog/internal'
 import type { CommandName } from '../profile.ts'
 import { readAcceptedRollbackEpoch } from './anchor-flags.ts'
 import { type ParsedArguments, readStringOption } from './command.ts'

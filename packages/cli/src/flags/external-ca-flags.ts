@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { type CfsslUrl, parseCfsslUrl, type RequestAuthenticator } from '@leastwise/identity'
-import { type ClientIdentity, hmacAuthenticator } from '@leastwise/identity/node'
+import { type CfsslUrl, parseCfsslUrl, type RequestAuthenticator } from '@leastwise/identity/internal'
+import { type ClientIdentity, hmacAuthenticator } from '@leastwise/identity/node/internal'
 import type { ExternalCaSettings } from '@leastwise/manager'
 import { type ParsedArguments, readStringOption } from './command.ts'
 import { readOneLineSecretFileOption, readPemOption, readPrivateKeyOption } from './file-flags.ts'

@@ -1,6 +1,6 @@
 import { ClusterError, parseDuration, toPublicError, warnOnce } from '@leastwise/contract'
-import { clearWrapper } from '@leastwise/identity/node'
-import { passphraseWrapper } from '@leastwise/raftlog/node'
+import { clearWrapper } from '@leastwise/identity/node/internal'
+import { passphraseWrapper } from '@leastwise/raftlog/node/internal'
 import { checkRegistryLogins, findRegistryLogin } from '@leastwise/runner'
 import { parseImage } from '@leastwise/trust'
 import type { Credentials, PublisherOptions } from '@leastwise/trust/node'

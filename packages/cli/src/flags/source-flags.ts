@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
 import { readLimitedFile } from '@leastwise/contract/read-file'
-import { pemInFile } from '@leastwise/identity'
+import { pemInFile } from '@leastwise/identity/internal'
 import {
   ageSource,
   checkSources,

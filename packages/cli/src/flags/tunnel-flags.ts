@@ -1,6 +1,6 @@
 import { ClusterError, decodeText, describeInvalidTunnelHeader } from '@leastwise/contract'
 import { readLimitedFile, readSecretFile } from '@leastwise/contract/read-file'
-import { pemInFile } from '@leastwise/identity'
+import { pemInFile } from '@leastwise/identity/internal'
 import type { TunnelOptions } from '@leastwise/swarm/node'
 import { type ParsedArguments, readListOption, readStringOption } from './command.ts'
 

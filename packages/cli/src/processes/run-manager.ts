@@ -1,5 +1,5 @@
 import { ClusterError, parseHostAndPort } from '@leastwise/contract'
-import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
 import {
   connectOrThrowUsageError,
   type ExternalRootKeyLocation,

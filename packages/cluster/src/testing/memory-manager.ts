@@ -1,4 +1,4 @@
-import { clearWrapper, type Files, openKeyFile } from '@leastwise/identity/node'
+import { clearWrapper, type Files, openKeyFile } from '@leastwise/identity/node/internal'
 import {
   createFileEngine,
   createManagerKeys,
@@ -15,7 +15,7 @@ import {
   recordRestore,
   type UnlockedManager,
 } from '@leastwise/manager'
-import { type KeyWrapper, memoryLog, type SealedLog } from '@leastwise/raftlog'
+import { type KeyWrapper, memoryLog, type SealedLog } from '@leastwise/raftlog/internal'
 
 /** The state of a manager that has no data directory. */
 export interface InMemoryManagerStorage {

@@ -11,8 +11,8 @@ import {
   type TaskHistory,
   UNKNOWN_TASK_END,
 } from '@leastwise/agent'
-import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity'
-import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity/internal'
+import { systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import { NO_ISOLATION_CAPABILITIES, openNodePrograms, openTaskDirectoriesOnDisk } from '@leastwise/runner'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey } from '@leastwise/swarm/node'

@@ -1,4 +1,4 @@
-import type { RotationPlan } from '@leastwise/identity'
+import type { RotationPlan } from '@leastwise/identity/internal'
 
 export interface CaAnswer {
   readonly clusterId: string

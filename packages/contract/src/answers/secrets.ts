@@ -1,4 +1,4 @@
-import type { Reach, SecretVersion } from '@leastwise/secrets'
+import type { Reach, SecretVersion } from '@leastwise/secrets/internal'
 import type { Grantee } from '../secrets/grantee.ts'
 import type { Condition } from './condition.ts'
 

@@ -1,4 +1,4 @@
-import type { SecretVersion } from '@leastwise/secrets'
+import type { SecretVersion } from '@leastwise/secrets/internal'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
 import { MAX_ENV_FILE_BYTES } from '../calls/wire-form.ts'

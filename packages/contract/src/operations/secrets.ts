@@ -1,4 +1,4 @@
-import type { SecretVersion } from '@leastwise/secrets'
+import type { SecretVersion } from '@leastwise/secrets/internal'
 import type { RemovalAnswer } from '../answers/common.ts'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import {

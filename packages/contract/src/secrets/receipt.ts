@@ -1,4 +1,4 @@
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import type { SecretReportState } from '@leastwise/swarm'
 
 /**

@@ -1,4 +1,4 @@
-import type { SecretVersion } from '@leastwise/secrets'
+import type { SecretVersion } from '@leastwise/secrets/internal'
 
 /** The progress of a secret's rotation. */
 export interface SecretRotationStage {

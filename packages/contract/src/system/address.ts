@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net'
-import type { ListenAddress } from '@leastwise/identity/node'
+import type { ListenAddress } from '@leastwise/identity/node/internal'
 import { ClusterError } from '../errors.ts'
 import { checkArgument } from './options.ts'
 

@@ -1,5 +1,5 @@
-import { parseCertificateChain, parseCsr, parseNodeSubject } from '@leastwise/identity'
-import { clearWrapper, type KeyFile } from '@leastwise/identity/node'
+import { parseCertificateChain, parseCsr, parseNodeSubject } from '@leastwise/identity/internal'
+import { clearWrapper, type KeyFile } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey } from '@leastwise/swarm/node'
 import { ClusterError } from '../errors.ts'

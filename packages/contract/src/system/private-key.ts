@@ -1,5 +1,5 @@
 import { createPrivateKey } from 'node:crypto'
-import { IdentityError, pemInFile } from '@leastwise/identity'
+import { IdentityError, pemInFile } from '@leastwise/identity/internal'
 import { ClusterError } from '../errors.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { pemInFile } from '@leastwise/identity'
+import { pemInFile } from '@leastwise/identity/internal'
 import type { TunnelOptions } from '@leastwise/swarm/node'
 import { checkArgument, validateOptions } from './options.ts'
 

@@ -7,7 +7,7 @@ import {
   SecretsError,
   type Template,
   type TemplateFormat,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { TemplateSource } from '../calls/field-kinds.ts'
 import { ClusterError } from '../errors.ts'
 import type { TaskRequest } from '../operations/tasks.ts'

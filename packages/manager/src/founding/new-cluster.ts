@@ -7,9 +7,9 @@ import {
   openAuthority,
   parseClusterId,
   parseNodeId,
-} from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node'
-import { createId, hashPublicKey, type Role } from '@leastwise/tokens'
+} from '@leastwise/identity/internal'
+import { createNodeKey, exportPrivateKey, systemDigest, systemRandom } from '@leastwise/identity/node/internal'
+import { createId, hashPublicKey, type Role } from '@leastwise/tokens/internal'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import { issuingAuthorityPartsOf, systemCrypto } from '../ca/root/local-issuer.ts'
 import { createRootCa } from '../ca/root/new-root.ts'

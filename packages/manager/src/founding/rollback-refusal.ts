@@ -1,4 +1,4 @@
-import { RaftLogError } from '@leastwise/raftlog'
+import { RaftLogError } from '@leastwise/raftlog/internal'
 
 /**
  * Rethrows an error from opening a log. If the rollback anchor refused the log, the message also names the option that

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { parseCertificateChain } from '@leastwise/identity'
-import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node'
+import { parseCertificateChain } from '@leastwise/identity/internal'
+import type { ClientIdentity, TlsIdentity } from '@leastwise/identity/node/internal'
 import type { ManagerIdentity } from './manager-keys.ts'
 
 export const certificateValidityOf = ({

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
-import { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/raftlog'
-import { parseUnlockKey, type UnlockKey } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import { type DerivedKeyWrapper, derivedKeyWrapper } from '@leastwise/raftlog/internal'
+import { parseUnlockKey, type UnlockKey } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 
 // Uses the one-shot `hash` function, because a hash object would keep its last block of input in memory until garbage
 // collection.

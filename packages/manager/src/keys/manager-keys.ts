@@ -1,8 +1,8 @@
 import { createSerialQueue } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
-import type { KeyWrapper } from '@leastwise/identity'
-import type { KeyFile, KeyFileContent } from '@leastwise/identity/node'
-import type { KeyStore } from '@leastwise/raftlog'
+import type { KeyWrapper } from '@leastwise/identity/internal'
+import type { KeyFile, KeyFileContent } from '@leastwise/identity/node/internal'
+import type { KeyStore } from '@leastwise/raftlog/internal'
 
 // Table (all keys):
 // - unlock key | the keys of one manager | nothing: the operator has it | by `autolock rotate`

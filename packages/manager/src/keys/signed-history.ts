@@ -7,7 +7,7 @@ import {
   type ReceiptsFileSignature,
   toTerminalSafeJson,
 } from '@leastwise/contract'
-import { type ClusterId, IdentityError, parseClusterId, pemInFile } from '@leastwise/identity'
+import { type ClusterId, IdentityError, parseClusterId, pemInFile } from '@leastwise/identity/internal'
 import { encodePlainData } from '../state/log/plain-data.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 import { signStatement, verifySignedByManagerCertificate } from './signed-statements.ts'

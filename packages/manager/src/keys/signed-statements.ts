@@ -9,8 +9,8 @@ import {
   parseTrustBundle,
   trustBundleOf,
   verifyPeer,
-} from '@leastwise/identity'
-import { openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { SignedStatement } from '../state/parts/issuer-list.ts'
 import type { ManagerIdentity } from './manager-keys.ts'

@@ -1,7 +1,7 @@
 import type { NewTokenAnswer } from '@leastwise/contract'
-import type { Zone } from '@leastwise/identity'
-import { createId, createJoinToken, hashTokenSecret, type Role, trustDigestOf } from '@leastwise/tokens'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+import type { Zone } from '@leastwise/identity/internal'
+import { createId, createJoinToken, hashTokenSecret, type Role, trustDigestOf } from '@leastwise/tokens/internal'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node/internal'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 
 export interface TokenRequest {

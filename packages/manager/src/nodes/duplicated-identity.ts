@@ -1,4 +1,4 @@
-import { IdentityError, listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import { IdentityError, listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity/internal'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 
 /**

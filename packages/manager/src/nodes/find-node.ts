@@ -1,5 +1,12 @@
 import { ClusterError } from '@leastwise/contract'
-import { changedNodes, membership as life, listNodes, type NodeRecord, nodeOf, type Role } from '@leastwise/identity'
+import {
+  changedNodes,
+  membership as life,
+  listNodes,
+  type NodeRecord,
+  nodeOf,
+  type Role,
+} from '@leastwise/identity/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 

@@ -12,8 +12,8 @@ import {
   parseCertificateChain,
   parseNodeSubject,
   verifyPeerSync,
-} from '@leastwise/identity'
-import { type PeerTrust, peerOf, systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { type PeerTrust, peerOf, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import { certificateFingerprint } from '../ca/issuing/fingerprint.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { spiffeIdOfNode } from '../state/parts/trust-domain.ts'

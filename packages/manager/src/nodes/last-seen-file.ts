@@ -1,7 +1,7 @@
 import { readFile, rm, stat } from 'node:fs/promises'
 import { replaceAtomically, systemRandom } from '@leastwise/base/node'
 import { errorCodeOf } from '@leastwise/contract'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/internal'
 import { decodePlainData, encodePlainData, readTypedFields } from '../state/log/plain-data.ts'
 import type { LastNodeContact } from '../state/presence-tracker.ts'
 

@@ -1,6 +1,6 @@
 import { createSerialQueue } from '@leastwise/base'
 import { createJob } from '@leastwise/contract'
-import { listNodes } from '@leastwise/identity'
+import { listNodes } from '@leastwise/identity/internal'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import {

@@ -1,4 +1,4 @@
-import { membership, type PeerIdentity } from '@leastwise/identity'
+import { membership, type PeerIdentity } from '@leastwise/identity/internal'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import type { ClusterStore } from '../state/store.ts'
 

@@ -1,4 +1,4 @@
-import { type Certificate, type ClusterId, listNodes, parseNodeSubject } from '@leastwise/identity'
+import { type Certificate, type ClusterId, listNodes, parseNodeSubject } from '@leastwise/identity/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 
 /** Nodes retry much more often. */

@@ -9,8 +9,8 @@ import {
   member,
   nodeOf,
   type PeerIdentity,
-} from '@leastwise/identity'
-import { systemDigest } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemDigest } from '@leastwise/identity/node/internal'
 
 /** Decides which peers may call, and which connections stay open. */
 export interface PeerAuthorization {

@@ -8,10 +8,10 @@ import {
   parseClusterId,
   planRecovery,
   proveRecovery,
-} from '@leastwise/identity'
-import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/internal'
 import { type RecoveryPort, SwarmError } from '@leastwise/swarm'
-import { hashPublicKey } from '@leastwise/tokens'
+import { hashPublicKey } from '@leastwise/tokens/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'

@@ -8,8 +8,8 @@ import {
   parseNodeId,
   parseZone,
   verifyCsr,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemVerifier } from '@leastwise/identity/node/internal'
 import { SwarmError, type SwarmManager } from '@leastwise/swarm'
 import {
   createId,
@@ -20,8 +20,8 @@ import {
   redemptionOf,
   TokenError,
   trustDigestOf,
-} from '@leastwise/tokens'
-import { systemDigest, systemRandom } from '@leastwise/tokens/node'
+} from '@leastwise/tokens/internal'
+import { systemDigest, systemRandom } from '@leastwise/tokens/node/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'

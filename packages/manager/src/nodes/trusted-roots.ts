@@ -1,4 +1,4 @@
-import { type Certificate, rotationRootsOf, trustBundleOf } from '@leastwise/identity'
+import { type Certificate, rotationRootsOf, trustBundleOf } from '@leastwise/identity/internal'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import type { ClusterStore } from '../state/store.ts'
 

@@ -9,7 +9,7 @@ import {
   type Membership,
   nodeOf,
   type Trigger,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { PeerAuthorization } from './peer-authorization.ts'
 import { watchMembers } from './watch-members.ts'

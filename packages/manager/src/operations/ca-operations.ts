@@ -6,9 +6,9 @@ import {
   parseCertificate,
   parseTrustBundle,
   trustBundleOf,
-} from '@leastwise/identity'
-import { trustDigestOf } from '@leastwise/tokens'
-import { systemDigest } from '@leastwise/tokens/node'
+} from '@leastwise/identity/internal'
+import { trustDigestOf } from '@leastwise/tokens/internal'
+import { systemDigest } from '@leastwise/tokens/node/internal'
 import { openCurrentIssuer } from '../ca/root/local-issuer.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { lastRestoreTimeOf } from '../state/last-restore.ts'

@@ -8,8 +8,8 @@ import {
   listIdentityGrants,
   revokeIdentity,
 } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity'
-import { parseService } from '@leastwise/secrets'
+import { parseZone } from '@leastwise/identity/internal'
+import { parseService } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import {
   allIdentityGrants,

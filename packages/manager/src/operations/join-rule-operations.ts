@@ -8,7 +8,7 @@ import {
   type NewJoinRule,
   removeJoinRule,
 } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import { joinAudienceOf } from '@leastwise/peer'
 import { buildJoinRule } from '../nodes/join-rules/define-rule.ts'
 import {

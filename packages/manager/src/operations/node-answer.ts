@@ -1,6 +1,6 @@
 import type { NodeAnswer, NodeDetails } from '@leastwise/contract'
 import { VERSION } from '@leastwise/contract/version'
-import type { NodeRecord } from '@leastwise/identity'
+import type { NodeRecord } from '@leastwise/identity/internal'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { joinRuleNodeOf } from '../state/parts/identity/join-rules.ts'

@@ -21,7 +21,7 @@ import {
   nodeOf,
   listNodes as nodesIn,
   operatorWithId,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import { pinKey, pinnedKeyReplacedFieldOf } from '../ca/issuing/pinned-key.ts'
 import { findNode } from '../nodes/find-node.ts'
 import { buildBanSubjectCommands } from '../nodes/join-rules/reusable-jwts.ts'

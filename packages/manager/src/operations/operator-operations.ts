@@ -19,9 +19,9 @@ import {
   parseCsr,
   parseNodeId,
   pemInFile,
-} from '@leastwise/identity'
-import { systemRandom } from '@leastwise/identity/node'
-import { createId } from '@leastwise/tokens'
+} from '@leastwise/identity/internal'
+import { systemRandom } from '@leastwise/identity/node/internal'
+import { createId } from '@leastwise/tokens/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { makerOf } from '../state/parts/identity/makers.ts'

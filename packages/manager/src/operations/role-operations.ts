@@ -1,5 +1,5 @@
 import { ClusterError, demoteNode, promoteNode, type RadiusStep, type RoleAnswer } from '@leastwise/contract'
-import { listNodes, type Role } from '@leastwise/identity'
+import { listNodes, type Role } from '@leastwise/identity/internal'
 import { findNode } from '../nodes/find-node.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { planRetirement } from '../state/incident-plans.ts'

@@ -7,7 +7,7 @@ import {
   readRootStatus,
   rotateRoot,
 } from '@leastwise/contract'
-import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity'
+import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity/internal'
 import { listMembersWithReachability } from '../ca/root/rotation-driver.ts'
 import { startRootRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'

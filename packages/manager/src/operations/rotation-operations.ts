@@ -5,7 +5,7 @@ import {
   offerSecretValue,
   switchSecretValue,
 } from '@leastwise/contract'
-import { SecretsError, secretVersions } from '@leastwise/secrets'
+import { SecretsError, secretVersions } from '@leastwise/secrets/internal'
 import { checkSealing } from '../secrets/check-sealing.ts'
 import { findSecret } from '../secrets/find-secret.ts'
 import { newestSecretVersionOf } from '../secrets/node-readers.ts'

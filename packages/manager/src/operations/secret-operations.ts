@@ -24,7 +24,7 @@ import {
   secretHasValue,
   listSecrets as secretsIn,
   secretVersions,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import { generateSignedHistory } from '../keys/signed-history.ts'
 import { buildGrantSecretCommands, buildRevokeSecretCommands, findGrantTarget } from '../secrets/change-grants.ts'
 import { checkSealing } from '../secrets/check-sealing.ts'

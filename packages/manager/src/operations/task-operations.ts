@@ -13,9 +13,9 @@ import {
   type TaskRequest,
   type TaskWithNodeState,
 } from '@leastwise/contract'
-import { nodeOf, parseZone } from '@leastwise/identity'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import { nodeOf, parseZone } from '@leastwise/identity/internal'
+import { createId } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 import { findNode } from '../nodes/find-node.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'

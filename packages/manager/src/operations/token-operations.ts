@@ -10,8 +10,8 @@ import {
   revokeToken,
   rotateToken,
 } from '@leastwise/contract'
-import { joinBundlesOf, parseZone } from '@leastwise/identity'
-import { listTokens as tokensIn } from '@leastwise/tokens'
+import { joinBundlesOf, parseZone } from '@leastwise/identity/internal'
+import { listTokens as tokensIn } from '@leastwise/tokens/internal'
 import { prepareJoinToken } from '../nodes/create-token.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { createdByFieldOf } from '../state/parts/identity/makers.ts'

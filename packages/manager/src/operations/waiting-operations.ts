@@ -1,5 +1,5 @@
 import { approveNode, ClusterError, listWaitingNodes, type WaitingNodeAnswer } from '@leastwise/contract'
-import { listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import { listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity/internal'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import { findNode, MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { buildReadmissionCommands, listWaitingAfterRestore, type WaitingNode } from '../nodes/restore/waiting-nodes.ts'

@@ -1,4 +1,4 @@
-import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwise/identity'
+import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwise/identity/internal'
 
 /** Signs pending certificate requests. */
 export interface CertificateIssuing {

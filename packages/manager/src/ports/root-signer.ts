@@ -5,8 +5,8 @@ import type {
   ExternalAuthority,
   Signer,
   SigningAuthority,
-} from '@leastwise/identity'
-import type { ExternalCaOptions } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import type { ExternalCaOptions } from '@leastwise/identity/node/internal'
 
 /** Signs with a root key that is not in the log: in a file, in an HSM, or at an external CA. */
 export interface RootSigner {

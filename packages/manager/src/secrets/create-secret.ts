@@ -7,10 +7,10 @@ import {
   type SealedChange,
   warnOnce,
 } from '@leastwise/contract'
-import { parseZone } from '@leastwise/identity'
-import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import { parseZone } from '@leastwise/identity/internal'
+import { checkReach, type Reach, reachOf, secretByName, secretHasValue } from '@leastwise/secrets/internal'
+import { createId } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { ClusterError, decodeText, MAX_ENV_FILE_BYTES } from '@leastwise/contract'
-import { MAX_SECRET_BYTES, SecretsError } from '@leastwise/secrets'
+import { MAX_SECRET_BYTES, SecretsError } from '@leastwise/secrets/internal'
 
 /** One variable of an .env file. */
 export interface EnvEntry {

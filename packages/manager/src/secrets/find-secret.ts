@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { inspectSecret, type SecretDetails, secretByName } from '@leastwise/secrets'
+import { inspectSecret, type SecretDetails, secretByName } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 
 /** @throws ClusterError `NOT_FOUND` */

@@ -7,7 +7,7 @@ import {
   type SecretImport,
   warnOnce,
 } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import {
   checkReach,
   MAX_SECRET_BYTES,
@@ -19,9 +19,9 @@ import {
   secretByName,
   secretCatalogue,
   secretHasValue,
-} from '@leastwise/secrets'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+} from '@leastwise/secrets/internal'
+import { createId } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { mayHaveLostVersions } from '../state/last-restore.ts'

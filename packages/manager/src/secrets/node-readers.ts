@@ -6,8 +6,8 @@ import {
   type NodeAbilities,
   valueIdForNodeReader,
 } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
-import { inspectSecret, secretByName, secretVersions } from '@leastwise/secrets'
+import { nodeOf } from '@leastwise/identity/internal'
+import { inspectSecret, secretByName, secretVersions } from '@leastwise/secrets/internal'
 import type { SecretReport, SecretRequest } from '@leastwise/swarm'
 import { checkIdentityNotDuplicated } from '../nodes/duplicated-identity.ts'
 import type { ManagerComponents } from '../ports/components.ts'

@@ -6,8 +6,8 @@ import {
   type ReportedCopy,
   WORK_REPORT_LABEL,
 } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
-import { inspectSecret, listSecrets, secretVersions } from '@leastwise/secrets'
+import { nodeOf } from '@leastwise/identity/internal'
+import { inspectSecret, listSecrets, secretVersions } from '@leastwise/secrets/internal'
 import type { NodeDescription } from '@leastwise/swarm'
 import type { ManagerComponents } from '../ports/components.ts'
 import { answerSecretRequest } from '../secrets/node-readers.ts'

@@ -6,7 +6,7 @@ import {
   inspectSecret,
   type Reach,
   reachOf,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { AssignedItem, AssignmentChange, AssignmentSet } from '@leastwise/swarm'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { Follower } from '../state/log/follow.ts'

@@ -13,10 +13,10 @@ import {
   type NodeId,
   parseCsr,
   parseNodeId,
-} from '@leastwise/identity'
-import { systemRandom } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemRandom } from '@leastwise/identity/node/internal'
 import { SwarmError } from '@leastwise/swarm'
-import { createId } from '@leastwise/tokens'
+import { createId } from '@leastwise/tokens/internal'
 import { JoinRefusal } from '../nodes/join-rules/refusal.ts'
 import {
   checkRuleUnchanged,

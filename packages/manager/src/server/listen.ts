@@ -1,6 +1,6 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { type Address, asError, ClusterError, errorCodeOf } from '@leastwise/contract'
-import { guardAddress } from '@leastwise/identity/node'
+import { guardAddress } from '@leastwise/identity/node/internal'
 
 /** Resolves the host name to an IP address. Throws if a manager may not listen on that address. */
 async function resolveAllowedHost(where: Address): Promise<string> {

@@ -1,6 +1,6 @@
 import { type Clock, createStepDetector } from '@leastwise/base'
 import { type AnnounceManagerEvent, errorCodeOf } from '@leastwise/contract'
-import { type Certificate, changedNodes, IdentityError, nodeOf, type PeerIdentity } from '@leastwise/identity'
+import { type Certificate, changedNodes, IdentityError, nodeOf, type PeerIdentity } from '@leastwise/identity/internal'
 import {
   type CurrentTrustProvider,
   createRequestVerifier,

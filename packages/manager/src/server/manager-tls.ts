@@ -1,6 +1,6 @@
 import { createDeadline, createNotifier, diffMaps } from '@leastwise/base'
 import { NO_LABELS } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity'
+import { type Membership, nodeOf } from '@leastwise/identity/internal'
 import {
   type CreateConnectionVerifier,
   createConnectionTrustCheck,

@@ -1,7 +1,7 @@
 import { Server as HttpServer } from 'node:http'
 import { Server } from 'node:net'
 import { ClusterError, validateOptions } from '@leastwise/contract'
-import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
 import { parseOrigins } from '@leastwise/peer'
 import { createTunnelServer, type TunnelServer } from '@leastwise/swarm/node'
 import type { ManagerHttp } from './manager-http.ts'

@@ -1,6 +1,6 @@
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '@leastwise/base'
 import { valueIdForNodeReader } from '@leastwise/contract'
-import { type AssignedSecret, validValuesOf } from '@leastwise/secrets'
+import { type AssignedSecret, validValuesOf } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { indexEntriesOf, isNodeStillReadingSecret, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'

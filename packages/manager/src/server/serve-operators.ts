@@ -7,8 +7,8 @@ import {
   isStreamedAnswer,
   type RequestResponder,
 } from '@leastwise/contract'
-import { activeOperator, IdentityError, type OperatorIdentity, operatorWithId } from '@leastwise/identity'
-import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node'
+import { activeOperator, IdentityError, type OperatorIdentity, operatorWithId } from '@leastwise/identity/internal'
+import { type HotTls, type OperatorTrust, operatorOf, operatorServerOptions } from '@leastwise/identity/node/internal'
 import type { Caller } from '../operations/caller-check.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
 import { limitCaller } from '../operations/rights/limit-caller.ts'

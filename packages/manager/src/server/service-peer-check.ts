@@ -1,4 +1,4 @@
-import type { PeerIdentity } from '@leastwise/identity'
+import type { PeerIdentity } from '@leastwise/identity/internal'
 import { duplicatedPeerError } from '@leastwise/peer'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import type { LogLagMonitor } from '../nodes/eviction/log-lag.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { NODE_READER_LABEL, OLDER_WORKER_ABILITIES, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
-import { changedNodes, IdentityError, isEvicted, nodeOf, trustBundleOf } from '@leastwise/identity'
+import { changedNodes, IdentityError, isEvicted, nodeOf, trustBundleOf } from '@leastwise/identity/internal'
 import type {
   Availability,
   IssuanceState,

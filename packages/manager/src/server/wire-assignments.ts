@@ -12,7 +12,7 @@ import {
   TIMEOUT_LABEL,
   VERSION_LABEL,
 } from '@leastwise/contract'
-import { filesOf, type Reach, type Template } from '@leastwise/secrets'
+import { filesOf, type Reach, type Template } from '@leastwise/secrets/internal'
 import type { AssignedItem, Task } from '@leastwise/swarm'
 import type { TaskRecord } from '../state/parts/task-list.ts'
 import type { SecretToSend } from './reader-assignments.ts'

@@ -1,6 +1,6 @@
 import { diffMaps, valuesOfMap } from '@leastwise/base'
-import { changedNodes, nodeOf } from '@leastwise/identity'
-import { changedSecrets, inspectSecret } from '@leastwise/secrets'
+import { changedNodes, nodeOf } from '@leastwise/identity/internal'
+import { changedSecrets, inspectSecret } from '@leastwise/secrets/internal'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { listServicesUsingSecret } from '../state/parts/service-list.ts'

@@ -1,7 +1,14 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ClusterError, parseNodeLabels, type ServiceRequest } from '@leastwise/contract'
-import { nodeOf, parseZone } from '@leastwise/identity'
-import { checkPlace, grantOf, inspectSecret, MAX_REFERENCES, SecretsError, secretVersions } from '@leastwise/secrets'
+import { nodeOf, parseZone } from '@leastwise/identity/internal'
+import {
+  checkPlace,
+  grantOf,
+  inspectSecret,
+  MAX_REFERENCES,
+  SecretsError,
+  secretVersions,
+} from '@leastwise/secrets/internal'
 import { findSecret } from '../secrets/find-secret.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { resolveSkippedVersion } from '../state/last-restore.ts'

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
-import { SecretsError } from '@leastwise/secrets'
+import { nodeOf } from '@leastwise/identity/internal'
+import { SecretsError } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { ServiceRecord } from '../state/parts/service-list.ts'
 import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'

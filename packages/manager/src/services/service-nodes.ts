@@ -1,4 +1,4 @@
-import { changedNodes, membership, nodeOf } from '@leastwise/identity'
+import { changedNodes, membership, nodeOf } from '@leastwise/identity/internal'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import type { ServiceNode } from '../planner/plan-types.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { createId } from '@leastwise/tokens'
-import { systemRandom } from '@leastwise/tokens/node'
+import { createId } from '@leastwise/tokens/internal'
+import { systemRandom } from '@leastwise/tokens/node/internal'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import type { ManagerComponents } from '../ports/components.ts'
 import type { ExternalSources } from '../secrets/sources/external-sources.ts'

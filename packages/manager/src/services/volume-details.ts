@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { volumeIdsOf } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import type { ServiceCopy } from '../planner/plan-types.ts'
 import { findManagerWithOlderGeneration } from '../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'

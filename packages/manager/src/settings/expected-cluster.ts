@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { RaftLogError } from '@leastwise/raftlog'
+import { RaftLogError } from '@leastwise/raftlog/internal'
 import type { AnyManagerOptions } from './manager-options.ts'
 
 type ExpectedCluster = Pick<AnyManagerOptions, 'clusterId'>

@@ -9,10 +9,10 @@ import {
   parseManagerUrl,
   parsePrivateKeyFile,
 } from '@leastwise/contract'
-import { parseTrustDomain, type TrustDomain } from '@leastwise/identity'
-import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
-import { type Anchoring, RaftLogError } from '@leastwise/raftlog'
-import type { Role } from '@leastwise/tokens'
+import { parseTrustDomain, type TrustDomain } from '@leastwise/identity/internal'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
+import { type Anchoring, RaftLogError } from '@leastwise/raftlog/internal'
+import type { Role } from '@leastwise/tokens/internal'
 import type { SuppliedCa } from '../ca/root/new-root.ts'
 import type { ExternalRootKeyLocation } from '../ca/root/root-place.ts'
 import type { SourcesByName } from '../secrets/sources/external-sources.ts'

@@ -1,5 +1,5 @@
 import type { NewTokenAnswer } from '@leastwise/contract'
-import type { DerivedKeyWrapper } from '@leastwise/raftlog'
+import type { DerivedKeyWrapper } from '@leastwise/raftlog/internal'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import type { CreateClusterOptions } from '../founding/state-directory.ts'
 import type { LogEngine, SharedLogMember } from '../ports/engine.ts'

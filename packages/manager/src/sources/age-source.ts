@@ -1,6 +1,6 @@
 import { errorCodeOf, validateOptions } from '@leastwise/contract'
-import { ageWrapper } from '@leastwise/raftlog/node'
-import { MAX_SECRET_BYTES, Secret } from '@leastwise/secrets'
+import { ageWrapper } from '@leastwise/raftlog/node/internal'
+import { MAX_SECRET_BYTES, Secret } from '@leastwise/secrets/internal'
 import { readCredentialFile } from './credential-file.ts'
 import { locateFile, readFilesConsistently } from './files-at-once.ts'
 import { createGroupedSource } from './grouped-source.ts'

@@ -2,7 +2,7 @@ import { readlink, stat } from 'node:fs/promises'
 import { isAbsolute, join, normalize, parse, relative, resolve, sep } from 'node:path'
 import { errorCodeOf } from '@leastwise/contract'
 import { describeReadError } from '@leastwise/contract/read-file'
-import { Secret, SecretsError } from '@leastwise/secrets'
+import { Secret, SecretsError } from '@leastwise/secrets/internal'
 import { wipeAllSecrets } from './grouped-source.ts'
 import { sourceFailedError } from './source-failed.ts'
 

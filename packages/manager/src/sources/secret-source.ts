@@ -1,4 +1,4 @@
-import type { Secret, SecretReader } from '@leastwise/secrets'
+import type { Secret, SecretReader } from '@leastwise/secrets/internal'
 
 /** A value that expires at its source unless it is renewed there. */
 export interface Lease {

@@ -1,5 +1,5 @@
 import type { HttpResponse } from '@leastwise/base/node'
-import { Secret, SecretsError } from '@leastwise/secrets'
+import { Secret, SecretsError } from '@leastwise/secrets/internal'
 import { sourceFailedError } from './source-failed.ts'
 
 type JsonObject = Readonly<Record<string, unknown>>

@@ -1,5 +1,5 @@
 import { ClusterError, errorCodeOf, validateOptions } from '@leastwise/contract'
-import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
+import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets/internal'
 import { createGroupedSource } from './grouped-source.ts'
 import type { ReadingSource } from './secret-source.ts'
 import { sourceFailedError } from './source-failed.ts'

@@ -1,5 +1,5 @@
 import { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from '@leastwise/base/node'
-import { patientConnect } from '@leastwise/identity/node'
+import { patientConnect } from '@leastwise/identity/node/internal'
 import { sourceFailedError } from './source-failed.ts'
 
 /**

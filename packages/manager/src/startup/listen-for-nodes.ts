@@ -1,7 +1,7 @@
 import type { TLSSocket } from 'node:tls'
 import { errorCodeOf } from '@leastwise/contract'
-import { createTrigger, type PeerIdentity } from '@leastwise/identity'
-import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@leastwise/identity/node'
+import { createTrigger, type PeerIdentity } from '@leastwise/identity/internal'
+import { dangerouslyExposeManagerToTheInternet, hotTls, systemRandom } from '@leastwise/identity/node/internal'
 import { parseOrigins } from '@leastwise/peer'
 import {
   createLogBroker,

@@ -1,6 +1,6 @@
 import { systemClock } from '@leastwise/base/node'
 import type { AnnounceManagerEvent, SteadyClock } from '@leastwise/contract'
-import { type Certificate, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity'
+import { type Certificate, issuerClock, SKEW_TOLERANCE_MS } from '@leastwise/identity/internal'
 import { EARLIEST_PLAUSIBLE_TIME } from '../state/last-restore.ts'
 
 /**

@@ -12,9 +12,9 @@ import {
   refuseUndefinedOptions,
   validateOptions,
 } from '@leastwise/contract'
-import { openKeyFile } from '@leastwise/identity/node'
-import { type KeyStore, verifyBackup } from '@leastwise/raftlog'
-import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node'
+import { openKeyFile } from '@leastwise/identity/node/internal'
+import { type KeyStore, verifyBackup } from '@leastwise/raftlog/internal'
+import { nodeCipherSuite, openLog, readBackupFile, restoreLog } from '@leastwise/raftlog/node/internal'
 import { createStateDirectory, hasClusterState } from '../founding/state-directory.ts'
 import { createWrapperFromUnlockKeyInput } from '../keys/lock-wrapper.ts'
 import { BACKUP_IDENTITY_ENTRY_NAME, decodeManagerIdentity } from '../keys/manager-identity-codec.ts'

@@ -1,4 +1,4 @@
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { ownsGrant, ownsTask, zoneOfPlace } from './zone-contents.ts'
 

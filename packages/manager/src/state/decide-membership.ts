@@ -17,7 +17,7 @@ import {
   membership,
   type OperatorCommand,
   operators,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 
 type MembershipStateParts = Pick<ClusterState, 'evictions' | 'membership' | 'operators'>

@@ -1,4 +1,4 @@
-import { DEFAULT_LIFETIME_MS, EVICTION_MARGIN_MS, nodeOf, parseNodeId } from '@leastwise/identity'
+import { DEFAULT_LIFETIME_MS, EVICTION_MARGIN_MS, nodeOf, parseNodeId } from '@leastwise/identity/internal'
 import type { ClusterCommand, ClusterState } from './cluster-state.ts'
 import { requireFoundedAuthority } from './founded-cluster.ts'
 import { planRetirement, type RetirementPlace } from './incident-plans.ts'

@@ -1,5 +1,5 @@
 import { withoutEntry } from '@leastwise/base'
-import { listOperators, nodeOf, type OperatorRecord, operatorWithId } from '@leastwise/identity'
+import { listOperators, nodeOf, type OperatorRecord, operatorWithId } from '@leastwise/identity/internal'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { type MakerRecord, makerOf, makersStatePart, withoutMakers } from './parts/identity/makers.ts'
 import { jobOf } from './parts/identity/rights.ts'

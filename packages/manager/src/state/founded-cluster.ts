@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { type Certificate, type FoundedAuthority, parseCertificate } from '@leastwise/identity'
+import { type Certificate, type FoundedAuthority, parseCertificate } from '@leastwise/identity/internal'
 import type { ClusterState } from './cluster-state.ts'
 
 export const requireFoundedAuthority = (state: ClusterState): FoundedAuthority => {

@@ -1,6 +1,6 @@
 import { systemRandom } from '@leastwise/base/node'
 import type { RadiusStep } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import { STATE_PART_NAMES, typedStateParts } from './cluster-decider.ts'
 import type {
   ClusterCommand,

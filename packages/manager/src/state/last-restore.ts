@@ -1,5 +1,5 @@
-import type { EvictionBook } from '@leastwise/identity'
-import { inspectSecret, MAX_VERSIONS, type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
+import type { EvictionBook } from '@leastwise/identity/internal'
+import { inspectSecret, MAX_VERSIONS, type SecretCatalogueState, secretVersions } from '@leastwise/secrets/internal'
 import { activeNodeReadersOf, type GrantsState } from './parts/grant-book.ts'
 
 // A restore sets every counter of the state back, but nodes and partners remember the lost numbers. The state cannot

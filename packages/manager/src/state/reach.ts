@@ -1,5 +1,5 @@
 import type { Grantee, OperatorRights, SecretReader } from '@leastwise/contract'
-import type { SecretSummary } from '@leastwise/secrets'
+import type { SecretSummary } from '@leastwise/secrets/internal'
 
 /** A secret that has the value in question. Several secrets have one value if they read the same path of a source. */
 export interface SecretWithValue extends Pick<SecretSummary, 'id' | 'labels' | 'services' | 'zones'> {

@@ -1,4 +1,4 @@
-import { type Certificate, listedIssuers, managerOfIntermediate, nodeOf, viewOf } from '@leastwise/identity'
+import { type Certificate, listedIssuers, managerOfIntermediate, nodeOf, viewOf } from '@leastwise/identity/internal'
 import type { ClusterState } from './cluster-state.ts'
 
 /**

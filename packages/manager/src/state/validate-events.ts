@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { comesFromRoots, isRootVouchedFor, parseTrustBundle } from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+import { comesFromRoots, isRootVouchedFor, parseTrustBundle } from '@leastwise/identity/internal'
+import { systemVerifier } from '@leastwise/identity/node/internal'
 import { emptyCluster, evolveCluster } from './cluster-decider.ts'
 import type { ClusterEvent, ClusterState } from './cluster-state.ts'
 import { decodeEvents, isSnapshotOnly, readEvents } from './event-kinds.ts'

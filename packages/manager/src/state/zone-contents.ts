@@ -1,5 +1,5 @@
-import { nodeOf } from '@leastwise/identity'
-import { inspectSecret, type Reach, secretByName } from '@leastwise/secrets'
+import { nodeOf } from '@leastwise/identity/internal'
+import { inspectSecret, type Reach, secretByName } from '@leastwise/secrets/internal'
 import type { ClusterState } from './cluster-state.ts'
 import { findIdentityGrant } from './parts/identity/identity-grants.ts'
 import { findService, revisionsOf, type ServiceTaskTemplate } from './parts/service-list.ts'

@@ -1,5 +1,5 @@
 import { AGENT_LIMITS_TEXT, ClusterError, formatLabels, UNNAMED_HANDLER } from '@leastwise/contract'
-import { changedNodes, membership as life, listNodes } from '@leastwise/identity'
+import { changedNodes, membership as life, listNodes } from '@leastwise/identity/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'

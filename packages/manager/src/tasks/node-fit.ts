@@ -5,8 +5,8 @@ import {
   OLDER_WORKER_ABILITIES,
   UNNAMED_HANDLER,
 } from '@leastwise/contract'
-import { type NodeRecord, nodeOf } from '@leastwise/identity'
-import { checkPlace, inspectSecret, SecretsError, secretByName } from '@leastwise/secrets'
+import { type NodeRecord, nodeOf } from '@leastwise/identity/internal'
+import { checkPlace, inspectSecret, SecretsError, secretByName } from '@leastwise/secrets/internal'
 import { hasDuplicatedIdentity } from '../nodes/duplicated-identity.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'

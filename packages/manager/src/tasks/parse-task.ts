@@ -10,7 +10,7 @@ import {
   secretInContainerEnvVarError,
   type TaskRequest,
 } from '@leastwise/contract'
-import { checkFiles, DEFAULT_FILE_MODE, filesOf, parseService } from '@leastwise/secrets'
+import { checkFiles, DEFAULT_FILE_MODE, filesOf, parseService } from '@leastwise/secrets/internal'
 import { type ExternalSecretReference, parseExternalSecretReference } from '../secrets/sources/sourced-reference.ts'
 import { checkTaskDefinition, type TaskDefinition } from '../state/parts/decide-tasks.ts'
 import type { TaskRecord } from '../state/parts/task-list.ts'

@@ -1,5 +1,5 @@
 import { type Clock, createDeadline } from '@leastwise/base'
-import { changedNodes, membership as life } from '@leastwise/identity'
+import { changedNodes, membership as life } from '@leastwise/identity/internal'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
 import type { ClusterStore } from '../state/store.ts'
 import { hasNoHandlersYet, type NodePresenceLookup } from './node-fit.ts'

@@ -1,5 +1,5 @@
 import { toTerminalSafeJson } from '@leastwise/contract'
-import { parseJoinToken, TokenError } from '@leastwise/tokens'
+import { parseJoinToken, TokenError } from '@leastwise/tokens/internal'
 
 // Limit (Join rules): a JWT of a joining worker | $ | `JOIN_JWT_UNUSABLE`
 export const MAX_JOIN_JWT_BYTES = 16_384

@@ -1,7 +1,7 @@
 import { awaitUnlessAborted, type Clock, createBackoff, createDeadline, whenAborted } from '@leastwise/base'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { parseTrustBundle } from '@leastwise/identity'
-import { systemDigest } from '@leastwise/identity/node'
+import { parseTrustBundle } from '@leastwise/identity/internal'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import {
   CALL_TIMEOUT_MS,
   fetchTrustBundle,
@@ -9,7 +9,7 @@ import {
   type LinkTrust,
   openManagerLink,
 } from '@leastwise/swarm/node'
-import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/tokens'
+import { type ParsedJoinToken, parseJoinToken, trustDigestOf } from '@leastwise/tokens/internal'
 
 /** Options for checking the join token of a node or manager that already has an identity. */
 export interface UnusedJoinTokenCheckOptions extends LinkOptions {

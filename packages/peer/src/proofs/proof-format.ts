@@ -1,6 +1,11 @@
 import { createPrivateKey, createPublicKey, hash, randomUUID, sign, verify } from 'node:crypto'
 import { ClusterError } from '@leastwise/contract'
-import { type Certificate, encodeEcdsaSignature, parseCertificate, parseCertificateChain } from '@leastwise/identity'
+import {
+  type Certificate,
+  encodeEcdsaSignature,
+  parseCertificate,
+  parseCertificateChain,
+} from '@leastwise/identity/internal'
 import { normalizeEncoding, type ProofTarget, toCanonicalQuery } from './proof-url.ts'
 
 // A proof is a JWT as in RFC 9449, with the node's certificates in `x5c` and further claims for the query and

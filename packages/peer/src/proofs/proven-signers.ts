@@ -1,6 +1,6 @@
 import type { Clock } from '@leastwise/base'
 import { asError, createSharedAbortController } from '@leastwise/contract'
-import type { Certificate, PeerIdentity } from '@leastwise/identity'
+import type { Certificate, PeerIdentity } from '@leastwise/identity/internal'
 import { LRUCache } from '../bounded-cache.ts'
 import { type CurrentTrustProvider, createConnectionTrustCheck } from '../tls/service-connections.ts'
 import {

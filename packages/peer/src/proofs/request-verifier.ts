@@ -8,7 +8,7 @@ import {
   type PeerRefusedEvent,
   validateOptions,
 } from '@leastwise/contract'
-import type { Certificate, PeerIdentity } from '@leastwise/identity'
+import type { Certificate, PeerIdentity } from '@leastwise/identity/internal'
 import { createGetterDefiner } from '../shared-getter.ts'
 import { toPublicPeer } from '../tls/service-connections.ts'
 import { answerUnavailable } from './answer-unavailable.ts'

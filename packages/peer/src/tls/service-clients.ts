@@ -2,7 +2,7 @@ import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
 import { checkClientSettings, checkHasProperty } from '@leastwise/base'
 import { ClusterError, validateOptions } from '@leastwise/contract'
-import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity'
+import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity/internal'
 import {
   createUndiciAgents,
   type DialOptions,
@@ -12,7 +12,7 @@ import {
   hotAgent,
   hotGrpcChannel,
   type UndiciAgents,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/internal'
 import { LRUCache } from '../bounded-cache.ts'
 import { checkEachRequest } from '../private-fields.ts'
 import type { PeerCheck } from './service-connections.ts'

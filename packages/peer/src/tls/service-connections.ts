@@ -3,8 +3,14 @@ import type { Server as HttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
-import type { PeerIdentity, Role } from '@leastwise/identity'
-import { type DialOptions, type HotTls, hotTls, type OwnedHotTls, type TlsIdentity } from '@leastwise/identity/node'
+import type { PeerIdentity, Role } from '@leastwise/identity/internal'
+import {
+  type DialOptions,
+  type HotTls,
+  hotTls,
+  type OwnedHotTls,
+  type TlsIdentity,
+} from '@leastwise/identity/node/internal'
 import { underlyingSocketOf } from '../private-fields.ts'
 import { createEndlessStreams } from './endless-streams.ts'
 

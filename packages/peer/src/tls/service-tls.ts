@@ -16,7 +16,7 @@ import {
   type HotTls,
   socketOfGrpcCall,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/internal'
 import { findAddedContext, serverOf } from '../private-fields.ts'
 import { createServiceClients } from './service-clients.ts'
 import {

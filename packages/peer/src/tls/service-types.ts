@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Agent } from 'node:https'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import type { Role } from '@leastwise/identity'
+import type { Role } from '@leastwise/identity/internal'
 import type {
   AlpnProtocol,
   ClosableDispatcher,
@@ -14,7 +14,7 @@ import type {
   HotAgentOptions,
   HotGrpcOptions,
   UndiciModule,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/internal'
 import type { Peer } from './service-connections.ts'
 
 /** A refused connection, with the reason. */

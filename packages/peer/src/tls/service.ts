@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import { type Address, type AnnounceNodeEvent, formatAddress } from '@leastwise/contract'
-import { guardedListen } from '@leastwise/identity/node'
+import { guardedListen } from '@leastwise/identity/node/internal'
 import { shareConnections } from '@leastwise/swarm/node'
 import type { ServiceTls } from './service-types.ts'
 

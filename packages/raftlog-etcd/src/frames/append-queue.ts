@@ -1,5 +1,5 @@
 import { equalBytes } from '@leastwise/base'
-import { type Appended, FRAME_TYPE, MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
+import { type Appended, FRAME_TYPE, MAX_FRAME_ENTRIES } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare } from '../etcd/etcd.ts'
 import { changeHead, type HeadChange } from '../head/head-changes.ts'

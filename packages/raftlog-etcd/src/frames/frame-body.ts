@@ -1,5 +1,5 @@
 import { concatBytes, u32 } from '@leastwise/base'
-import type { Entry } from '@leastwise/raftlog'
+import type { Entry } from '@leastwise/raftlog/internal'
 
 /** Bytes that each entry adds to its data. */
 export const ENTRY_OVERHEAD_BYTES = 4

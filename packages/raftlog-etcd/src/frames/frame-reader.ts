@@ -1,5 +1,5 @@
 import { equalBytes } from '@leastwise/base'
-import { type Entry, RaftLogError } from '@leastwise/raftlog'
+import { type Entry, RaftLogError } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyValue, RangeAnswer } from '../etcd/etcd.ts'
 import type { ChainEnd } from '../head/head-record.ts'

@@ -1,5 +1,5 @@
 import { joinSignals } from '@leastwise/base'
-import type { Entry, EntryRange } from '@leastwise/raftlog'
+import type { Entry, EntryRange } from '@leastwise/raftlog/internal'
 import type { HandleParts } from '../handle-parts.ts'
 import { isPassing, isRefusal } from '../log-refusals.ts'
 import type { FollowOptions, FollowStep, SharedLog } from '../shared-log.ts'

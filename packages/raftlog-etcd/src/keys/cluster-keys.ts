@@ -1,5 +1,5 @@
 import { equalBytes } from '@leastwise/base'
-import { createDek, type SnapshotSource } from '@leastwise/raftlog'
+import { createDek, type SnapshotSource } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '../errors.ts'
 import { changeHead } from '../head/head-changes.ts'
 import type { HeadRecord } from '../head/head-record.ts'

@@ -1,5 +1,5 @@
 import { concatBytes } from '@leastwise/base'
-import type { RandomSource } from '@leastwise/raftlog'
+import type { RandomSource } from '@leastwise/raftlog/internal'
 import nacl from 'tweetnacl'
 
 /** Bytes of an X25519 key, public or secret. */

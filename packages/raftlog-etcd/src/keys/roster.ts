@@ -1,5 +1,5 @@
 import { byteCursor, concatBytes, equalBytes, formatHex, shortText, u8, u16, u32, u64 } from '@leastwise/base'
-import { type CipherSuite, dekId, FRAME_TYPE, RaftLogError, type RandomSource } from '@leastwise/raftlog'
+import { type CipherSuite, dekId, FRAME_TYPE, RaftLogError, type RandomSource } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyPin, Member } from '../shared-log.ts'
 import { BOX_KEY_BYTES, BOX_OVERHEAD_BYTES, type MemberKey, openSealed, sealTo } from './member-key.ts'

@@ -7,7 +7,7 @@ import {
   openFrame,
   type RandomSource,
   sealFrame,
-} from '@leastwise/raftlog'
+} from '@leastwise/raftlog/internal'
 
 // Table (encryption in etcd):
 // - key of a value | HKDF-SHA256 of the data key with the salt, and `leastwise raftlog-etcd value key v1` ‖ kind(1) ‖

@@ -1,4 +1,4 @@
-import { nodeCipherSuite, systemClock, systemRandom } from '@leastwise/raftlog/node'
+import { nodeCipherSuite, systemClock, systemRandom } from '@leastwise/raftlog/node/internal'
 import { createSharedLog, openSharedLog } from '../open-shared-log.ts'
 import type { SharedLog, SharedLogParts } from '../shared-log.ts'
 

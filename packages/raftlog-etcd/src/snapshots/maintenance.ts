@@ -1,4 +1,4 @@
-import { MAX_FRAME_ENTRIES, RaftLogError, type Snapshot } from '@leastwise/raftlog'
+import { MAX_FRAME_ENTRIES, RaftLogError, type Snapshot } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '../errors.ts'
 import type { KeyValue } from '../etcd/etcd.ts'
 import { openFrameAt } from '../frames/frame-reader.ts'

@@ -1,16 +1,16 @@
 // `npm run generate` writes this file from parts.ts and index.ts.
 import * as parts from './parts.ts'
 
-export { type AesGcmParameters } from './parts.ts'
-export { type AgeLibrary } from './parts.ts'
-export { type AgeWrapperOptions } from './parts.ts'
-export { type DataKeyCacheOptions } from './parts.ts'
-export { type KmsWrapperOptions } from './parts.ts'
-export { type RepairDirectoryOptions } from './parts.ts'
-export { type ScryptCost } from './parts.ts'
-export { type SubtleWrapping } from './parts.ts'
-export { type TpmCounterOptions } from './parts.ts'
-export { type WebCryptoWrapperOptions } from './parts.ts'
+export type { AesGcmParameters } from './parts.ts'
+export type { AgeLibrary } from './parts.ts'
+export type { AgeWrapperOptions } from './parts.ts'
+export type { DataKeyCacheOptions } from './parts.ts'
+export type { KmsWrapperOptions } from './parts.ts'
+export type { RepairDirectoryOptions } from './parts.ts'
+export type { ScryptCost } from './parts.ts'
+export type { SubtleWrapping } from './parts.ts'
+export type { TpmCounterOptions } from './parts.ts'
+export type { WebCryptoWrapperOptions } from './parts.ts'
 
 /** @deprecated Import it from `leastwise/raftlog/node/parts`. */
 export const ageWrapper: typeof parts.ageWrapper = parts.ageWrapper

@@ -7,7 +7,7 @@ import {
   SPEC_LABEL,
   secretInContainerEnvVarError,
 } from '@leastwise/contract'
-import { SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node'
+import { SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node/internal'
 import type { Task } from '@leastwise/swarm'
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import type { ContainerSettings } from './container-options.ts'

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { chmodSync, closeSync, constants, fchmodSync, fstatSync, lchownSync, linkSync, openSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { hasProcFile } from '@leastwise/base/node'
-import { type FileOwner, SecretsError } from '@leastwise/secrets'
+import { type FileOwner, SecretsError } from '@leastwise/secrets/internal'
 import { serveWorkloadApi, type WorkloadSource } from '@leastwise/swarm/node'
 import { WORKLOAD_SOCKET_NAME } from './socket-address.ts'
 

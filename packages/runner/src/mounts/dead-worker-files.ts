@@ -1,5 +1,5 @@
 import { type AnnounceNodeEvent, toPublicError } from '@leastwise/contract'
-import { wipeAbandonedRoots } from '@leastwise/secrets/node'
+import { wipeAbandonedRoots } from '@leastwise/secrets/node/internal'
 
 /**
  * Marks this worker's directory of secret files as in use, wipes the directories of dead workers, and announces each.

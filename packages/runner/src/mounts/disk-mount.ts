@@ -2,8 +2,8 @@ import { existsSync, rmdirSync } from 'node:fs'
 import type { DeliveryMount } from '@leastwise/agent'
 import { hasProcFile, isWindows } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets'
-import { type IsolationCapabilities, openDiskMount } from '@leastwise/secrets/node'
+import { SecretsError } from '@leastwise/secrets/internal'
+import { type IsolationCapabilities, openDiskMount } from '@leastwise/secrets/node/internal'
 
 /**
  * Whether this system can verify that a directory is on an in-memory file system. The check needs the mount list in

@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
 import type { HandledTask, ProgramOutput, ProgramRunner, ProgramRunnerOptions } from '@leastwise/agent'
 import { joinSignals } from '@leastwise/base'
-import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node'
+import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node/internal'
 import type { PlanProgram } from './plan-program.ts'
 
 // Limit (Secrets and tasks): each stream of a program that a task's function starts | $ | the rest is dropped

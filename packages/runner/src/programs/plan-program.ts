@@ -7,7 +7,7 @@ import {
   rewriteSecretPaths,
 } from '@leastwise/agent'
 import { ClusterError } from '@leastwise/contract'
-import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node'
+import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node/internal'
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import { readerKeyExposedError } from './program-obstacle.ts'
 import type { TaskUser } from './service-users.ts'

@@ -1,7 +1,7 @@
 import { checkJwtFileIsPrivate } from '@leastwise/agent'
 import { toPublicError } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets'
-import type { IsolationCapabilities } from '@leastwise/secrets/node'
+import { SecretsError } from '@leastwise/secrets/internal'
+import type { IsolationCapabilities } from '@leastwise/secrets/node/internal'
 
 export const readerKeyExposedError = (): SecretsError =>
   new SecretsError(

@@ -1,6 +1,6 @@
 import { buildEnvironment, hasIdentity, type ProgramRuntime, type StartTaskProcess } from '@leastwise/agent'
 import { formatImageMessage } from '@leastwise/contract'
-import { type IsolationPlan, startTask } from '@leastwise/secrets/node'
+import { type IsolationPlan, startTask } from '@leastwise/secrets/node/internal'
 import type { PreparedContainer } from '../containers/container-preparer.ts'
 import type { ContainerRuntime } from '../containers/container-runtime.ts'
 import { prepareContainer } from '../containers/prepare-container.ts'

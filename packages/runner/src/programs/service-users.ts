@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { AdmittedTask } from '@leastwise/agent'
 import { replaceAtomically } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf, isContainerTask } from '@leastwise/contract'
-import { drawTaskUser, TASK_USER_RANGE } from '@leastwise/secrets/node'
+import { drawTaskUser, TASK_USER_RANGE } from '@leastwise/secrets/node/internal'
 import type { Task } from '@leastwise/swarm'
 
 /** The operating system user of a task's programs. The group id equals the user id. */

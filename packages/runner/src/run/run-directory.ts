@@ -11,8 +11,8 @@ import {
 import { dirname, join } from 'node:path'
 import { acquireSocketLock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { SecretsError } from '@leastwise/secrets'
-import { holdProcessRoot, type ProcessRoot } from '@leastwise/secrets/node'
+import { SecretsError } from '@leastwise/secrets/internal'
+import { holdProcessRoot, type ProcessRoot } from '@leastwise/secrets/node/internal'
 import { WORKLOAD_SOCKET_NAME } from '../identity/socket-address.ts'
 import type { RunPlan } from './run-plan.ts'
 

@@ -21,7 +21,7 @@ import {
   parseService,
   planDelivery,
   type Template,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 
 /** What `leastwise run` starts and delivers. All of it comes from the command line, and nothing from a manager. */
 export interface RunRequest extends TaskDefinitionRequest {

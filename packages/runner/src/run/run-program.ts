@@ -1,7 +1,7 @@
 import { awaitUnlessAborted, onAbort, whenAborted } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { ClusterError, errorCodeOf, stopGracefully } from '@leastwise/contract'
-import { type RunningProgram, startProgram } from '@leastwise/secrets/node'
+import { type RunningProgram, startProgram } from '@leastwise/secrets/node/internal'
 import { type RunAgentSettings, startRunAgent } from './run-agent.ts'
 import { openRunDirectory } from './run-directory.ts'
 import { openRunFiles } from './run-files.ts'

@@ -1,4 +1,4 @@
-import type { HeldEvictions } from '@leastwise/identity'
+import type { HeldEvictions } from '@leastwise/identity/internal'
 import type { NodeDescription, NodeRole } from '../node-description.ts'
 import type { AskForSecrets, ListGrantedSecrets } from '../secret-report.ts'
 import type { ServiceIdentityCalls } from '../service-identity.ts'

@@ -1,4 +1,4 @@
-import { createTrigger } from '@leastwise/identity'
+import { createTrigger } from '@leastwise/identity/internal'
 import type { SecretReport } from '../secret-report.ts'
 import { MAX_SECRET_REPORTS } from '../wire/limits.ts'
 

@@ -1,5 +1,5 @@
 import { equalBytes } from '@leastwise/base'
-import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity'
+import { parseCertificateChain, parseTrustBundle } from '@leastwise/identity/internal'
 import type { NodeTlsInfo } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'
 

@@ -9,7 +9,7 @@ import {
   type TrustBundle,
   verifyPeer,
   verifyTrustBundleRoots,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import { SwarmError } from '../errors.ts'
 import type { NodeRole } from '../node-description.ts'
 import type { NodeCredentials } from './events.ts'

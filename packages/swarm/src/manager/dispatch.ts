@@ -1,5 +1,5 @@
 import { Code, ConnectError, type HandlerContext, type ServiceImpl } from '@connectrpc/connect'
-import { classifyAddress } from '@leastwise/identity'
+import { classifyAddress } from '@leastwise/identity/internal'
 import { localAddressContextKey, requestHeaderOf, requireCaller } from '../access.ts'
 import { isManagerUrl } from '../client/address.ts'
 import type {

@@ -1,4 +1,4 @@
-import { createId } from '@leastwise/tokens'
+import { createId } from '@leastwise/tokens/internal'
 import { SwarmError } from '../errors.ts'
 import type { RandomSource } from '../ports.ts'
 

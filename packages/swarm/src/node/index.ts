@@ -1,4 +1,4 @@
-export { createPendingKey, type PendingKey } from '@leastwise/identity/node'
+export { createPendingKey, type PendingKey } from '@leastwise/identity/node/internal'
 export { STREAM_ADDRESS } from '../client/address.ts'
 export { runAgent } from './client/agent.ts'
 export type { JoinOptions } from './client/join.ts'

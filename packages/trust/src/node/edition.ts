@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { canonicalJson } from '../json/canonical-json.ts'
 import type { JsonObject } from '../json/json.ts'
 import { CLOCK_TOLERANCE_MS } from '../limits.ts'

@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { bodyOf, nameOf, type Publication } from './publication.ts'
 
 // Two operators can give different files the same version. So a higher version alone does not show that a file contains

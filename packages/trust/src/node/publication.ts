@@ -1,6 +1,6 @@
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { tufDialect } from '../dialect/tuf.ts'
 import { countIn, objectIn } from '../json/fields.ts'
 import type { JsonObject } from '../json/json.ts'

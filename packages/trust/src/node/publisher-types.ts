@@ -1,4 +1,4 @@
-import type { KeyWrapper, Signer } from '@leastwise/identity'
+import type { KeyWrapper, Signer } from '@leastwise/identity/internal'
 import type { Policy } from '../admit/policy.ts'
 import type { ZoneFacts } from '../sealed/sealed-targets.ts'
 import type { DraftFacts, RoleFacts } from './edition.ts'

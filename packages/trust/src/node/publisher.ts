@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { isPem, POLICY_NAME, type Policy } from '../admit/policy.ts'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
 import { objectIn } from '../json/fields.ts'

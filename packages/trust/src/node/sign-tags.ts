@@ -1,4 +1,4 @@
-import type { Signer } from '@leastwise/identity'
+import type { Signer } from '@leastwise/identity/internal'
 import { TrustError } from '../errors.ts'
 import { AnswerError, formatCause } from '../failure-cause.ts'
 import { canonicalJson, writeJson } from '../json/canonical-json.ts'

@@ -1,4 +1,4 @@
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import type { MetadataSource } from '../ports.ts'
 import type { TrustParts } from '../verify/trust.ts'
 import { fileMemory } from './file-memory.ts'

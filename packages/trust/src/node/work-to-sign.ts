@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { parseZone } from '@leastwise/identity'
+import { parseZone } from '@leastwise/identity/internal'
 import { EXACT_FIELD_NAMES, type ExactFields, readExactFields } from '../admit/exact-fields.ts'
 import { taggedName } from '../admit/image-reference.ts'
 import type { Permissions } from '../admit/permissions.ts'

@@ -1,5 +1,5 @@
 import { formatHex } from '@leastwise/base'
-import type { Digest } from '@leastwise/identity'
+import type { Digest } from '@leastwise/identity/internal'
 import { notaryDialect } from '../dialect/notary.ts'
 import { tufDialect } from '../dialect/tuf.ts'
 import { TrustError } from '../errors.ts'

@@ -13,7 +13,7 @@ import {
   parseNodeId,
   type Role,
   signEvictionList,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import {
   systemClock as clock,
   createNodeKey,
@@ -23,7 +23,7 @@ import {
   openSigner,
   systemRandom as random,
   systemVerifier as verifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
 import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished, vi } from 'vitest'

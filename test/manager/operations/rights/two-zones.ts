@@ -1,5 +1,5 @@
-import { parseNodeId, parseZone, type Role } from '@leastwise/identity'
-import { parseSecretName } from '@leastwise/secrets'
+import { parseNodeId, parseZone, type Role } from '@leastwise/identity/parts'
+import { parseSecretName } from '@leastwise/secrets/parts'
 import type { TokenHash } from '@leastwise/tokens'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../../packages/manager/src/state/cluster-decider.ts'
 import type {

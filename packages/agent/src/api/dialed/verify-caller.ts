@@ -1,6 +1,6 @@
 import { awaitUnlessAborted, createDeadline, joinSignals, type Notifier } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
-import { systemRandom } from '@leastwise/identity/node'
+import { systemRandom } from '@leastwise/identity/node/internal'
 import {
   type CheckedSocket,
   challengeUrlOf,

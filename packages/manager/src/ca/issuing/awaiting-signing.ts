@@ -1,4 +1,4 @@
-import { unsignedNodes } from '@leastwise/identity'
+import { unsignedNodes } from '@leastwise/identity/internal'
 import type { ClusterStore } from '../../state/store.ts'
 
 /**

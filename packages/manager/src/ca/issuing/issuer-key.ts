@@ -8,8 +8,8 @@ import {
   openAuthority,
   parseCertificate,
   type SigningAuthority,
-} from '@leastwise/identity'
-import { openSigner } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { openSigner } from '@leastwise/identity/node/internal'
 import { decodePlainData, encodePlainData, readTypedFields } from '../../state/log/plain-data.ts'
 import { systemCrypto } from '../root/local-issuer.ts'
 

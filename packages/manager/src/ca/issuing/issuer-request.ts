@@ -1,4 +1,4 @@
-import { type Certificate, parseCertificateChain } from '@leastwise/identity'
+import { type Certificate, parseCertificateChain } from '@leastwise/identity/internal'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import { signStatement, verifySignedByCurrentManager } from '../../keys/signed-statements.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

@@ -11,7 +11,7 @@ import {
   parseClusterId,
   parseCsr,
   type SigningAuthority,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { CertificateIssuing, ManagerIssuer } from '../../ports/issuing.ts'
 import type { RootSigner } from '../../ports/root-signer.ts'

@@ -1,7 +1,7 @@
 import { joinSignals } from '@leastwise/base'
 import { errorCodeOf, type SteadyClock } from '@leastwise/contract'
-import { nodeOf, renewals, SKEW_TOLERANCE_MS, type Trigger, type Validity } from '@leastwise/identity'
-import { systemRandom } from '@leastwise/identity/node'
+import { nodeOf, renewals, SKEW_TOLERANCE_MS, type Trigger, type Validity } from '@leastwise/identity/internal'
+import { systemRandom } from '@leastwise/identity/node/internal'
 import { certificateValidityOf } from '../../keys/identity-views.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 

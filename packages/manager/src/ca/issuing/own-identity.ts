@@ -1,6 +1,6 @@
 import { createSerialQueue } from '@leastwise/base'
 import { errorCodeOf } from '@leastwise/contract'
-import { nodeOf, parseCertificateChain } from '@leastwise/identity'
+import { nodeOf, parseCertificateChain } from '@leastwise/identity/internal'
 import type { ManagerIdentity, ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'

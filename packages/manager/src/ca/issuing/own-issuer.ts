@@ -12,8 +12,8 @@ import {
   parseCertificate,
   type SigningAuthority,
   viewOf,
-} from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node/internal'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ManagerIssuer } from '../../ports/issuing.ts'

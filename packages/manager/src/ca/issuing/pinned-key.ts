@@ -1,5 +1,5 @@
 import { keyFingerprint, type UnpinningAnswer } from '@leastwise/contract'
-import { type LocalSigner, openSigner } from '@leastwise/identity/node'
+import { type LocalSigner, openSigner } from '@leastwise/identity/node/internal'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 
 /** The name of the key file entry that marks the manager's key as pinned. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCodeOf } from '@leastwise/contract'
-import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity'
+import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'

@@ -9,7 +9,7 @@ import {
   longestLifetimeMs,
   parseCsr,
   unsignedNodes,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { type IssuerRecord, MAX_LIVE_INTERMEDIATES } from '../../state/parts/issuer-list.ts'

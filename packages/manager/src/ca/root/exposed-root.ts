@@ -1,4 +1,4 @@
-import type { FoundedAuthority } from '@leastwise/identity'
+import type { FoundedAuthority } from '@leastwise/identity/internal'
 
 /**
  * Whether the state of the root rotation allows connections under the old root to finish their requests. Returns false

@@ -1,5 +1,5 @@
 import { ClusterError, type IssueFrom } from '@leastwise/contract'
-import { type FoundedAuthority, parseCertificate, pemInFile } from '@leastwise/identity'
+import { type FoundedAuthority, parseCertificate, pemInFile } from '@leastwise/identity/internal'
 import type { ExternalRootKeyAccess } from '../../ports/root-signer.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { ClusterError } from '@leastwise/contract'
-import { type Certificate, IdentityError, type IdentityErrorCode, type Signer } from '@leastwise/identity'
-import { openPkcs11, type Pkcs11Token } from '@leastwise/identity/node'
+import { type Certificate, IdentityError, type IdentityErrorCode, type Signer } from '@leastwise/identity/internal'
+import { openPkcs11, type Pkcs11Token } from '@leastwise/identity/node/internal'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 
 /**

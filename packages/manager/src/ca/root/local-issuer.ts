@@ -8,8 +8,8 @@ import {
   openAuthority,
   parseCertificate,
   type Signer,
-} from '@leastwise/identity'
-import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/internal'
 import type { RootSigner } from '../../ports/root-signer.ts'
 
 /** The system's random generator, signature verifier and digest function, for creating certificates. */

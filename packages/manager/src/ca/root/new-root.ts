@@ -7,8 +7,8 @@ import {
   pemInFile,
   selfSignedRoot,
   verifyTrustBundleRoots,
-} from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node/internal'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { systemCrypto } from './local-issuer.ts'
 

@@ -7,8 +7,8 @@ import {
   parseCertificateChain,
   type RootObservation,
   rotationRootsOf,
-} from '@leastwise/identity'
-import { observePeer, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { observePeer, systemVerifier } from '@leastwise/identity/node/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 

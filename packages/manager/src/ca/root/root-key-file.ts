@@ -8,8 +8,8 @@ import {
   syncDirectory,
   writePrivateFile,
 } from '@leastwise/contract'
-import type { Certificate, Signer } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node'
+import type { Certificate, Signer } from '@leastwise/identity/internal'
+import { createNodeKey, exportPrivateKey, openSigner } from '@leastwise/identity/node/internal'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 import { doNothing } from './new-root.ts'
 

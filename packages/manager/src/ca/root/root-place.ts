@@ -1,5 +1,5 @@
 import { checkArgument, validateOptions } from '@leastwise/contract'
-import { parseCfsslUrl } from '@leastwise/identity'
+import { parseCfsslUrl } from '@leastwise/identity/internal'
 import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '../../ports/root-signer.ts'
 import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'

@@ -16,7 +16,7 @@ import {
   type RotationPolicy,
   rootIdOf,
   trustBundleOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { LogEngine } from '../../ports/engine.ts'
 import type { ManagerIdentityUpdater } from '../../ports/own-identity.ts'

@@ -6,7 +6,7 @@ import {
   type FoundedAuthority,
   parseCertificate,
   type Signer,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { NewRoot, RootSigner } from '../../ports/root-signer.ts'
 import { testExternalCa } from './external-ca.ts'
 import { openCurrentIssuer, ROOT_KEY_MISSING_MESSAGE, systemCrypto } from './local-issuer.ts'

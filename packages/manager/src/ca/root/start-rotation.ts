@@ -1,4 +1,4 @@
-import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity'
+import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { listActiveIssuers } from '../../state/parts/issuer-list.ts'

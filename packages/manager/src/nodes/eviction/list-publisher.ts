@@ -1,6 +1,11 @@
 import type { Clock } from '@leastwise/base'
-import { type ClusterId, createEvictionPublisher, type ListSigner, parseCertificateChain } from '@leastwise/identity'
-import { openSigner, systemDigest, systemRandom } from '@leastwise/identity/node'
+import {
+  type ClusterId,
+  createEvictionPublisher,
+  type ListSigner,
+  parseCertificateChain,
+} from '@leastwise/identity/internal'
+import { openSigner, systemDigest, systemRandom } from '@leastwise/identity/node/internal'
 import type { EvictionsPort } from '@leastwise/swarm'
 import type { ManagerIdentity } from '../../keys/manager-keys.ts'
 import type { ClusterStore } from '../../state/store.ts'

@@ -1,5 +1,5 @@
 import { type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
-import { EVICTION_LIST_LIFETIME_MS, IdentityError } from '@leastwise/identity'
+import { EVICTION_LIST_LIFETIME_MS, IdentityError } from '@leastwise/identity/internal'
 import type { LogEngine } from '../../ports/engine.ts'
 import type { ClusterStore } from '../../state/store.ts'
 

@@ -1,5 +1,5 @@
 import { errorCodeOf, type SteadyClock, sleepAndMeasure } from '@leastwise/contract'
-import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS, trustedTime } from '@leastwise/identity'
+import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS, trustedTime } from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { buildExpireKeptGrantsCommands } from '../../state/kept-grants.ts'

@@ -1,5 +1,11 @@
 import { createBackoff } from '@leastwise/base'
-import { type EvictionBook, evictionBook, evictionsSince, IdentityError, type Revocation } from '@leastwise/identity'
+import {
+  type EvictionBook,
+  evictionBook,
+  evictionsSince,
+  IdentityError,
+  type Revocation,
+} from '@leastwise/identity/internal'
 import { FIRST_SIGNING_RETRY_PAUSE_MS, MAX_SIGNING_RETRY_PAUSE_MS } from '../../ca/issuing/retry-queue.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'

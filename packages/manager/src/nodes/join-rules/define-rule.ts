@@ -1,7 +1,7 @@
 import { createPublicKey, type JsonWebKey } from 'node:crypto'
 import { isAbsolute } from 'node:path'
 import { ClusterError, type NewJoinRule, parseNodeLabels } from '@leastwise/contract'
-import { MAX_NODES, parseZone } from '@leastwise/identity'
+import { MAX_NODES, parseZone } from '@leastwise/identity/internal'
 import { JOIN_RULE_NAME_PATTERN } from '@leastwise/peer'
 import type { JoinRule } from '../../state/parts/identity/join-rules.ts'
 import { hasAllRights, parseRights } from '../../state/parts/identity/rights.ts'

@@ -13,8 +13,8 @@ import {
   parseCertificateChain,
   parseNodeSubject,
   readListedRemovals,
-} from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemVerifier } from '@leastwise/identity/node/internal'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'

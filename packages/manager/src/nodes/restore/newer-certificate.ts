@@ -10,8 +10,8 @@ import {
   verifyCsr,
   verifyPeer,
   verifyRecovery,
-} from '@leastwise/identity'
-import { systemDigest, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/internal'
+import { systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import type { RecoverRequest } from '@leastwise/swarm'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'

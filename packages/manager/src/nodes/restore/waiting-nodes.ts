@@ -12,9 +12,9 @@ import {
   parseCsr,
   parseNodeId,
   parseZone,
-} from '@leastwise/identity'
-import { systemDigest } from '@leastwise/identity/node'
-import { hashPublicKey, listTokens } from '@leastwise/tokens'
+} from '@leastwise/identity/internal'
+import { systemDigest } from '@leastwise/identity/node/internal'
+import { hashPublicKey, listTokens } from '@leastwise/tokens/internal'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { WaitingRequest } from '../../state/fleet-reports.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../../state/founded-cluster.ts'

@@ -1,6 +1,6 @@
 import { valuesOfMap } from '@leastwise/base'
 import { DEFAULT_STOP_GRACE_MS } from '@leastwise/contract'
-import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity'
+import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
 import { isStoppingForWorkerShutdown, tasksOnNode } from '../../state/parts/task-records.ts'

@@ -1,4 +1,4 @@
-import { IdentityError, MAX_EVICTIONS, nodeOf } from '@leastwise/identity'
+import { IdentityError, MAX_EVICTIONS, nodeOf } from '@leastwise/identity/internal'
 import { SwarmError, type SwarmManager } from '@leastwise/swarm'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'

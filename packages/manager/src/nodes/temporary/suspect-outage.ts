@@ -1,4 +1,4 @@
-import type { NodeRecord } from '@leastwise/identity'
+import type { NodeRecord } from '@leastwise/identity/internal'
 import { type Absences, absenceOf } from '../../state/parts/absences.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
 

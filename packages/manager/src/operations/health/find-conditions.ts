@@ -1,6 +1,6 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
-import { listNodes } from '@leastwise/identity'
+import { listNodes } from '@leastwise/identity/internal'
 import {
   changedSecrets,
   grantOf,
@@ -8,7 +8,7 @@ import {
   listSecrets,
   secretCatalogue,
   secretVersions,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { toExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import type { StaleSecret } from '../../secrets/sources/staleness.ts'

@@ -1,8 +1,14 @@
 import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import { type Condition, JOIN_RULE_CERTIFICATE_LIFETIME_MS, type Warning } from '@leastwise/contract'
-import type { NodeRecord } from '@leastwise/identity'
-import { changedSecrets, inspectSecret, listSecrets, secretCatalogue, secretVersions } from '@leastwise/secrets'
-import { listTokens } from '@leastwise/tokens'
+import type { NodeRecord } from '@leastwise/identity/internal'
+import {
+  changedSecrets,
+  inspectSecret,
+  listSecrets,
+  secretCatalogue,
+  secretVersions,
+} from '@leastwise/secrets/internal'
+import { listTokens } from '@leastwise/tokens/internal'
 import { admitsJobsOfStrangers } from '../../nodes/join-rules/github-events.ts'
 import { listReportedRemovals } from '../../nodes/restore/learn-evictions.ts'
 import { hasRootRotatedSinceBackup } from '../../state/audit/last-backup.ts'

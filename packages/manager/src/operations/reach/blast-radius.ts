@@ -1,5 +1,5 @@
 import type { RadiusStep } from '@leastwise/contract'
-import { listEvictions, nodeOf } from '@leastwise/identity'
+import { listEvictions, nodeOf } from '@leastwise/identity/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { compareSteps, listMeasures, toIncidentPlan } from '../../state/incident-plans.ts'
 import { removeNodesOfRemovedJoinRules } from '../join-rule-operations.ts'

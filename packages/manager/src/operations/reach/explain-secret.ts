@@ -1,5 +1,5 @@
 import type { SecretReader } from '@leastwise/contract'
-import { reachOf, type SecretSummary } from '@leastwise/secrets'
+import { reachOf, type SecretSummary } from '@leastwise/secrets/internal'
 import type { ExternalSecret } from '../../secrets/sources/sourced-secrets.ts'
 import { STATE_PART_NAMES, typedStateParts } from '../../state/cluster-decider.ts'
 import type { ClusterState, StatePartName, StatesByPart } from '../../state/cluster-state.ts'

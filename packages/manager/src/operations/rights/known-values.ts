@@ -5,7 +5,7 @@ import {
   secretVersions,
   touchedSecrets,
   validValuesOf,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 
 // A shorter value, such as a port or a user name, occurs in texts by chance.
 // Limit (Secrets and tasks): a value that is masked for an operator with fewer rights | at least $ characters | it is shown

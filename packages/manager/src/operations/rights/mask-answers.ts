@@ -1,4 +1,4 @@
-import { inspectSecret } from '@leastwise/secrets'
+import { inspectSecret } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { granteesOf } from '../../state/parts/grant-book.ts'
 import { findService } from '../../state/parts/service-list.ts'

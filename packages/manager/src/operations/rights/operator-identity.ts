@@ -8,7 +8,7 @@ import {
   parseCertificate,
   parseClusterId,
   trustBundleOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import { formatEvictionsPemBlock } from '@leastwise/operator'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
 import { openCurrentIssuer, systemCrypto } from '../../ca/root/local-issuer.ts'

@@ -59,7 +59,7 @@ import {
   updateSecret,
   updateService,
 } from '@leastwise/contract'
-import type { SecretVersion } from '@leastwise/secrets'
+import type { SecretVersion } from '@leastwise/secrets/internal'
 import { EVENT, OVERVIEW, RECORD, STATUS } from './own-zone-health.ts'
 import {
   GRANT,

@@ -1,5 +1,5 @@
 import type * as Contract from '@leastwise/contract'
-import { listOperators } from '@leastwise/identity'
+import { listOperators } from '@leastwise/identity/internal'
 import { rightsOf } from '../../state/parts/identity/rights.ts'
 import type { ZoneView } from '../../state/zone-contents.ts'
 import { CONDITIONS } from './own-zone-health.ts'

@@ -1,6 +1,6 @@
 import { lookUpEntry } from '@leastwise/base'
-import { nodeOf } from '@leastwise/identity'
-import { listTokens } from '@leastwise/tokens'
+import { nodeOf } from '@leastwise/identity/internal'
+import { listTokens } from '@leastwise/tokens/internal'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
 import {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { asError, errorCodeOf } from '@leastwise/contract'
-import { grantOf, inspectSecret, type Secret, secretCatalogue, secretHasValue } from '@leastwise/secrets'
+import { grantOf, inspectSecret, type Secret, secretCatalogue, secretHasValue } from '@leastwise/secrets/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import type { SourceReadResults } from './source-client.ts'

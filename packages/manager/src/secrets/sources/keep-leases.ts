@@ -1,5 +1,5 @@
 import { asError, errorCodeOf } from '@leastwise/contract'
-import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
+import { secretCatalogue, touchedSecrets } from '@leastwise/secrets/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { hasCurrentValue } from './commit-readings.ts'

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { type Clock, createBackoff, isError } from '@leastwise/base'
 import { asError, errorCodeOf } from '@leastwise/contract'
-import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets'
+import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets/internal'
 import { wipeAllSecrets } from '../../sources/grouped-source.ts'
 import type { LeasingSource, ReadingSource, SecretSource } from '../../sources/secret-source.ts'
 import { readRetryAfterMs, sourceFailedError } from '../../sources/source-failed.ts'

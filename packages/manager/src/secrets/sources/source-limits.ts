@@ -1,6 +1,6 @@
 import { asError } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
-import { checkPlace, inspectSecret, type Reach, reachOf, SecretsError } from '@leastwise/secrets'
+import { nodeOf } from '@leastwise/identity/internal'
+import { checkPlace, inspectSecret, type Reach, reachOf, SecretsError } from '@leastwise/secrets/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findTask } from '../../state/parts/task-list.ts'

@@ -1,4 +1,4 @@
-import { secretCatalogue, touchedSecrets } from '@leastwise/secrets'
+import { secretCatalogue, touchedSecrets } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type ExternalSecret, findExternalSecret } from './sourced-secrets.ts'
 

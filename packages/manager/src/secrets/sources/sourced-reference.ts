@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets'
+import { parseReference, parseSecretName, type Reference } from '@leastwise/secrets/internal'
 
 /**
  * A task's reference to the value at `SOURCE:PATH`. If `from` is null, it refers to a secret of the cluster by name.

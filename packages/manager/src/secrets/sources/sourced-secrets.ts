@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ClusterError } from '@leastwise/contract'
-import { inspectSecret, reachOf, type SecretSummary } from '@leastwise/secrets'
+import { inspectSecret, reachOf, type SecretSummary } from '@leastwise/secrets/internal'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { LEASE_LABEL, SOURCE_PATH_LABEL, STALE_LABEL, TASK_LABEL } from '../../state/parts/source-labels.ts'
 

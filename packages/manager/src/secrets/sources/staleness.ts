@@ -1,5 +1,5 @@
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
-import { MAX_LABELS, SecretsError } from '@leastwise/secrets'
+import { MAX_LABELS, SecretsError } from '@leastwise/secrets/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ExternalSecretIndex } from './sourced-index.ts'
 import {

@@ -1,5 +1,5 @@
 import { approveNode } from '@leastwise/contract'
-import { RECOVERY_APPROVAL_MS } from '@leastwise/identity'
+import { RECOVERY_APPROVAL_MS } from '@leastwise/identity/internal'
 import { type AuditTrail, listAuditRecords } from '../parts/audit-trail.ts'
 
 /** Only the newest records are searched, so that a full trail does not delay the answer. */

@@ -1,6 +1,6 @@
 import type { AuditTarget, OperatorRights, TaskIdentity } from '@leastwise/contract'
-import { operatorWithId } from '@leastwise/identity'
-import { inspectSecret } from '@leastwise/secrets'
+import { operatorWithId } from '@leastwise/identity/internal'
+import { inspectSecret } from '@leastwise/secrets/internal'
 import type { ClusterState, EventsByPart, StatePartEvent, StatePartName } from '../cluster-state.ts'
 import { rightsOfRule } from '../parts/identity/join-rules.ts'
 import type { ServiceDefinition } from '../parts/service-list.ts'

@@ -7,7 +7,7 @@ import {
   type ResumableStore,
 } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
-import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog'
+import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog/internal'
 import { createStateFollowFunction, type FollowState } from './follow.ts'
 import { encodePlainData } from './plain-data.ts'
 import { createBatchedNotify, createWatchFunction } from './state-changes.ts'

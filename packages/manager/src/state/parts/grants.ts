@@ -1,6 +1,6 @@
 import { lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/base'
-import { listNodes, type Membership } from '@leastwise/identity'
-import { listSecrets, type SecretCatalogueState } from '@leastwise/secrets'
+import { listNodes, type Membership } from '@leastwise/identity/internal'
+import { listSecrets, type SecretCatalogueState } from '@leastwise/secrets/internal'
 import type { StatePart } from '../state-part.ts'
 import {
   activeNodeReadersOf,

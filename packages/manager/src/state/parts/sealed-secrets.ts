@@ -7,8 +7,8 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import type { RadiusStep } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity'
-import { listSecrets, type SecretSummary } from '@leastwise/secrets'
+import { type Membership, nodeOf } from '@leastwise/identity/internal'
+import { listSecrets, type SecretSummary } from '@leastwise/secrets/internal'
 import type { StatePart } from '../state-part.ts'
 import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposure.ts'
 

@@ -1,6 +1,6 @@
 import { valuesOfMap } from '@leastwise/base'
 import { findFirstVersionWithSameValue } from '@leastwise/contract'
-import { type SecretCatalogueState, secretVersions } from '@leastwise/secrets'
+import { type SecretCatalogueState, secretVersions } from '@leastwise/secrets/internal'
 import { type GrantsState, indexEntriesOf, type NodeReaderRecord } from './grant-book.ts'
 import { listStoredReceipts, type ReceiptsState } from './receipt-book.ts'
 import { hasTaskEnded, type TaskList, tasksOnNode } from './task-records.ts'

@@ -1,13 +1,13 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { RadiusStep } from '@leastwise/contract'
-import { type Membership, nodeOf } from '@leastwise/identity'
+import { type Membership, nodeOf } from '@leastwise/identity/internal'
 import {
   inspectSecret,
   listSecrets,
   type SecretCatalogueState,
   type SecretSummary,
   secretVersions,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { BreakIn } from '../incident.ts'
 import { findGrantForNode } from './grant-book.ts'
 import { listStoredReceipts } from './receipt-book.ts'

@@ -1,4 +1,4 @@
-import { filesOf, type Template } from '@leastwise/secrets'
+import { filesOf, type Template } from '@leastwise/secrets/internal'
 import type { TaskRecord } from './task-records.ts'
 
 /** The names of the files, templates and environment variables through which a task reads one secret. */

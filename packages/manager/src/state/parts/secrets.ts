@@ -10,7 +10,7 @@ import {
   type SecretVersion,
   secretCatalogue,
   secretVersions,
-} from '@leastwise/secrets'
+} from '@leastwise/secrets/internal'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
 import { listSecretSteps, type SecretNeighbours } from './secret-steps.ts'

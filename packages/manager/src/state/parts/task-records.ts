@@ -7,7 +7,7 @@ import {
   withoutEntry,
 } from '@leastwise/base'
 import { type CopyFacts, type TaskIdentity, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
-import type { GrantReference, Template } from '@leastwise/secrets'
+import type { GrantReference, Template } from '@leastwise/secrets/internal'
 import type { TaskState } from '@leastwise/swarm'
 import { type EndedTasks, withEndedTask, withoutEndedTask } from './ended-tasks.ts'
 import {

@@ -1,5 +1,11 @@
-import { type Membership, nodeOf } from '@leastwise/identity'
-import { listTokens, type TokenCommand, type TokenEvent, type TokenRegistry, tokenRegistry } from '@leastwise/tokens'
+import { type Membership, nodeOf } from '@leastwise/identity/internal'
+import {
+  listTokens,
+  type TokenCommand,
+  type TokenEvent,
+  type TokenRegistry,
+  tokenRegistry,
+} from '@leastwise/tokens/internal'
 import { describeReachOfNewWorker } from '../reach.ts'
 import type { StatePart } from '../state-part.ts'
 import { requiredEventGenerationOfJoin } from './absences.ts'

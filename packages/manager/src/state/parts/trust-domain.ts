@@ -6,7 +6,7 @@ import {
   type SpiffeId,
   spiffeIdOf,
   type TrustDomain,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { StatePart } from '../state-part.ts'
 
 /** The cluster's trust domain; null if it has none. */

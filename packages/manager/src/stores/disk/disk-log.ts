@@ -8,8 +8,8 @@ import {
   type LogFiles,
   RaftLogError,
   type SealedLog,
-} from '@leastwise/raftlog'
-import { type LogOptions, nodeFiles, openLog } from '@leastwise/raftlog/node'
+} from '@leastwise/raftlog/internal'
+import { type LogOptions, nodeFiles, openLog } from '@leastwise/raftlog/node/internal'
 import { rethrowWithRollbackHint } from '../../founding/rollback-refusal.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 

@@ -1,7 +1,7 @@
 import { createSerialQueue } from '@leastwise/base'
 import { isDiskFullError, systemClock } from '@leastwise/base/node'
 import { createJob, errorCodeOf, type Job } from '@leastwise/contract'
-import { clearWrapper, type SealedLog } from '@leastwise/raftlog'
+import { clearWrapper, type SealedLog } from '@leastwise/raftlog/internal'
 import { listNodeIdsAwaitingSigning } from '../../ca/issuing/awaiting-signing.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { LeaderJobDependencies, LogEngine } from '../../ports/engine.ts'

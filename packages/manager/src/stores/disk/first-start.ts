@@ -1,6 +1,6 @@
 import { ClusterError, formatAddress, type NewTokenAnswer } from '@leastwise/contract'
-import { DEFAULT_LIFETIME_MS } from '@leastwise/identity'
-import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog'
+import { DEFAULT_LIFETIME_MS } from '@leastwise/identity/internal'
+import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog/internal'
 import { openExternalCaForNewCluster } from '../../ca/root/external-ca.ts'
 import { createRootCa, importSuppliedCa } from '../../ca/root/new-root.ts'
 import { toNewClusterAuthority } from '../../founding/new-cluster.ts'

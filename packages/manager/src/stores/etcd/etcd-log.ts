@@ -1,5 +1,5 @@
 import { checkArgument, validateOptions } from '@leastwise/contract'
-import { acceptRolledBackLog } from '@leastwise/raftlog'
+import { acceptRolledBackLog } from '@leastwise/raftlog/internal'
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { type EtcdClientOptions, etcdClient } from '@leastwise/raftlog-etcd/node'
 import type { SharedLog } from '../../settings/shared-log.ts'

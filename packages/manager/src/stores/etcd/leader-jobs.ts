@@ -1,5 +1,5 @@
 import { systemClock } from '@leastwise/base/node'
-import { type Membership, nodeOf } from '@leastwise/identity'
+import { type Membership, nodeOf } from '@leastwise/identity/internal'
 import type { SharedLog } from '@leastwise/raftlog-etcd'
 import type { LeaderJobDependencies } from '../../ports/engine.ts'
 import { type LeaderJob, SHARED_LEADER_JOBS } from '../shared/leading.ts'

@@ -1,5 +1,5 @@
-import type { SealedLog } from '@leastwise/raftlog'
-import { systemRandom } from '@leastwise/raftlog/node'
+import type { SealedLog } from '@leastwise/raftlog/internal'
+import { systemRandom } from '@leastwise/raftlog/node/internal'
 import { createMemberKey, type EtcdClient } from '@leastwise/raftlog-etcd'
 import { createEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { CLUSTER_LOG_ID } from '../shared/member.ts'

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import type { KeyWrapper } from '@leastwise/raftlog'
+import type { KeyWrapper } from '@leastwise/raftlog/internal'
 import type { KeyPin, LogHead } from '@leastwise/raftlog-etcd'
 import { decodePlainData, encodePlainData, readTypedFields } from '../../state/log/plain-data.ts'
 

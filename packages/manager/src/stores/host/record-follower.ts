@@ -1,6 +1,6 @@
 import { createNotifier, equalBytes, type Notifier } from '@leastwise/base'
 import type { StoredRecord } from '@leastwise/base/node'
-import { RaftLogError } from '@leastwise/raftlog'
+import { RaftLogError } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 import { KeyTable, type RowChange } from './key-table.ts'
 import { decodeRecord, type RecordContent } from './record-format.ts'

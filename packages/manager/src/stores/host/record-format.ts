@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { StoredRecord } from '@leastwise/base/node'
-import { RaftLogError } from '@leastwise/raftlog'
+import { RaftLogError } from '@leastwise/raftlog/internal'
 
 // Table (records of a manager in a store):
 // - record | the byte 1, a line of JSON with LF, the values of its steps, and a checksum. The name is `manager`

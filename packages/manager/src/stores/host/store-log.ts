@@ -1,6 +1,6 @@
 import { type Store, systemClock } from '@leastwise/base/node'
 import { checkArgument } from '@leastwise/contract'
-import type { RollbackAnchor } from '@leastwise/raftlog'
+import type { RollbackAnchor } from '@leastwise/raftlog/internal'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
 import { createKeyValueClient } from './key-value-client.ts'
 

@@ -1,6 +1,6 @@
 import { systemClock } from '@leastwise/base/node'
 import { errorCodeOf } from '@leastwise/contract'
-import { RaftLogError, type SnapshotSource } from '@leastwise/raftlog'
+import { RaftLogError, type SnapshotSource } from '@leastwise/raftlog/internal'
 import {
   type Compare,
   type KeyPin,

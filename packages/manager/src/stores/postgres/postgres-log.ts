@@ -1,5 +1,5 @@
 import { checkArgument, refuseUndefinedOptions, validateOptions } from '@leastwise/contract'
-import type { RollbackAnchor } from '@leastwise/raftlog'
+import type { RollbackAnchor } from '@leastwise/raftlog/internal'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
 import type { PostgresPool } from './sql/pools.ts'
 import { createPostgresClient } from './sql/postgres-client.ts'

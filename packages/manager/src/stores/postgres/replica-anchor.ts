@@ -1,5 +1,5 @@
 import { errorCodeOf } from '@leastwise/contract'
-import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog'
+import type { AnchorHead, RollbackAnchor } from '@leastwise/raftlog/internal'
 import type { KeyPin, LogHead, SharedLog } from '@leastwise/raftlog-etcd'
 import { databaseRolledBackError } from './rollback-marker.ts'
 

@@ -1,7 +1,7 @@
-import type { KeyWrapper } from '@leastwise/raftlog'
-import { nodeCipherSuite } from '@leastwise/raftlog/node'
+import type { KeyWrapper } from '@leastwise/raftlog/internal'
+import { nodeCipherSuite } from '@leastwise/raftlog/node/internal'
 import { type MemberKey, openMemberKey } from '@leastwise/raftlog-etcd'
-import { parseUnlockKey } from '@leastwise/tokens'
+import { parseUnlockKey } from '@leastwise/tokens/internal'
 import { createWrapperForParsedUnlockKey } from '../../keys/lock-wrapper.ts'
 
 /** The keys that a replica derives from one unlock key. The log treats each unlock key as one member. */

@@ -1,4 +1,4 @@
-import { nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node'
+import { nodeCipherSuite, systemRandom } from '@leastwise/raftlog/node/internal'
 import type { KeyRange } from '@leastwise/raftlog-etcd'
 import { decodePlainData, encodePlainData } from '../../state/log/plain-data.ts'
 

@@ -1,4 +1,4 @@
-import type { SnapshotSource } from '@leastwise/raftlog'
+import type { SnapshotSource } from '@leastwise/raftlog/internal'
 import { EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
 
 /**

@@ -1,4 +1,4 @@
-import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog'
+import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog/internal'
 import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog, type WriteTurn } from '@leastwise/raftlog-etcd'
 import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from '../../state/cluster-state.ts'

@@ -1,7 +1,7 @@
 import { type Clock, createDeadline, createNotifier } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import { EtcdLogError, type KeyRange, type KeyValueStore, type WriteTurn } from '@leastwise/raftlog-etcd'
-import { createId } from '@leastwise/tokens'
+import { createId } from '@leastwise/tokens/internal'
 import { type AutoRenewedLease, acquireAutoRenewedLease } from './hold-lease.ts'
 import { followRows } from './read-rows.ts'
 

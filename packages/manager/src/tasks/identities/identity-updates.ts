@@ -1,4 +1,4 @@
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import type { IdentityUpdate } from '@leastwise/swarm'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { identityGrantsOfZone } from '../../state/parts/identity/identity-grants.ts'

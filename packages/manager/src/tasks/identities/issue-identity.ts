@@ -1,5 +1,5 @@
 import { defaultIdentityLifetimeMs, errorCodeOf, listIdentityFiles } from '@leastwise/contract'
-import { nodeOf } from '@leastwise/identity'
+import { nodeOf } from '@leastwise/identity/internal'
 import type { ServiceIdentityCalls, TaskIdentityRequest } from '@leastwise/swarm'
 import { checkIdentityNotDuplicated } from '../../nodes/duplicated-identity.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'

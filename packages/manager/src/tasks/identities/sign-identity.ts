@@ -1,6 +1,6 @@
 import { createPrivateKey, type KeyObject, randomUUID, sign } from 'node:crypto'
-import { type Authority, issueSvid, openAuthority, parseCertificate, parseCsr } from '@leastwise/identity'
-import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+import { type Authority, issueSvid, openAuthority, parseCertificate, parseCsr } from '@leastwise/identity/internal'
+import { openSigner, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { TaskKeySet } from '../../state/parts/identity/task-keys.ts'
 import { requireJwtIssuer, type TaskIdentityNames } from './task-names.ts'

@@ -1,5 +1,5 @@
 import { ClusterError } from '@leastwise/contract'
-import { nodeOf, parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity'
+import { nodeOf, parseSpiffeId, type SpiffeId, spiffeIdOf, type TrustDomain } from '@leastwise/identity/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import type { TaskRecord } from '../../state/parts/task-list.ts'
 

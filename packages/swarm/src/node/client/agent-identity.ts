@@ -1,6 +1,6 @@
 import { createSerialQueue, equalBytes } from '@leastwise/base'
-import { createTrigger, type Trigger } from '@leastwise/identity'
-import { systemVerifier } from '@leastwise/identity/node'
+import { createTrigger, type Trigger } from '@leastwise/identity/internal'
+import { systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '../../client/events.ts'
 import { buildTlsReport, isSameTlsReport } from '../../client/tls-report.ts'
 import { validateReceivedTrustBundle } from '../../client/validate-issued.ts'

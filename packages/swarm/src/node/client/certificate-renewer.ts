@@ -1,6 +1,6 @@
 import { createNotifier, readMonotonic } from '@leastwise/base'
-import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity'
-import { createRenewer, type NextKey, type Renewer } from '@leastwise/identity/node'
+import { type ClockSkew, createTrigger, isSkewed, issuerClock, type Trigger } from '@leastwise/identity/internal'
+import { createRenewer, type NextKey, type Renewer } from '@leastwise/identity/node/internal'
 import { randomFraction } from '../../client/backoff.ts'
 import type { AgentEvent, NodeCredentials } from '../../client/events.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'

@@ -1,6 +1,6 @@
 import { awaitUnlessAborted } from '@leastwise/base'
-import { parseTrustBundle } from '@leastwise/identity'
-import { type PendingKey, systemVerifier } from '@leastwise/identity/node'
+import { parseTrustBundle } from '@leastwise/identity/internal'
+import { type PendingKey, systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '../../client/events.ts'
 import { type CertificateIssuanceClient, obtainCertificate } from '../../client/obtain.ts'
 import { validateIssuedCertificate } from '../../client/validate-issued.ts'

@@ -1,5 +1,5 @@
 import { awaitUnlessAborted, equalBytes } from '@leastwise/base'
-import { hasKeyLink, parseCertificateChain } from '@leastwise/identity'
+import { hasKeyLink, parseCertificateChain } from '@leastwise/identity/internal'
 import type { NodeCredentials } from '../../client/events.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'

@@ -11,7 +11,7 @@ import {
   holdEvictions,
   type LeafAuthorizer,
   parseTrustBundle,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import {
   anonymousContextOptions,
   createPeerGate,
@@ -23,7 +23,7 @@ import {
   systemClock,
   systemDigest,
   systemVerifier,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/internal'
 import { checkManagerUrl, isManagerUrl, parseManagerAddress } from '../../client/address.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import { SwarmError } from '../../errors.ts'

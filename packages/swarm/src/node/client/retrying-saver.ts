@@ -1,5 +1,5 @@
 import { createBackoff } from '@leastwise/base'
-import { createTrigger } from '@leastwise/identity'
+import { createTrigger } from '@leastwise/identity/internal'
 import { randomFraction } from '../../client/backoff.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 

@@ -1,6 +1,6 @@
 import { createBackoff, joinSignals } from '@leastwise/base'
-import { addKeyLink, parseCertificateChain } from '@leastwise/identity'
-import { openSigner, type PendingKey } from '@leastwise/identity/node'
+import { addKeyLink, parseCertificateChain } from '@leastwise/identity/internal'
+import { openSigner, type PendingKey } from '@leastwise/identity/node/internal'
 import { randomFraction } from '../../client/backoff.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import { errorCodeOf } from '../../wire/status.ts'

@@ -1,5 +1,5 @@
-import type { ClockSkew } from '@leastwise/identity'
-import type { PendingKey } from '@leastwise/identity/node'
+import type { ClockSkew } from '@leastwise/identity/internal'
+import type { PendingKey } from '@leastwise/identity/node/internal'
 import type { AgentOptions } from '../../client/events.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import type { LinkOptions } from './manager-link.ts'

@@ -1,6 +1,11 @@
 import { joinSignals } from '@leastwise/base'
-import { type ClusterId, parseCertificateChain, parseTrustBundle, selfIssuedBridges } from '@leastwise/identity'
-import { learnBridges, systemVerifier } from '@leastwise/identity/node'
+import {
+  type ClusterId,
+  parseCertificateChain,
+  parseTrustBundle,
+  selfIssuedBridges,
+} from '@leastwise/identity/internal'
+import { learnBridges, systemVerifier } from '@leastwise/identity/node/internal'
 import { isManagerUrl, parseManagerAddress, STREAM_ADDRESS } from '../../client/address.ts'
 import type { NodeCredentials } from '../../client/events.ts'
 import type { Clock } from '../../ports.ts'

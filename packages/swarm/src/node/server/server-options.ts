@@ -1,7 +1,7 @@
 import type { TLSSocket } from 'node:tls'
 import type { ConnectRouter } from '@connectrpc/connect'
-import type { Authorizer, PeerIdentity } from '@leastwise/identity'
-import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node'
+import type { Authorizer, PeerIdentity } from '@leastwise/identity/internal'
+import type { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/internal'
 import type { ServerLimits } from '../limits.ts'
 
 /** Options of {@link createSwarmServer}. */

@@ -7,8 +7,12 @@ import type {
 } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import type { PeerIdentity } from '@leastwise/identity'
-import { dangerouslyExposeManagerToTheInternet, isExposedConnection, systemClock } from '@leastwise/identity/node'
+import type { PeerIdentity } from '@leastwise/identity/internal'
+import {
+  dangerouslyExposeManagerToTheInternet,
+  isExposedConnection,
+  systemClock,
+} from '@leastwise/identity/node/internal'
 import { toCallStream } from '../http2/call-stream.ts'
 import { Http2ServerConnection } from '../http2/connection.ts'
 import { enableKeepAlive, pingWhileSilent } from '../keep-alive.ts'

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
 import { USER_AGENT_HEADER } from '@leastwise/base'
-import { patientConnect } from '@leastwise/identity/node'
+import { patientConnect } from '@leastwise/identity/node/internal'
 import { checkManagerUrl } from '../../client/address.ts'
 import { TunnelError } from '../../errors.ts'
 import { forwardProxyFor } from './proxy-agent.ts'

@@ -1,4 +1,4 @@
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { isOfCollection } from '../../admit/image-candidates.ts'
 import type { ImageReference } from '../../admit/image-reference.ts'
 import { signedWorkOf } from '../../admit/signed-work.ts'

@@ -1,5 +1,5 @@
 import { decodeText, formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { TrustError } from '../../errors.ts'
 import { findSecret, findZone, type ZoneKeyCopy } from '../../sealed/sealed-targets.ts'
 import { checkInstant, type Repository } from '../../verify/repository.ts'

@@ -1,5 +1,5 @@
 import { checkOptions } from '@leastwise/base'
-import { type KeyWrapper, parseZone } from '@leastwise/identity'
+import { type KeyWrapper, parseZone } from '@leastwise/identity/internal'
 import { TrustError } from '../../errors.ts'
 import { withTargets } from '../../publish/bodies.ts'
 import { isSealingTarget, secretsOfZone } from '../../sealed/sealed-targets.ts'

@@ -1,5 +1,5 @@
 import { checkOptions, formatHex } from '@leastwise/base'
-import { systemDigest } from '@leastwise/identity/node'
+import { systemDigest } from '@leastwise/identity/node/internal'
 import { TrustError } from '../../errors.ts'
 import {
   findZone,

@@ -6,7 +6,7 @@ import {
   clusterAuthority,
   DEFAULT_ROTATION_POLICY,
   type FoundedAuthority,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { StatePart } from '../../state-part.ts'
 
 /** Returns the certificates of the current and the next root, if the log holds their private keys. */

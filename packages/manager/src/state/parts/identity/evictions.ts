@@ -4,7 +4,7 @@ import {
   type EvictionEvent,
   evictionBook,
   evictionBookEvents,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import { evictionSequenceAfterRestore } from '../../last-restore.ts'
 import type { StatePart } from '../../state-part.ts'
 import type { IssuersByManagerId } from '../issuer-list.ts'

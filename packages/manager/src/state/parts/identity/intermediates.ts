@@ -9,7 +9,7 @@ import {
   type NodeId,
   nodeOf,
   parseCertificateChain,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { IssuersByManagerId } from '../issuer-list.ts'
 
 const SECOND_MS = 1000

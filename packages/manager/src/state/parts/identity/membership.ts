@@ -6,7 +6,7 @@ import {
   membership,
   membershipEvents,
   nodeOf,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import { describeTasksOf, reachesTasksOfZone } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { requiredEventGenerationOfJoin } from '../absences.ts'

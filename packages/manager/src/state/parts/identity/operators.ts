@@ -6,7 +6,7 @@ import {
   type Operators,
   operatorEvents,
   operators,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import { describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
 import { isCertificateRevoked, type Makers } from './makers.ts'

@@ -5,7 +5,7 @@ import {
   type RecoveryEvent,
   recoveries,
   recoveryEvents,
-} from '@leastwise/identity'
+} from '@leastwise/identity/internal'
 import type { StatePart } from '../../state-part.ts'
 
 /** The requests of nodes that want to rejoin with an expired certificate. */

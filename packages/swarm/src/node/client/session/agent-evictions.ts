@@ -1,5 +1,5 @@
 import { raceJobs, whenAborted } from '@leastwise/base'
-import { createTrigger, type HeldEvictions, parseTrustBundle } from '@leastwise/identity'
+import { createTrigger, type HeldEvictions, parseTrustBundle } from '@leastwise/identity/internal'
 import { nextSessionBackoff, randomFraction } from '../../../client/backoff.ts'
 import { SwarmError } from '../../../errors.ts'
 import { isUnimplementedError } from '../../../wire/call-errors.ts'

@@ -1,4 +1,4 @@
-import { type EvictionView, isNodeEvicted, readListedRemovals } from '@leastwise/identity'
+import { type EvictionView, isNodeEvicted, readListedRemovals } from '@leastwise/identity/internal'
 import { MAX_OFFERED_LIST_BYTES } from '../../../wire/limits.ts'
 import type { RunAgentOptions } from '../run-agent-options.ts'
 

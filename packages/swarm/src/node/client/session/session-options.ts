@@ -1,4 +1,4 @@
-import type { ClockSkew, HeldEvictions } from '@leastwise/identity'
+import type { ClockSkew, HeldEvictions } from '@leastwise/identity/internal'
 import type { AgentEvent, Worker } from '../../../client/events.ts'
 import type { NodeDescription } from '../../../node-description.ts'
 import type { Clock, RandomSource } from '../../../ports.ts'
