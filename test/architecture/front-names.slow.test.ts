@@ -1,0 +1,91 @@
+import { join } from 'node:path'
+import ts from 'typescript'
+import { describe, expect, it } from 'vitest'
+import { ROOT } from './repository.ts'
+
+const ENTRIES = ['identity', 'raftlog', 'secrets', 'tokens'].flatMap((name) => [
+  `@leastwise/${name}`,
+  `@leastwise/${name}/node`,
+])
+
+/** A program against release 0.5.0. It uses what an alias in place of a re-export would break. */
+const CONSUMER = `
+  import { allowShortLifetime, type EvictionView, MAX_NODES, type PeerIdentity, planRotation } from '@leastwise/identity'
+  import { verifyPeerSync } from '@leastwise/identity'
+  import type { KeyFile } from '@leastwise/identity/node'
+  import type { EvictionView as PartsView } from '@leastwise/identity/parts'
+  import { TokenError } from '@leastwise/tokens'
+
+  declare module '@leastwise/identity' {
+    interface PeerIdentity { tenant?: string }
+    interface EvictionView { note?: string }
+  }
+  declare module '@leastwise/identity/node' {
+    interface KeyFile { owner?: string }
+  }
+  export const ofPeer = (peer: PeerIdentity) => [peer.tenant, peer.nodeId]
+  export const ofResult = (...args: Parameters<typeof verifyPeerSync>) => verifyPeerSync(...args).tenant
+  export const ofView = (view: EvictionView, same: PartsView) => [view.note, same.note]
+  export const ofFile = (file: KeyFile) => [file.owner, file.load]
+  export const codeOf = (error: unknown) => (error instanceof TokenError ? error.code : null)
+  export const plan = (...args: Parameters<typeof planRotation>) => planRotation(...args)
+  export const short = { allowShortLifetime } as const
+  export let limit = MAX_NODES
+  limit = 5
+`
+
+const FILES = new Map([
+  [join(ROOT, 'test/consumer.ts'), CONSUMER],
+  ...ENTRIES.map((entry, at) => [join(ROOT, `test/editor-${at}.ts`), `import {  } from '${entry}'`] as const),
+])
+
+/** Reads the built declarations, as a user's editor does. */
+const editor = ts.createLanguageService({
+  getCompilationSettings: () => ({
+    module: ts.ModuleKind.NodeNext,
+    lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+    types: ['node'],
+    strict: true,
+    declaration: true,
+  }),
+  getScriptFileNames: () => [...FILES.keys()],
+  getScriptVersion: () => '1',
+  getScriptSnapshot: (path) => ts.ScriptSnapshot.fromString(FILES.get(path) ?? ts.sys.readFile(path) ?? ''),
+  getCurrentDirectory: () => ROOT,
+  getDefaultLibFileName: ts.getDefaultLibFilePath,
+  fileExists: ts.sys.fileExists,
+  readFile: ts.sys.readFile,
+  realpath: ts.sys.realpath!,
+})
+
+/** The names that an editor offers between the braces of an import, and does not strike through. */
+function offeredBy(entry: string): string[] {
+  const file = join(ROOT, `test/editor-${ENTRIES.indexOf(entry)}.ts`)
+  const { entries } = editor.getCompletionsAtPosition(file, 'import { '.length, {})!
+  return entries.filter(({ kindModifiers }) => kindModifiers?.includes('deprecated') !== true).map(({ name }) => name)
+}
+
+const load = async (specifier: string): Promise<object> => (await import(specifier)) as object
+
+describe('the main entry points of the four small packages', () => {
+  it('offer at most 130 values that are not deprecated', async () => {
+    const values: string[] = []
+    for (const entry of ENTRIES) {
+      const loaded = await load(entry)
+      values.push(...offeredBy(entry).filter((name) => name in loaded))
+    }
+    expect(values).toEqual(expect.arrayContaining(['openCa', 'openJournal', 'placeSecrets', 'openJoinTokens']))
+    expect(values.length).toBeLessThanOrEqual(130)
+  })
+
+  it.each(ENTRIES)('%s has the same values as its parts', async (entry) => {
+    const [main, parts] = [await load(entry), await load(`${entry}/parts`)]
+    expect(new Set(Object.keys(main))).toEqual(new Set(Object.keys(parts)))
+    for (const [name, value] of Object.entries(parts)) expect(Reflect.get(main, name), name).toBe(value)
+  })
+
+  it('compile a program that augments their interfaces and uses deprecated names', () => {
+    const faults = editor.getSemanticDiagnostics(join(ROOT, 'test/consumer.ts'))
+    expect(faults.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'))).toEqual([])
+  })
+})
