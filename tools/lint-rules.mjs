@@ -1,4 +1,6 @@
 // The rules of `npm run lint` that Oxlint does not have.
+import { existsSync, readFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
 import { TextRange, TSDocConfiguration, TSDocParser } from '@microsoft/tsdoc'
 
 const parser = new TSDocParser(new TSDocConfiguration())
@@ -44,4 +46,45 @@ const joinSignals = {
   }),
 }
 
-export default { meta: { name: 'leastwise' }, rules: { tsdoc, pure, 'join-signals': joinSignals } }
+const MAX_FUNCTION_LINES = 100
+const ROOT = join(import.meta.dirname, '..')
+const LIST = 'tools/long-functions.json'
+/** The lines of each function that is longer, by `FILE NAME`. */
+const listed = new Map(Object.entries(JSON.parse(readFileSync(join(ROOT, LIST), 'utf8'))))
+const fileOf = (entry) => entry.split(' ')[0]
+/** The linter visits no file for these entries, so the first file of a run reports them. */
+const withoutFile = [...listed.keys()].filter((entry) => !existsSync(join(ROOT, fileOf(entry))))
+
+/** No function is longer than the limit, except those in the list, which has their exact lengths. */
+const shortFunctions = {
+  create: (context) => {
+    const file = relative(ROOT, context.filename)
+    const unseen = new Set([...listed.keys()].filter((entry) => fileOf(entry) === file))
+    const measure = (node) => {
+      const lines = node.loc.end.line - node.loc.start.line + 1
+      if (lines <= MAX_FUNCTION_LINES) return
+      const name = (node.id ?? node.parent.id ?? node.parent.key)?.name ?? 'a function'
+      const entry = `${file} ${name}`
+      const allowed = unseen.delete(entry) ? listed.get(entry) : MAX_FUNCTION_LINES
+      const remedy = lines > allowed ? `split it, or keep it to ${allowed}` : `lower its number in ${LIST}`
+      if (lines !== allowed) context.report({ node: node.id ?? node, message: `${name} has ${lines} lines; ${remedy}` })
+    }
+    return {
+      FunctionDeclaration: measure,
+      FunctionExpression: measure,
+      ArrowFunctionExpression: measure,
+      'Program:exit': () => {
+        for (const entry of [...unseen, ...withoutFile.splice(0)])
+          context.report({
+            loc: { line: 1, column: 0 },
+            message: `"${entry}" is short or gone; remove it from ${LIST}`,
+          })
+      },
+    }
+  },
+}
+
+export default {
+  meta: { name: 'leastwise' },
+  rules: { tsdoc, pure, 'join-signals': joinSignals, 'short-functions': shortFunctions },
+}
