@@ -155,7 +155,9 @@ function check(name, project) {
   const head = `import assert from 'node:assert/strict'
     import { readFileSync } from 'node:fs'
     import { rootCertificates } from 'node:tls'
-    import * as node from '@leastwise/${name}${isSingle ? '' : '/node'}'`
+    import * as node from '@leastwise/${name}${isSingle ? '' : '/node'}'
+    for (const subpath of ['internal', 'node/internal'])
+      await assert.rejects(import('@leastwise/${name}/' + subpath), { code: 'ERR_PACKAGE_PATH_NOT_EXPORTED' })`
   writeFileSync(join(project, 'job.js'), `${imports}${head}\n${JOBS[name]}`)
   run(process.execPath, 'job.js')
   for (const command of Object.keys(bin)) execFileSync(join(project, 'node_modules/.bin', command), ['--help'])

@@ -23,7 +23,7 @@ import { basename, join, relative, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
 import { bundle, bundlePackages, entriesOf } from './bundle.mjs'
-import { INTERNAL, PACKAGES, ROLES, TOP } from './packages.mjs'
+import { INTERNAL, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
@@ -139,6 +139,9 @@ function checkFiles(dir, { name, files }) {
 /** A core alone, the same beside what it shares with `/node`, and that with what `/node` shares with threads and commands. */
 const MAX_FILES_LOADED = 3
 
+/** These entry points are one small file more, which passes on the exports of `index.js`. */
+const PASSES_ON = /(^|\/)(parts|internal)\.js$/
+
 /** The files below dist that importing `file` loads, what they import from elsewhere, and what of that only for its effects. */
 function reach(dist, file) {
   const files = new Set()
@@ -186,8 +189,8 @@ async function checkBundles(dir, { name, files }) {
         fault(name, 'index.js loads the node protocol; load it with the first manager or node')
       continue
     }
-    if (reached.files.size > MAX_FILES_LOADED)
-      fault(name, `${entry} loads ${reached.files.size} files, at most ${MAX_FILES_LOADED} are wanted`)
+    const most = MAX_FILES_LOADED + Number(PASSES_ON.test(entry))
+    if (reached.files.size > most) fault(name, `${entry} loads ${reached.files.size} files, at most ${most} are wanted`)
     const builtins = [...reached.outside].filter((specifier) => isBuiltin(specifier))
     if (!entry.startsWith('node/') && builtins.length > 0) fault(name, `${entry} reaches ${builtins.join(', ')}`)
   }
@@ -241,7 +244,8 @@ async function lint(dir, { name, path }) {
 /** Ends well only if a thread of its own has issued: without one the pool would issue on this thread. */
 const THREAD = `
   import { createCsr, DEFAULT_LIFETIME_MS, openAuthority, parseClusterId, parseNodeId } from '@leastwise/identity'
-  import { createIssuePool, createNodeKey, openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
+  import { createNodeKey, openSigner, systemRandom, systemVerifier } from '@leastwise/identity/node'
+  import { createIssuePool } from '@leastwise/identity/node/parts'
   import { createRoot } from '@leastwise/identity/x509'
   const now = Date.now()
   const root = await createRoot({ now, serial: systemRandom.bytes(20) })
@@ -261,8 +265,9 @@ const THREAD = `
 async function checkEffects(dir, specifiers) {
   const entry = join(dir, 'unused.js')
   for (const specifier of specifiers) {
-    const [, , subpath = ''] = specifier.split('/')
-    const dist = join(dir, 'node_modules', ...specifier.split('/').slice(0, 2), 'dist', subpath)
+    const [scope, name, ...subpath] = specifier.split('/')
+    const home = join(dir, 'node_modules', scope, name)
+    const file = readJson(home, 'package.json').exports[['.', ...subpath].join('/')].default
     writeFileSync(entry, `import '${specifier}'\n`)
     const build = await rolldown({
       cwd: dir,
@@ -274,7 +279,7 @@ async function checkEffects(dir, specifiers) {
     const { output } = await build.generate({ format: 'es' })
     await build.close()
     const kept = parseAst(output[0].code).body.map(({ type, source }) => (source ? source.value : type))
-    const wanted = [...reach(dist, 'index.js').effects]
+    const wanted = [...reach(home, file).effects]
     if (wanted.some((effect) => !kept.includes(effect)) || (wanted.length === 0 && kept.length > 0))
       fault(specifier, `sideEffects is not true: a bundler keeps ${kept.join(', ') || 'nothing'} of an unused import`)
   }
@@ -408,6 +413,11 @@ function checkWhole(dir) {
     const tsc = bin('typescript-native', 'bin', 'tsc')
     node(`leastwise in ${file}, ${module}, ${lib}`, [tsc, ...flags, ...chosen, file], { cwd: user })
   }
+  const closed = SMALL.flatMap((name) => [`leastwise/${name}/internal`, `leastwise/${name}/node/internal`]).map(
+    (specifier) => `await assert.rejects(import('${specifier}'), { code: 'ERR_PACKAGE_PATH_NOT_EXPORTED' })`,
+  )
+  writeFileSync(join(user, 'closed.mjs'), ["import assert from 'node:assert'", ...closed].join('\n'))
+  node('the entry points `internal` stay closed', ['closed.mjs'], { cwd: user })
   const programs = join(root, 'examples', 'programs')
   for (const file of readdirSync(programs).filter((name) => name.endsWith('.mjs'))) {
     cpSync(join(programs, file), join(user, file))
