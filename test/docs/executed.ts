@@ -97,6 +97,7 @@ export const RUN_IN_ORDER: Readonly<Record<string, readonly Program[]>> = {
   'docs/operations/intermediates.md': ['etcd', 'openssl'],
   'docs/operations/keys.md': [],
   'docs/operations/log-tools.md': [],
+  'docs/operations/moving.md': ['nginx', 'initdb', 'psql', 'openssl'],
   'docs/operations/nodes.md': ['faketime', 'dockerd'],
   'docs/operations/operator-rights.md': [],
   'docs/operations/operators.md': [],
