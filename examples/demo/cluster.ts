@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type EtcdMembers, startEtcd } from './etcd-members.ts'
 import { operate, type Running, start } from './processes.ts'
+import { PATIENCE_MS } from './wait-until.ts'
 
 /** A worker of the demo. */
 export interface DemoWorker {
@@ -77,8 +78,11 @@ export function openCluster(): DemoCluster {
     const own = ['--data', data]
     return at < 0 ? [...args, ...own] : [...args.slice(0, at), ...own, ...args.slice(at)]
   }
+  let tokenFiles = 0
+  // Each process gets a file of its own, because another one may still be reading its file.
   const tokenFile = (token: string): string => {
-    const path = join(directory, 'join-token')
+    tokenFiles += 1
+    const path = join(directory, `join-token-${tokenFiles}`)
     writeFileSync(path, `${token}\n`, { mode: 0o600 })
     return path
   }
@@ -113,6 +117,8 @@ export function openCluster(): DemoCluster {
         address,
         '--token-file',
         tokenFile(token),
+        '--wait-for-manager',
+        `${PATIENCE_MS / 1000}s`,
         ...shares,
         ...more,
       ])

@@ -33,7 +33,6 @@ export interface EtcdMembers {
 }
 
 const MEMBERS = 3
-const START_TIMEOUT_MS = 30_000
 const LIFETIME_MS = 24 * 60 * 60 * 1000
 
 /** Whether this machine has the program. */
@@ -88,7 +87,7 @@ async function waitForMember(endpoint: string, place: string, serverName: string
   await using client = etcdClient({ endpoints: [endpoint], tls: { ...tls, serverName } })
   const { signal } = new AbortController()
   const ask = async () => await client.range({ key: 'ready' }, { signal }).catch(() => null)
-  await waitUntil(`an answer of etcd at ${endpoint}`, ask, START_TIMEOUT_MS)
+  await waitUntil(`an answer of etcd at ${endpoint}`, ask)
 }
 
 /**

@@ -9,7 +9,6 @@ import { waitUntil } from './wait-until.ts'
 
 const NAME = 'shop'
 const SECRET = 'shop-key'
-const RETURN_TIMEOUT_MS = 30_000
 
 /**
  * Starts a service with one copy on each worker. The result checks, after a node was removed, that the work has moved.
@@ -21,7 +20,7 @@ export async function startService(scene: Scene): Promise<(removedId: string, re
     const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
     return workers.every(({ nodeId }) => nodes.some(({ id, state }) => id === nodeId && state === 'ready')) || null
   }
-  await waitUntil('the return of all workers', areAllReady, RETURN_TIMEOUT_MS)
+  await waitUntil('the return of all workers', areAllReady)
   const digest = createHash('sha256')
     .update(await createSecret(scene, SECRET))
     .digest('hex')

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { PATIENCE_MS } from './wait-until.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cluster/src/bin.js', import.meta.url))
 
@@ -15,14 +16,14 @@ export interface Running {
   readonly pid: number
   readonly announced: readonly Announced[]
   /** The first announcement of `event` that `matches`, past or future. */
-  readonly wait: (event: string, matches?: (announced: Announced) => boolean, timeoutMs?: number) => Promise<Announced>
+  readonly wait: (event: string, matches?: (announced: Announced) => boolean) => Promise<Announced>
   readonly kill: (signal: 'SIGKILL' | 'SIGTERM') => Promise<number | null>
   /** Asks it to stop, and kills it if it does not. */
   readonly end: () => Promise<number | null>
 }
 
 /** How long a process may take to stop by itself. */
-const STOP_GRACE_MS = 3_000
+const STOP_GRACE_MS = 30_000
 
 export class ProcessFailed extends Error {
   override readonly name = 'ProcessFailed'
@@ -38,6 +39,7 @@ export function start(args: readonly string[], env: Readonly<Record<string, stri
   const listeners = new Set<() => void>()
   let errors = ''
   let exitCode: number | null | undefined
+  let isOutputRead = false
   let partial = ''
   const tell = (): void => {
     for (const listener of [...listeners]) listener()
@@ -55,8 +57,12 @@ export function start(args: readonly string[], env: Readonly<Record<string, stri
     child.on('exit', (code) => {
       exitCode = code
       resolve(code)
-      tell()
     })
+  })
+  // The last lines of a process can arrive after its exit.
+  child.on('close', () => {
+    isOutputRead = true
+    tell()
   })
   const kill: Running['kill'] = async (signal) => {
     if (exitCode === undefined) child.kill(signal)
@@ -72,7 +78,7 @@ export function start(args: readonly string[], env: Readonly<Record<string, stri
       clearTimeout(insist)
       return code
     },
-    wait: async (event, matches = () => true, timeoutMs = 15_000) =>
+    wait: async (event, matches = () => true) =>
       await new Promise<Announced>((resolve, reject) => {
         const done = (finish: () => void): void => {
           clearTimeout(timer)
@@ -85,7 +91,7 @@ export function start(args: readonly string[], env: Readonly<Record<string, stri
             done(() => {
               resolve(found)
             })
-          else if (exitCode !== undefined) {
+          else if (isOutputRead) {
             done(() => {
               reject(
                 new ProcessFailed(`${args[0] ?? ''} ended with ${String(exitCode)} before it said ${event}: ${errors}`),
@@ -95,9 +101,9 @@ export function start(args: readonly string[], env: Readonly<Record<string, stri
         }
         const timer = setTimeout(() => {
           done(() => {
-            reject(new ProcessFailed(`${args[0] ?? ''} did not say ${event} within ${timeoutMs} ms: ${errors}`))
+            reject(new ProcessFailed(`${args[0] ?? ''} did not say ${event} within ${PATIENCE_MS} ms: ${errors}`))
           })
-        }, timeoutMs)
+        }, PATIENCE_MS)
         listeners.add(look)
         look()
       }),

@@ -1,7 +1,11 @@
-/** One step of the demo: a title, what it found, and what had to hold. */
+/** One step of the demo, as the reader sees it. */
 export interface Step {
   readonly number: number
   readonly title: string
+  /** One sentence that says what happens. */
+  readonly happens: string
+  /** One sentence that says which attacker the step stops. */
+  readonly stops: string
 }
 
 /** A fact for people and machines alike. */
@@ -10,7 +14,7 @@ export type Fact = boolean | number | string | null | readonly Fact[] | { readon
 /** Where the demo reports to; a failed check ends the demo. */
 export interface Stage {
   readonly step: <T>(step: Step, act: () => Promise<T>) => Promise<T>
-  /** Shows `name: value`. */
+  /** Shows `name: value`, with `--verbose` or `--json`. */
   readonly fact: (name: string, value: Fact) => void
   /** Something that must hold. */
   readonly check: (claim: string, holds: boolean) => void
@@ -25,9 +29,14 @@ export class CheckFailed extends Error {
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`
 
+const formatPassed = (checks: number, ms: number): string =>
+  `${checks} ${checks === 1 ? 'check' : 'checks'} passed in ${seconds(ms)}.`
+
 /** Prints as it goes: lines for people, or one JSON object a line. */
 export function openStage(options: {
   readonly json: boolean
+  /** Whether people also see each fact, and each check that holds. */
+  readonly verbose: boolean
   readonly write: (text: string) => void
   readonly now: () => number
 }): Stage {
@@ -43,24 +52,25 @@ export function openStage(options: {
   const demand = (claim: string, holds: boolean): void => {
     checks += 1
     machines({ check: claim, ok: holds })
-    people(`   ${holds ? '✓' : '✗'} ${claim}`)
+    if (options.verbose || !holds) people(`   ${holds ? '✓' : '✗'} ${claim}`)
     if (!holds) throw new CheckFailed(`step ${current}: ${claim}`)
   }
   return {
-    step: async ({ number, title }, act) => {
+    step: async ({ number, title, happens, stops }, act) => {
       current = number
-      const begun = options.now()
-      people(`\n${number}. ${title}`)
-      machines({ title })
+      const [begun, checksBefore] = [options.now(), checks]
+      people(`\n${number}. ${title}\n   ${happens}\n   ${stops}`)
+      machines({ title, happens, stops })
       const result = await act()
       const ms = options.now() - begun
       machines({ ms })
-      people(`   ${' '.repeat(2)}took ${seconds(ms)}`)
+      people(`   ${formatPassed(checks - checksBefore, ms)}`)
       return result
     },
     fact: (name, value) => {
       machines({ fact: name, value })
-      people(`     ${name.padEnd(18)} ${typeof value === 'string' ? value : JSON.stringify(value)}`)
+      if (options.verbose)
+        people(`     ${name.padEnd(18)} ${typeof value === 'string' ? value : JSON.stringify(value)}`)
     },
     check: demand,
     refused: (what, code, expected) => {
@@ -70,9 +80,8 @@ export function openStage(options: {
     close: ({ ok, reason }) => {
       const ms = options.now() - started
       machines({ done: true, ok, checks, ms, ...(reason === undefined ? {} : { reason }) })
-      people(
-        ok ? `\n${checks} checks passed in ${seconds(ms)}.` : `\nFAILED after ${seconds(ms)}: ${reason ?? 'unknown'}`,
-      )
+      people(ok ? `\n${formatPassed(checks, ms)}` : `\nFAILED after ${seconds(ms)}: ${reason ?? 'unknown'}`)
+      if (!options.verbose) people('To see each check: npm run demo -- --verbose')
     },
   }
 }

@@ -1,6 +1,7 @@
 import type { NodeAnswer } from '@leastwise/cluster/operator'
 import { formatDuration } from '@leastwise/cluster/operator'
 import { type Scene, workerAt } from './scene.ts'
+import { comesTrue } from './wait-until.ts'
 
 /** Workers join: CA checked against the token first; node id, role, lifetime, next renewal. */
 export async function join(scene: Scene): Promise<void> {
@@ -27,10 +28,10 @@ export async function join(scene: Scene): Promise<void> {
   }
   const { isolation, kind } = await workerAt(scene, 0).process.wait('delivery')
   stage.fact('delivery', `${String(kind)}, tasks kept apart by ${String(isolation)}`)
-  const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
-  const ready = nodes.filter((node) => node.role === 'worker' && node.state === 'ready').map((node) => node.id)
-  stage.check(
-    'the manager lists all three as ready workers',
-    scene.workers.every(({ nodeId }) => ready.includes(nodeId)) && ready.length === 3,
-  )
+  const areAllReady = async (): Promise<boolean> => {
+    const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
+    const ready = nodes.filter((node) => node.role === 'worker' && node.state === 'ready').map((node) => node.id)
+    return scene.workers.every(({ nodeId }) => ready.includes(nodeId)) && ready.length === 3
+  }
+  stage.check('the manager lists all three as ready workers', await comesTrue(areAllReady))
 }

@@ -8,8 +8,7 @@ import { otherCluster, startImpostor } from './impostor.ts'
 import { operate } from './processes.ts'
 import { refusalOf } from './refusal.ts'
 import { type Scene, workerAt } from './scene.ts'
-
-const PATIENCE_MS = 10_000
+import { PATIENCE_MS } from './wait-until.ts'
 
 const anyone = () => ({ clock: systemClock, random: systemRandom, signal: AbortSignal.timeout(PATIENCE_MS) })
 
@@ -30,9 +29,9 @@ async function manInTheMiddle({ stage, cluster, clusterId, workerToken }: Scene)
   const heard = impostor.heard()
   const onlyTheQuestion =
     impostor.calls.length > 0 && impostor.calls.every((call) => call === '/docker.swarmkit.v1.CA/GetRootCACertificate')
-  stage.check('he was asked for the CA and for nothing else', onlyTheQuestion)
+  stage.check('the attacker was asked for the CA and for nothing else', onlyTheQuestion)
   stage.check(
-    'he heard neither token nor request',
+    'the attacker heard neither token nor request',
     !heard.includes(workerToken.slice(-25)) && !heard.includes('CERTIFICATE REQUEST'),
   )
   stage.check('the node kept nothing of it', !existsSync(join(data, 'node.key')))
@@ -58,7 +57,7 @@ export async function refuse(scene: Scene): Promise<void> {
   const credentials = await loadCredentials(await openKeyFile(join(workerAt(scene, 0).data, 'node.key')))
   if (credentials === null) throw new Error('worker 1 has no credentials')
   using asWorker = openManagerLink(address, { kind: 'identity', credentials })
-  const unlockKey = await refusalOf(async () => await asWorker.ca.getUnlockKey({}, { timeoutMs: 5_000 }))
+  const unlockKey = await refusalOf(async () => await asWorker.ca.getUnlockKey({}, { timeoutMs: PATIENCE_MS }))
   stage.refused("a worker calling a manager's method", unlockKey, ['CALLER_ROLE'])
 
   const other = await otherCluster('manager', clusterId)
@@ -66,8 +65,8 @@ export async function refuse(scene: Scene): Promise<void> {
     kind: 'identity',
     credentials: { ...credentials, ...other.identity, trustBundle: new TextEncoder().encode(trustBundle) },
   })
-  await refusalOf(async () => await asStranger.ca.getUnlockKey({}, { timeoutMs: 5_000 }))
-  // His connection just ends; the reason is the manager's to know.
+  await refusalOf(async () => await asStranger.ca.getUnlockKey({}, { timeoutMs: PATIENCE_MS }))
+  // The connection just ends. Only the manager knows the reason.
   const stranger = (await scene.manager?.wait('connection-refused'))?.['code']
   stage.refused(
     'a peer with a certificate of another cluster',

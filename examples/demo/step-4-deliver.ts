@@ -66,6 +66,7 @@ export async function deliver(scene: Scene): Promise<void> {
     ['worker 2', two],
     ['worker 3', three],
   ] as const) {
+    await worker.process.wait('assigned')
     const sets = worker.process.announced.filter((line) => line.event === 'assigned')
     stage.check(`${name} was assigned no secret`, sets.length > 0 && sets.every((line) => line['secrets'] === 0))
   }

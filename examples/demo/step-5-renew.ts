@@ -1,5 +1,6 @@
 import type { NodeAnswer } from '@leastwise/cluster/operator'
 import type { Scene } from './scene.ts'
+import { waitUntil } from './wait-until.ts'
 
 /** Every node renews with a new key while its stream stays open. */
 export async function renew(scene: Scene): Promise<void> {
@@ -8,10 +9,13 @@ export async function renew(scene: Scene): Promise<void> {
   const serialOf = (nodes: readonly NodeAnswer[], id: string): string =>
     nodes.find((node) => node.id === id)?.serial ?? ''
   const seen = scene.workers.map(({ process }) => process.announced.length)
-  for (const id of [...scene.workers.map(({ nodeId }) => nodeId), scene.managerId])
-    await cluster.operator(['node', 'renew', id])
+  const ids = [...scene.workers.map(({ nodeId }) => nodeId), scene.managerId]
+  for (const id of ids) await cluster.operator(['node', 'renew', id])
   await Promise.all(scene.workers.map(async ({ process }) => await process.wait('renewed')))
-  const after = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
+  const after = await waitUntil('the renewal of all nodes', async () => {
+    const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
+    return ids.every((id) => serialOf(nodes, id) !== serialOf(before, id)) ? nodes : null
+  })
   for (const [at, { nodeId, process }] of scene.workers.entries()) {
     const renewed = await process.wait('renewed')
     const later = process.announced.slice(seen[at])

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
-import { setTimeout as pause } from 'node:timers/promises'
 import type { AutolockAnswer, SecretAnswer } from '@leastwise/cluster/operator'
 import { callManager } from '@leastwise/cluster/operator'
 import { createUnlockKey, formatUnlockKey } from '@leastwise/tokens'
 import { systemRandom } from '@leastwise/tokens/node'
 import type { Scene } from './scene.ts'
+import { waitUntil } from './wait-until.ts'
 
 const WRITERS = 16
-const WRITE_FOR_MS = 600
+const WRITES_BEFORE_KILL = 100
 
 /** Writers that store secrets as fast as they can, until the manager is gone; gives the names that were acknowledged. */
 async function writeUntilKilled(scene: Scene, kill: () => Promise<unknown>): Promise<readonly string[]> {
@@ -31,7 +31,7 @@ async function writeUntilKilled(scene: Scene, kill: () => Promise<unknown>): Pro
   const writers = Array.from({ length: WRITERS }, async (_, number) => {
     await writer(number)
   })
-  await pause(WRITE_FOR_MS)
+  await waitUntil('the first writes', () => acknowledged.length >= WRITES_BEFORE_KILL || null)
   await kill()
   going = false
   await Promise.all(writers)

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import type { TaskAnswer } from '@leastwise/cluster/operator'
 import { scanDirectories } from './byte-scan.ts'
 import { type Scene, workerAt } from './scene.ts'
-import { waitUntil } from './wait-until.ts'
+import { comesTrue } from './wait-until.ts'
 
 /** Tasks end: the files are gone; nothing secret lies on any disk. */
 export async function scan(scene: Scene): Promise<void> {
@@ -12,10 +12,9 @@ export async function scan(scene: Scene): Promise<void> {
   const roots = await Promise.all(
     [0, 1].map(async (at) => String((await workerAt(scene, at).process.wait('delivery'))['root'])),
   )
-  await waitUntil('the end of all tasks', () => (roots.every((root) => readdirSync(root).length === 0) ? true : null))
   stage.check(
     'the tasks ended and their files are gone',
-    roots.every((root) => readdirSync(root).length === 0),
+    await comesTrue(() => roots.every((root) => readdirSync(root).length === 0)),
   )
 
   const more = [...scene.managers.map(({ data }) => data), cluster.dataOf('etcd')].filter(existsSync)
