@@ -52,7 +52,7 @@ export const CLUSTER_ERROR_CODES = [
   // refused. With `leastwise-orchestrator`, any access for other users is refused. Cause: The directory was created
   // manually. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
   'DATA_DIRECTORY_OPEN',
-  // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // No space is left on the disk. `status` says `read-only`. Cause: The log or other files have filled the disk.
   // Remedy: Free some space. A running manager then takes changes again by itself.

@@ -127,7 +127,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // All users can write to the directory of a journal, and it is not empty. Cause: The directory was created manually.
   // Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
-  // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // A stored event or state has an unknown form. Cause: A later release wrote the journal, or the bytes are not from
   // `encodeEvent`. Remedy: Use the release that wrote them.

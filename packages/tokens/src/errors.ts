@@ -80,7 +80,7 @@ export const TOKEN_ERROR_CODES = [
   // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
   // `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
-  // The data directory cannot be written, or is a file. Cause: Permissions are missing. Remedy: Give this user access, or choose another directory.
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
   // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
   'DISK_FULL',

@@ -26,6 +26,7 @@ const formatCountWithNoun = (count: number, one: string): string => (count === 1
 export function formatWarning({ kind, count, some, at }: Warning, now: number): string {
   const names = `${some.join(', ')}${count > some.length ? ', ...' : ''}`
   const ends = at === undefined ? '' : at <= now ? 'has ended' : `ends in ${formatDuration(at - now)}`
+  const each = count === 1 ? 'it' : 'each'
   switch (kind) {
     case 'log-unreachable':
       return describeUnreachableLog(some[0] ?? '-')
@@ -46,9 +47,9 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
     case 'certificates-ending':
       return `${formatCountWithNoun(count, 'node')} did not renew in time, and the first certificate ${ends}: ${names}`
     case 'nodes-lost':
-      return `${formatCountWithNoun(count, 'worker')} with running tasks cannot be reached: ${names}. Start each again. If its machine is gone: leastwise node rm NODE`
+      return `${formatCountWithNoun(count, 'worker')} with running tasks cannot be reached: ${names}. Start ${each} again. If its machine is gone: leastwise node rm NODE`
     case 'secrets-ending':
-      return `${formatCountWithNoun(count, 'secret')} will expire, and the first value ${ends}: ${names}. Give each a new value.`
+      return `${formatCountWithNoun(count, 'secret')} will expire, and the first value ${ends}: ${names}. Give ${each} a new value.`
     case 'tokens-ending':
       return `${formatCountWithNoun(count, 'join token')} in use will expire, and the first ${ends}: ${names}. Give new machines a new token, then: leastwise token revoke ID`
     case 'storage-low':
@@ -62,7 +63,7 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
     case 'nodes-waiting':
       return `${formatCountWithNoun(count, 'node')} ${count === 1 ? 'waits' : 'wait'} for your approval: ${names}. See: leastwise node waiting`
     case 'removals-reported':
-      return `Nodes report ${formatCountWithNoun(count, 'removal')} that the restored log lacks: ${names}. Repeat each: leastwise node rm ID, or leastwise operator rm NAME`
+      return `Nodes report ${formatCountWithNoun(count, 'removal')} that the restored log lacks: ${names}. Repeat ${each}: leastwise node rm ID, or leastwise operator rm NAME`
     case 'secrets-rotating':
       return `Two values are valid of ${formatCountWithNoun(count, 'secret')} that ${count === 1 ? 'is' : 'are'} being rotated: ${names}. If that has stopped: leastwise secret rotate NAME --with COMMAND --continue, or leastwise secret rotate NAME --back. A sealed secret also needs --trust DIR --zone ZONE`
     case 'secrets-unused':

@@ -36,11 +36,10 @@ export function describeRootRotation(root: RootAnswer, { instant }: Pick<OutputS
   const isBlocked = blockers.some(({ fatal }) => fatal)
   const areTooMany = blockers.some(({ code }) => code === 'too-many-stragglers')
   const rest = etaMs === null || isBlocked ? '' : `, and the others need ${formatDuration(Math.max(etaMs, 1000))}`
+  const renewed = `${converged} of ${affected} ${affected === 1 ? 'node' : 'nodes'} ${converged === 1 ? 'has' : 'have'} renewed`
   return [
     ROTATION_PHASE_TEXTS[phase],
-    ...(phase === 'idle'
-      ? []
-      : [`${converged} of ${affected} nodes have renewed${remaining === 0 ? '' : rest}.`, ROTATION_ABORT_HINTS[abort]]),
+    ...(phase === 'idle' ? [] : [`${renewed}${remaining === 0 ? '' : rest}.`, ROTATION_ABORT_HINTS[abort]]),
     ...blockers.map(({ code, fatal, nodes, until }) => {
       // The line for `dead-nodes` is omitted if there is a line for `too-many-stragglers`, which lists the same nodes.
       if (code === 'dead-nodes' && areTooMany) return ''

@@ -236,7 +236,7 @@ export function listProblems(context: ProblemContext, { state, conditions = [], 
       })),
   ].flat()
   if (rotation === null || rotation.phase === 'finishing') return problems
-  const text = `The root is being replaced. ${formatNumber(rotation.converged)} of ${formatCount(rotation.affected, 'node')} have renewed.`
+  const text = `The root is being replaced. ${formatNumber(rotation.converged)} of ${formatCount(rotation.affected, 'node')} ${rotation.converged === 1 ? 'has' : 'have'} renewed.`
   return [...problems, { text, remedy: ['See whether the rotation waits for you.', command`root status`] }]
 }
 

@@ -4,11 +4,8 @@ import { RaftLogError, type RaftLogErrorCode } from '../errors.ts'
 /** Maps the codes of system errors to the errors of a log. In a message, CODE is replaced by the system's code. */
 const MEANINGS: readonly (readonly [codes: readonly string[], code: RaftLogErrorCode, message: string])[] = [
   [['ENOSPC', 'EDQUOT'], 'DISK_FULL', 'the disk is full; make room and open the log again'],
-  [
-    ['EACCES', 'EPERM', 'EROFS'],
-    'DIRECTORY_UNWRITABLE',
-    'the directory cannot be used (CODE); give this process access',
-  ],
+  [['EACCES', 'EPERM'], 'DIRECTORY_UNWRITABLE', 'the directory cannot be used (CODE); give this process access'],
+  [['EROFS'], 'DIRECTORY_UNWRITABLE', 'the directory is on a read-only file system (CODE); mount it writable'],
   [
     ['ENOENT', 'ENOTDIR'],
     'DIRECTORY_UNWRITABLE',

@@ -44,9 +44,14 @@ export function translateFileSystemError(error: unknown, given: string, Refusal:
       return new Refusal('DISK_FULL', `the disk that holds ${path} is full; make room and start again`, {
         cause: error,
       })
+    case 'EROFS':
+      return new Refusal(
+        'DATA_DIRECTORY_UNWRITABLE',
+        `${path} is on a read-only file system; mount it writable, or choose another directory`,
+        { cause: error },
+      )
     case 'EACCES':
     case 'EPERM':
-    case 'EROFS':
       return new Refusal(
         'DATA_DIRECTORY_UNWRITABLE',
         `${path} cannot be written by this user; choose another directory or change its owner`,
@@ -111,7 +116,9 @@ function isWritable(path: string): boolean {
   try {
     accessSync(path, constants.W_OK | constants.X_OK)
     return true
-  } catch {
+  } catch (error) {
+    // Another owner would not help on a read-only file system, so this cause is reported.
+    if (errorCodeOf(error) === 'EROFS') throw error
     return false
   }
 }

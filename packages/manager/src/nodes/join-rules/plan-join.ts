@@ -132,7 +132,7 @@ function planRemovals(state: ClusterState, request: RuleJoinRequest): readonly C
   const left = countJoinRuleNodes(state.joinRules, rule.name) - freed
   if (left < rule.maxNodes) return commands
   const dead = left === rule.maxNodes && freed === 0 ? findDeadNode(state, request) : null
-  if (dead === null) throw new JoinRefusal('rule-full', `the rule has reached its limit of ${rule.maxNodes} nodes`)
+  if (dead === null) throw new JoinRefusal('rule-full', `the rule has reached its limit of nodes (${rule.maxNodes})`)
   return [...commands, ...buildNodeRemovalCommands(state, dead, away, admission.now)]
 }
 

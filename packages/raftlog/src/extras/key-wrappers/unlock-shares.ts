@@ -173,7 +173,8 @@ function oneSet(shares: readonly Share[]): ShareLabel {
   const label = shares[(largest[0] ?? 1) - 1]?.label
   if (label === undefined || shares.length < label.k) {
     const needed = label === undefined ? 'two or more are' : `${label.k} are`
-    throw new RaftLogError('SHARES_TOO_FEW', `got ${shares.length} shares, but ${needed} needed; ask for more`)
+    const given = shares.length === 1 ? '1 share' : `${shares.length} shares`
+    throw new RaftLogError('SHARES_TOO_FEW', `got ${given}, but ${needed} needed; ask for more`)
   }
   return label
 }

@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest'
+import { formatWarning } from '../../packages/cli/src/commands/overview-command.ts'
+import { describeRootRotation } from '../../packages/cli/src/output/root-in-words.ts'
+
+it.each([
+  ['nodes-waiting', '1 node waits for', '2 nodes wait for'],
+  ['nodes-lost', 'Start it again', 'Start each again'],
+  ['secrets-ending', 'Give it a new value', 'Give each a new value'],
+  ['removals-reported', 'Repeat it:', 'Repeat each:'],
+] as const)('the words of the warning %s agree with its count', (kind, one, two) => {
+  expect(formatWarning({ kind, count: 1, some: ['a'], at: 1000 }, 0)).toContain(one)
+  expect(formatWarning({ kind, count: 2, some: ['a', 'b'], at: 1000 }, 0)).toContain(two)
+})
+
+it.each([
+  [1, 1, '1 of 1 node has renewed.'],
+  [1, 3, '1 of 3 nodes has renewed.'],
+  [2, 3, '2 of 3 nodes have renewed.'],
+])('the progress of a root rotation agrees with %i of %i nodes', (converged, affected, words) => {
+  const counts = { affected, converged, remaining: affected - converged, etaMs: null, pacePerSecond: 30 }
+  const root = { phase: 'reissuing', abort: 'reverts', ...counts, stragglers: [], blockers: [] } as const
+  expect(describeRootRotation(root, { instant: String })).toContain(words)
+})
