@@ -36,7 +36,6 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/operations/console.md',
     'docs/operations/operator-rights.md',
     'docs/operations/own-store.md',
-    'docs/reference/services.md',
     ...packages,
   ],
   js: ['README.md'],
