@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Code } from '@connectrpc/connect'
 import { ACCESS_TABLE, wireStatusOf } from '@leastwise/swarm'
-import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
+import { PACKAGES } from './packages.mjs'
 import { root, writePage } from './page.mjs'
 
 const textsIn = (folder, ending) =>
@@ -63,15 +63,7 @@ function format(name) {
   )
 }
 
-const packages = () =>
-  PACKAGES.filter((name) => !INTERNAL.includes(name)).map((name) => {
-    const { description } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
-    const entry = name === TOP ? 'leastwise' : `leastwise/${name}`
-    return row([`[\`${entry}\`](../../packages/${name}/README.md)`, description.replace(/\.$/, '')])
-  })
-
 function rowsOf(name) {
-  if (name === 'packages') return packages()
   if (name === 'methods') return methods()
   if (name === 'refusals') return refusals()
   return name.startsWith('fields of ') ? fields(name.replace('fields of ', '')) : format(name)
