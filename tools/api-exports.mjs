@@ -2,15 +2,17 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
+import { describeGroups, readGroups } from './api-front.mjs'
+import { INTERNAL, PACKAGES, SMALL, TOP } from './packages.mjs'
 import { root, show, table } from './page.mjs'
 
 const modules = PACKAGES.filter((name) => name !== TOP && !INTERNAL.includes(name)).flatMap((name) => {
   const { exports } = JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'))
   return Object.entries(exports)
-    .filter(([, target]) => typeof target === 'object')
+    .filter(([entry, target]) => typeof target === 'object' && !entry.endsWith('/internal'))
     .map(([entry, target]) => ({
       title: `leastwise/${join(name, entry)}`,
+      isFront: SMALL.includes(name) && ['.', './node'].includes(entry),
       file: join(root, 'packages', name, target['@leastwise/source']),
     }))
 })
@@ -25,47 +27,61 @@ const program = ts.createProgram(
 const checker = program.getTypeChecker()
 
 function describe(symbol) {
-  const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
   const text = ts
-    .displayPartsToString(target.getDocumentationComment(checker))
+    .displayPartsToString(symbol.getDocumentationComment(checker))
     .replaceAll(/\s+/g, ' ')
     .replaceAll(/\{@link ([^}]*?) *\}/g, '`$1`')
   const [sentence] = /^.*?[.](?= [A-Z`-]|$)/.exec(text) ?? [text]
   return sentence.replaceAll('|', '\\|').replaceAll(/`[^`]*`|</g, (found) => (found === '<' ? '&lt;' : found))
 }
 
-/** The names that most users need, by entry point. They come first, in this order. */
-const FIRST = {
-  'leastwise/identity/node': ['openCa', 'openIdentity'],
-  'leastwise/tokens/node': ['openJoinTokens', 'generateUnlockKey'],
-  'leastwise/raftlog/node': ['openJournal', 'openRaftStorage', 'generateUnlockKey', 'encodeEvent', 'decodeEvent'],
-  'leastwise/secrets/node': ['placeSecrets'],
-  'leastwise/secrets': [
-    'secretCatalogue',
-    'assignmentsOf',
-    'completeSet',
-    'encodeAssignmentSet',
-    'decodeAssignmentSet',
-    'createHold',
-  ],
-}
+/** The page of an entry point in docs/api. */
+export const entryPointFile = (specifier) => `${specifier.replace('leastwise/', '').replaceAll('/', '-')}.md`
 
-async function readEntryPoint({ title, file }) {
+/** Returns the symbol of each export, and its row for a table. */
+async function readExports({ title, file }) {
   const values = await import(title.replace('leastwise/', '@leastwise/'))
   const named = (name) =>
     typeof values[name] === 'number' ? `\`${name}\` = ${show(values[name], name)}` : `\`${name}\``
-  const symbols = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)))
-  const described = new Map(symbols.map((symbol) => [symbol.name, describe(symbol)]))
-  const first = FIRST[title] ?? []
-  const missing = first.filter((name) => !described.has(name))
-  if (missing.length > 0) throw new Error(`${title} does not export ${missing.join(', ')}`)
-  const leading = first.map((name) => [`**\`${name}\`**`, described.get(name)])
-  const rows = [...described]
-    .filter(([name]) => !first.includes(name))
-    .sort(([left], [right]) => left.localeCompare(right, 'en'))
-    .map(([name, text]) => [named(name), text])
-  return { specifier: title, first, list: table(['name', 'summary'], [...leading, ...rows]) }
+  return new Map(
+    checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file))).map((each) => {
+      const symbol = each.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(each) : each
+      return [each.name, { symbol, row: [named(each.name), describe(symbol)] }]
+    }),
+  )
 }
 
-/** Returns the most needed names of each entry point, and a table of all its names. */
-export const readLowerEntryPoints = async () => await Promise.all(modules.map(readEntryPoint))
+const linkTo = (title) => `[\`${title}\`](${entryPointFile(title)})`
+
+function describeFront({ title, file }, exported) {
+  const groups = readGroups(program.getSourceFile(file))
+  const isFunction = (name) => checker.getTypeOfSymbol(exported.get(name).symbol).getCallSignatures().length > 0
+  const calls = groups.flatMap(({ names }) => names).filter(isFunction)
+  const text = [
+    `Calls: ${calls.map((name) => `[\`${name}\`](#${name.toLowerCase()})`).join(', ')}.`,
+    `${linkTo(`${title}/parts`)} has the further names, for a host that keeps its own state.`,
+    describeGroups(groups, exported, checker),
+  ]
+  return { calls, text: text.join('\n\n') }
+}
+
+/** The page of `parts` leaves out the names that the page of its main entry point has. */
+function describeList({ title }, exported) {
+  const main = modules.find((each) => `${each.title}/parts` === title)
+  const inFront = main === undefined ? [] : readGroups(program.getSourceFile(main.file)).flatMap(({ names }) => names)
+  const rows = [...exported]
+    .filter(([name]) => !inFront.includes(name))
+    .sort(([left], [right]) => left.localeCompare(right, 'en'))
+    .map(([, { row }]) => row)
+  const intro = main === undefined ? '' : `It exports the names of ${linkTo(main.title)}, and these:\n\n`
+  return { calls: [], text: intro + table(['name', 'summary'], rows) }
+}
+
+/** Returns `{ specifier, calls, text }` for each entry point. `calls` are the functions that have an example there. */
+export const readLowerEntryPoints = async () =>
+  await Promise.all(
+    modules.map(async (each) => ({
+      specifier: each.title,
+      ...(each.isFront ? describeFront : describeList)(each, await readExports(each)),
+    })),
+  )

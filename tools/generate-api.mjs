@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from 'node:path'
 import { ReflectionKind } from 'typedoc'
 import { MAIN_CALLS } from './api-calls.mjs'
-import { readLowerEntryPoints } from './api-exports.mjs'
+import { entryPointFile, readLowerEntryPoints } from './api-exports.mjs'
 import { findHomes } from './api-homes.mjs'
 import { membersOf, readEntryPoints } from './api-model.mjs'
 import { describeOperations } from './api-operations.mjs'
@@ -18,7 +18,6 @@ const DIRECTORY = join(root, 'docs/api')
 const entryPoints = await readEntryPoints()
 const exported = new Map(entryPoints.flatMap(({ exports }) => exports.map((each) => [each.name, each])))
 const isFunction = ({ kind }) => kind === ReflectionKind.Function
-const entryPointFile = (specifier) => `${specifier.replace('leastwise/', '').replaceAll('/', '-')}.md`
 
 function findMainCall(entry) {
   const [name, path = name] = [entry].flat()
@@ -74,12 +73,18 @@ for (const { specifier, exports } of entryPoints) {
     ),
   )
 }
-for (const { specifier, list } of lowerEntryPoints) add(entryPointFile(specifier), () => `# ${specifier}\n\n${list}`)
+for (const { specifier, text } of lowerEntryPoints) add(entryPointFile(specifier), () => `# ${specifier}\n\n${text}`)
+
+/** The blocks are in the entry points for Node, which therefore come first. */
+const isForNode = ({ specifier }) => specifier.endsWith('/node')
+const fronts = lowerEntryPoints.filter(({ calls }) => calls.length > 0).sort((a, b) => isForNode(b) - isForNode(a))
+const parts = lowerEntryPoints.filter(({ specifier }) => specifier.endsWith('/parts'))
+const others = lowerEntryPoints.filter((each) => !fronts.includes(each) && !parts.includes(each))
 
 const listEntryPoints = (writer, all) =>
   all
-    .map(({ specifier, first = [] }) => {
-      const names = first.map((name) => `\`${name}\``).join(', ')
+    .map(({ specifier, calls = [] }) => {
+      const names = calls.map((name) => `\`${name}\``).join(', ')
       return `- ${writer.link(specifier, entryPointFile(specifier))}${names && `: ${names}`}`
     })
     .join('\n')
@@ -115,11 +120,21 @@ The program ends after \`await agent.close()\` and \`await manager.close()\`.
 
 ${listEntryPoints(writer, entryPoints)}
 
-## Entry points of the lower packages
+## Entry points of the building blocks
 
-Most programs need only the names that stand here.
+Each of these calls has an example on the page of its entry point.
 
-${listEntryPoints(writer, lowerEntryPoints)}`,
+${listEntryPoints(writer, fronts)}
+
+### Their parts
+
+A host that keeps its own state needs these. The entry points above export the same names, and mark their functions and constants as deprecated there.
+
+${listEntryPoints(writer, parts)}
+
+## Other entry points
+
+${listEntryPoints(writer, others)}`,
 )
 
 if (process.argv.includes('--check')) {

@@ -19,7 +19,7 @@ export function ownPages(root, name) {
   const linksOf = (page) =>
     [...read(page).matchAll(CODE_OR_LINK)].flatMap(([, , path]) => (path === undefined ? [] : targetOf(page, path)))
   const entryPoints = readdirSync(join(root, 'docs/api'))
-    .filter((file) => new RegExp(`^${name}(-node|-web|-x509)?\\.md$`).test(file))
+    .filter((file) => new RegExp(`^${name}(-node|-web|-x509)?(-parts)?\\.md$`).test(file))
     .map((file) => `docs/api/${file}`)
   const reference = new Set(entryPoints)
   // The set grows during the iteration.

@@ -25,6 +25,19 @@ it('an option that several calls and types share is described on one API page, a
     expect(read(page)).toContain('openAgent.md#multiprocess)')
 })
 
+it('no API page names a release of Leastwise', () => {
+  const release = /\b(release|Leastwise)\s+(before\s+)?0\.\d|\b(earlier|former|older)\s+releases?\b/i
+  expect(pages.filter((page) => release.test(read(page)))).toEqual([])
+})
+
+it('the API pages have each name of a small package once: in front with an example, or among its parts', () => {
+  const pagesWith = (text: string) => pages.filter((page) => page.startsWith('identity') && read(page).includes(text))
+  expect(pagesWith('### `openCa`')).toEqual(['identity-node.md'])
+  expect(pagesWith('| `openCa` |')).toEqual([])
+  expect(pagesWith('| `planRotation` |')).toEqual(['identity-parts.md'])
+  expect(pages.filter((page) => page.includes('internal'))).toEqual([])
+})
+
 it.each(['on', 'rotate', 'off'])('the API page of the request autolock/%s names the command that sends it', (mode) => {
   expect(read('types/KeyMethods.md')).toContain(`\`autolock/${mode}\`.** Command: [\`autolock ${mode}\`]`)
 })

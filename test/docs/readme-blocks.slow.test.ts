@@ -19,6 +19,8 @@ interface Example extends Block {
   readonly page: string
   readonly title: string
   readonly file: string
+  /** The function in whose doc comment it stands. */
+  readonly call?: string | undefined
 }
 
 const inPages: readonly Example[] = EXECUTED['ts']!.flatMap((page) =>
@@ -57,6 +59,9 @@ function withCluster(text: string): string {
   ].join('\n')
 }
 
+/** The name of the function after the end of a comment, of which only the slash is left. */
+const DECLARED = /^\/\n(?:export (?:async )?(?:function\*?|const) (\w+))?/m
+
 const SOURCE = 'packages'
 const inComments: readonly Example[] = PACKAGES.flatMap((name) =>
   readdirSync(join(ROOT, SOURCE, name, 'src'), { recursive: true, encoding: 'utf8' }).map(
@@ -73,6 +78,7 @@ const inComments: readonly Example[] = PACKAGES.flatMap((name) =>
       .map((block) => ({
         ...block,
         text: withCluster(block.text),
+        call: DECLARED.exec(comments.split('\n').slice(block.line).join('\n'))?.[1],
         page: `${SOURCE}/${name}`,
         title: `${SOURCE}/${name}:${block.line}`,
         file: join(DIR, `${name.replaceAll(/[^a-z]+/gi, '-')}-${block.line}.ts`),
@@ -109,6 +115,20 @@ describe('the examples in the manual and in doc comments', () => {
     const lines = inComments.flatMap(({ text }) => text.split('\n')).filter((line) => !line.includes('leastwise.'))
     expect(lines.some((line) => line.includes(`${call}(`) && !line.includes('joining'))).toBe(true)
   })
+
+  it.each(['identity', 'raftlog', 'secrets', 'tokens'].flatMap((name) => [`${name}/src`, `${name}/src/node`]))(
+    'each function of %s/index.ts that is not deprecated has an example that calls it',
+    async (folder) => {
+      const load = async (file: string) =>
+        (await import(/* @vite-ignore */ join(ROOT, SOURCE, folder, file))) as Record<string, unknown>
+      const [all, deprecated] = [await load('index.ts'), await load('deprecated.ts')]
+      const isFunction = (value: unknown) => typeof value === 'function' && !value.toString().startsWith('class')
+      const inFront = Object.keys(all).filter((name) => isFunction(all[name]) && !(name in deprecated))
+      const shown = executed.filter(({ call, text }) => new RegExp(`^(?!import).*\\b${call}\\b`, 'm').test(text))
+      expect(inFront).not.toEqual([])
+      expect(inFront.filter((name) => !shown.some(({ call }) => call === name))).toEqual([])
+    },
+  )
 
   it.each(EXECUTED['ts']!.filter((page) => page.startsWith('packages/')))(
     '%s has at least one that is executed',

@@ -110,7 +110,8 @@ export function parseJoinToken(text: string): ParsedJoinToken {
  *
  * @example
  * ```ts
- * import { createJoinToken, hashTokenSecret, parseJoinToken, trustDigestOf } from 'leastwise/tokens'
+ * import { parseJoinToken } from 'leastwise/tokens'
+ * import { createJoinToken, hashTokenSecret, trustDigestOf } from 'leastwise/tokens/parts'
  * import { systemDigest, systemRandom } from 'leastwise/tokens/node'
  *
  * const trustBundle = new TextEncoder().encode('the root certificates of the cluster, in PEM')

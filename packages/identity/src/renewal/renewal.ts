@@ -84,7 +84,7 @@ export interface RenewalOptions<Identity extends Validity> {
  *
  * @example
  * ```ts
- * import { renewals } from 'leastwise/identity'
+ * import { renewals } from 'leastwise/identity/parts'
  * import { systemClock } from 'leastwise/identity/node'
  *
  * const DAY_MS = 86_400_000

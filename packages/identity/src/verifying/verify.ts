@@ -84,7 +84,8 @@ export interface SyncVerifyPeerOptions extends VerifyPeerOptions {
  *
  * @example
  * ```ts
- * import { parseCertificateChain, parseClusterId, parseTrustBundle, verifyPeer } from 'leastwise/identity'
+ * import { parseCertificateChain, parseClusterId, verifyPeer } from 'leastwise/identity'
+ * import { parseTrustBundle } from 'leastwise/identity/parts'
  * import { openCa, openIdentity, systemVerifier } from 'leastwise/identity/node'
  *
  * await using ca = await openCa({ directory: 'ca' })

@@ -26,7 +26,8 @@ function idOf({ spiffeId }: SpiffePeer): SpiffeId {
  *
  * @example
  * ```ts
- * import { inTrustDomain, parseSpiffeId, parseTrustDomain } from 'leastwise/identity'
+ * import { inTrustDomain, parseTrustDomain } from 'leastwise/identity'
+ * import { parseSpiffeId } from 'leastwise/identity/parts'
  *
  * const authorize = inTrustDomain(parseTrustDomain('prod.example'))
  *

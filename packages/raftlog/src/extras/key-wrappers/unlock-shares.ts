@@ -55,6 +55,16 @@ function setIdOf(values: readonly Uint8Array[], { k, n }: { readonly k: number; 
  * @returns The shares, in the form `LWSHARE-1-3of5-2-…`. Keep each one secret. Shares from different calls cannot be
  *   combined.
  * @throws TypeError or RangeError if the key is not 32 bytes, or if `k` or `n` is out of range.
+ *
+ * @example
+ * ```ts
+ * import { combineShares, splitUnlockKey } from 'leastwise/raftlog'
+ * import { systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const unlockKey = systemRandom.bytes(32)
+ * const shares = splitUnlockKey(unlockKey, { k: 2, n: 3, random: systemRandom }) // one for each of three people
+ * assert.deepEqual(combineShares(shares.slice(1)), unlockKey) // any two of them recover the key
+ * ```
  */
 export function splitUnlockKey(key: Uint8Array, { k, n, random }: SplitOptions): readonly string[] {
   if (!(key instanceof Uint8Array)) throw new TypeError('unlock key must be a Uint8Array')
@@ -98,6 +108,17 @@ export function describeShare(text: string): ShareLabel {
  * @throws {@link RaftLogError} `SHARE_MALFORMED`, `SHARE_UNSUPPORTED_VERSION` or `SHARE_DAMAGED` if a text is not a
  *   valid share; `SHARES_MIXED`, `SHARES_REPEATED` or `SHARES_TOO_FEW` if the shares cannot be combined; `SHARES_WRONG`
  *   if a share is forged. The error's field `shares` lists the faulty shares.
+ *
+ * @example
+ * ```ts
+ * import { combineShares, splitUnlockKey, unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const [first, , third] = splitUnlockKey(systemRandom.bytes(32), { k: 2, n: 3, random: systemRandom })
+ *
+ * const wrapper = unlockKeyWrapper(combineShares([third!, first!]), systemRandom) // for `openLog`
+ * assert.throws(() => combineShares([first!]), { code: 'SHARES_TOO_FEW' })
+ * ```
  */
 export function combineShares(texts: readonly string[]): Uint8Array<ArrayBuffer> {
   if (texts.length > MAX_SHARES) throw new RangeError(`at most ${MAX_SHARES} shares can be combined`)

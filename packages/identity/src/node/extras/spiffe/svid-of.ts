@@ -40,10 +40,11 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
  * import { createPrivateKey } from 'node:crypto'
  * import { once } from 'node:events'
  * import { connect, createServer } from 'node:tls'
- * import { createCsr, federatedRoots, federationOf, issueCertificate, openAuthority } from 'leastwise/identity'
- * import { parseClusterId, parseNodeId, parseSpiffeId, parseTrustDomain, selfSignedRoot } from 'leastwise/identity'
+ * import { createCsr, federatedRoots, federationOf, issueCertificate } from 'leastwise/identity'
+ * import { openAuthority, parseClusterId, parseNodeId, parseTrustDomain, selfSignedRoot } from 'leastwise/identity'
  * import { createNodeKey, exportPrivateKey, svidOf } from 'leastwise/identity/node'
  * import { systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ * import { parseSpiffeId } from 'leastwise/identity/parts'
  *
  * // Make an X509-SVID for a server. A real server gets it from its cluster.
  * const trustDomain = parseTrustDomain('prod.example')

@@ -90,9 +90,10 @@ const unfinished = (): RaftLogError =>
  *
  * @example
  * ```ts
- * import { clearWrapper, createBackup, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog'
+ * import { clearWrapper, createBackup, unlockKeyWrapper } from 'leastwise/raftlog'
  * import { createLog, fileKeyStore, nodeCipherSuite } from 'leastwise/raftlog/node'
  * import { readBackupFile, systemRandom, writeBackupFile } from 'leastwise/raftlog/node'
+ * import { verifyBackup } from 'leastwise/raftlog/parts'
  *
  * const ids = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
  * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })

@@ -28,7 +28,8 @@ export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
  * ```ts
  * import { generateIdentity, identityToRecipient } from 'age-encryption'
  * import { clearWrapper, createBackup } from 'leastwise/raftlog'
- * import { ageWrapper, createLog, fileKeyStore, nodeCipherSuite, openLog, systemRandom } from 'leastwise/raftlog/node'
+ * import { createLog, fileKeyStore, nodeCipherSuite, openLog, systemRandom } from 'leastwise/raftlog/node'
+ * import { ageWrapper } from 'leastwise/raftlog/node/parts'
  * import { readBackupFile, restoreLog, writeBackupFile } from 'leastwise/raftlog/node'
  *
  * const original = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }

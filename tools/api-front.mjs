@@ -1,0 +1,83 @@
+// Writes the page of a small package's main entry point: the names that its `index.ts` lists, in the groups of that file.
+import ts from 'typescript'
+import { table } from './page.mjs'
+
+/** The page that has the options and methods of a call. */
+const GUIDES = {
+  openCa: 'blocks/ca.md',
+  openIdentity: 'blocks/identity.md',
+  openJoinTokens: 'blocks/join-tokens.md',
+  openJournal: 'blocks/journal.md',
+  openRaftStorage: 'blocks/raft.md',
+  placeSecrets: 'blocks/place-secrets.md',
+  createLog: 'guides/own-log.md',
+}
+
+/** Returns `{ title, names }` for each comment above a list of exports. `export *` has the deprecated aliases. */
+export function readGroups(source) {
+  const groups = []
+  for (const statement of source.statements.filter(({ exportClause }) => exportClause !== undefined)) {
+    const title = /\/\/ (.+)\n$/.exec(source.text.slice(statement.pos, statement.getStart(source)))?.[1]
+    if (title !== undefined || groups.length === 0) groups.push({ title: title ?? 'Calls', names: [] })
+    groups.at(-1).names.push(...statement.exportClause.elements.map(({ name }) => name.text))
+  }
+  return groups
+}
+
+/** Returns the description and the tags of a doc comment, as Markdown. */
+function readComment({ declarations: [declaration] }) {
+  const text = (ts.getJSDocCommentsAndTags(declaration).find(ts.isJSDoc)?.getText() ?? '')
+    .replaceAll(/^\/\*\*\s*|\s*\*\/$/g, '')
+    .replaceAll(/^ *\* ?/gm, '')
+    .replaceAll(/\{@link\s+([^}]*)\}/g, '`$1`')
+  const [description, ...tags] = text.split(/^@/m)
+  const tagged = (name) => tags.filter((tag) => tag.startsWith(name)).map((tag) => tag.slice(name.length).trim())
+  return { description: description.trim(), tagged }
+}
+
+const oneLine = (text) => text.replaceAll(/\n */g, ' ')
+
+function describeCall(name, { description, tagged }, signatures) {
+  const notes = [
+    ...tagged('param').map((text) => text.replace(/^(\S+) - /, '`$1`: ')),
+    ...tagged('returns').map((text) => `**Returns:** ${text}`),
+    ...tagged('throws').map((text) => `**Throws** ${text}`),
+  ]
+  const withAssert = (text) =>
+    /\bassert\./.test(text) ? text.replace('```ts\n', "$&import assert from 'node:assert/strict'\n") : text
+  return [
+    `### \`${name}\``,
+    signatures.length > 0 && `\`\`\`ts\n${signatures.map((each) => name + each).join('\n')}\n\`\`\``,
+    description,
+    name in GUIDES && `[Its guide](../${GUIDES[name]}) has the options and the methods.`,
+    ...tagged('example').map(withAssert),
+    notes.map((text) => `- ${oneLine(text)}`).join('\n'),
+  ]
+}
+
+/**
+ * A name with an example gets a heading, and any other name a row. Fails for a function without an example.
+ *
+ * @param exported - `{ symbol, row }` by name.
+ */
+export function describeGroups(groups, exported, checker) {
+  const rows = []
+  const describeGroup = ({ title, names }) => {
+    const calls = names.flatMap((name) => {
+      const { symbol, row } = exported.get(name)
+      const comment = readComment(symbol)
+      const signatures = checker
+        .getTypeOfSymbol(symbol)
+        .getCallSignatures()
+        .map((each) => checker.signatureToString(each, undefined, ts.TypeFormatFlags.NoTruncation))
+        .map((text) => text.replaceAll('<ArrayBufferLike>', '').replaceAll('; }', ' }').replaceAll('"', "'"))
+      if (comment.tagged('example').length > 0) return describeCall(name, comment, signatures)
+      if (signatures.length > 0) throw new Error(`${name} is in front of its package; give its doc comment an @example`)
+      rows.push(row)
+      return []
+    })
+    return calls.length === 0 ? [] : [`## ${title}`, ...calls]
+  }
+  const sections = groups.flatMap(describeGroup).filter(Boolean)
+  return [...sections, '## Types and other values', table(['name', 'summary'], rows)].join('\n\n')
+}
