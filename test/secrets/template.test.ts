@@ -24,6 +24,26 @@ describe('a template', () => {
     expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^in line 2, .* text after its closing quote/)))
   })
 
+  it.each<readonly [TemplateFormat, string, string, number]>([
+    ['env', 'A=1\nexprot B="{{ a }}"', 'x\nADMIN=1', 1],
+    ['env', 'A=1\nexport B="b" C={{ a }}', 'x\rADMIN=1', 1],
+    ['env', 'A=1\nexprot B="{{ a }}"', 'x ADMIN=1', 0],
+    ['env', 'A=1\nexprot B="{{ a | url }}"', 'x\nADMIN=1', 0],
+    ['env', 'set -a\nB="{{ a }}"', 'x\nADMIN=1', 0],
+    ['shell', 'A=1\nexport B="b" C={{ a }}{{ a }}', 'x\nADMIN=1', 0],
+  ])(
+    'in the format %s with the text %j and the value %j warns %i times of a line that dotenv reads as a variable',
+    async (format, text, value, count) => {
+      // A worker marks each placeholder of a file that a shell may read.
+      const parts = (await parseTemplate(text, format)).map((part) =>
+        typeof part === 'string' ? part : { ...part, orShell: true as const },
+      )
+      const warnings: string[] = []
+      renderTemplate(parts, secret(value), (message) => warnings.push(message))
+      expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^in line 2, .* as another variable/)))
+    },
+  )
+
   it.each<readonly [TemplateFormat, string, RegExp]>([
     ['json', '{"a": {{ a }},}', /no JSON/],
     ['json', '{"a": "\\{{ a }}"}', /no JSON/],

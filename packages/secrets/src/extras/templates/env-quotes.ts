@@ -6,7 +6,7 @@ import type { Placeholder, Template } from './placeholder.ts'
 const encoder = new TextEncoder()
 /** These characters have no special meaning for Node, dotenv or a shell, with or without quotes. */
 const PLAIN = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789%+,-./:=@_'))
-const [CARRIAGE_RETURN, APOSTROPHE, BACKSLASH, TILDE] = [0x0d, 0x27, 0x5c, 0x7e]
+const [LINE_FEED, CARRIAGE_RETURN, APOSTROPHE, BACKSLASH, TILDE] = [0x0a, 0x0d, 0x27, 0x5c, 0x7e]
 const SPECIAL_IN_DOUBLE_QUOTES = new Set(encoder.encode('"$\\`'))
 /**
  * Closes a value that ends with a backslash. dotenv reads `\'` as an escaped quote, and searches for a later closing
@@ -19,11 +19,13 @@ const NOT_PLAIN = `a character that Node, dotenv and a shell read differently th
 const NO_TEXT = `a carriage return or bytes that are not UTF-8, which Node and dotenv change; write it with | url, ${WAY_OUT}`
 const NO_QUOTES = `an apostrophe together with one of " $ \\ \` in its value, which no quotes hold for Node, dotenv and a shell alike; write it with | url, ${WAY_OUT}`
 const TEXT_AFTER_QUOTE = `text after its closing quote, so dotenv keeps the quotes, and may read a line of the secret as another variable; move that text into the quotes, ${WAY_OUT}`
+const LINE_IN_COMMAND = `a line break where only a shell reads it, so Node and dotenv may read a line of the secret as another variable; write NAME="VALUE", ${WAY_OUT}`
 
 type Part = Template[number]
 
 const isNoText = (bytes: Uint8Array): boolean =>
   bytes.includes(CARRIAGE_RETURN) || bytes.includes(0) || ESCAPES.json(bytes, () => undefined) !== null
+const hasLineBreak = (bytes: Uint8Array): boolean => bytes.includes(LINE_FEED) || bytes.includes(CARRIAGE_RETURN)
 const isSpecial = (bytes: Uint8Array): boolean => bytes.some((byte) => SPECIAL_IN_DOUBLE_QUOTES.has(byte))
 
 /** Returns those of the placeholders, by index, whose statement has text after the closing quote of its value. */
@@ -98,7 +100,13 @@ export function forEnvReaders(
   const unquoted: number[] = []
   for (let at = 1; at < template.length - 1; at += 1) {
     const place = template[at] ?? ''
-    if (typeof place === 'string' || place.env === undefined) continue
+    if (typeof place === 'string') continue
+    if (place.env === undefined) {
+      // Only in the format `env`, the opening quote is a part of its own behind the text.
+      const isInEnv = place.orShell === true && [at - 2, at - 1].every((before) => typeof template[before] === 'string')
+      if (isInEnv && check(place, hasLineBreak)) warn(LINE_IN_COMMAND, at)
+      continue
+    }
     const unfit = place.env === 'value' ? writeValue(at) : writePart(place, at)
     if (unfit !== null && place.orShell !== true) throw refuse(...unfit)
     if (unfit !== null) warn(...unfit)
