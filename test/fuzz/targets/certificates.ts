@@ -61,6 +61,8 @@ function compareWithOpenSsl(ours: Certificate): void {
   ok(theirs !== undefined, 'node:crypto refuses the certificate')
   ok(BigInt(`0x0${theirs.serialNumber}`) === BigInt(`0x0${ours.serial}`), 'node:crypto reads another serial')
   ok(!theirs.ca || ours.isCa, 'only node:crypto reads a CA')
+  // We skip the content of other kinds of names. If OpenSSL cannot decode it, it reads no name at all.
+  if (typeof theirs.subjectAltName !== 'string' && ours.altNames.some(({ kind }) => kind === 'other')) return
   const names = (theirs.subjectAltName ?? '').split(', ').filter((name) => name.startsWith('DNS:'))
   const dnsNames = names.map((name) => (name[4] === '"' ? (JSON.parse(name.slice(4)) as string) : name.slice(4)))
   deepStrictEqual(dnsNames, ours.dnsNames, 'node:crypto reads other DNS names')
