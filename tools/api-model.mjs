@@ -74,7 +74,7 @@ export const signaturesOf = (declaration) => declaration.signatures ?? declarati
 export const commentOf = (declaration) => declaration.comment ?? signaturesOf(declaration)[0]?.comment
 
 /** The members that are written in a type itself, as in `{ follow?: boolean } & Abortable`. */
-export function inlineMembersOf(type) {
+function inlineMembersOf(type) {
   if (type?.type === 'intersection') return type.types.flatMap(inlineMembersOf)
   return type?.declaration?.children ?? []
 }
