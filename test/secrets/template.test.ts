@@ -44,7 +44,24 @@ describe('a template', () => {
     },
   )
 
+  // Each takes from 3 to 20 seconds if the time grows with the square of the length, and else a few milliseconds.
+  it.each<readonly [TemplateFormat, string, string]>([
+    ['none', 'spaces in an open placeholder', `{{ a${' '.repeat(65_000)}"`],
+    ['json', 'escaped quotes in an open string', `"${'\\"'.repeat(32_500)}`],
+    ['ini', 'spaces before a carriage return', `a=${' '.repeat(65_000)}x\r{{ a }}`],
+  ])('in the format %s with 65,000 bytes of %s is refused quickly', async (format, _what, text) => {
+    const before = process.cpuUsage()
+    await expect(parseTemplate(text, format)).rejects.toThrowCode('TEMPLATE_INVALID')
+    expect(process.cpuUsage(before).user).toBeLessThan(1_500_000)
+  })
+
+  it('in the format yaml may have a key once in each of two maps', async () => {
+    expect(await parseTemplate('a: { k: 1 }\nb: [k: 1, k: {{ a }}]\n1: x\n"1": y', 'yaml')).toHaveLength(3)
+  })
+
   it.each<readonly [TemplateFormat, string, RegExp]>([
+    ['yaml', 'a: {{ a }}\n"a": 2', /no YAML/],
+    ['yaml', 'a: [{ k: 1, k: {{ a }} }]', /no YAML/],
     ['json', '{"a": {{ a }},}', /no JSON/],
     ['json', '{"a": "\\{{ a }}"}', /no JSON/],
     ['json', '[-{{ a }}]', /no JSON/],

@@ -26,7 +26,7 @@ const FINDERS: Readonly<Record<Exclude<TemplateFormat, 'env' | 'yaml'>, FindPlac
 }
 
 /** `{{ FILE }}`, `{{ FILE | url }}`, and `{{ "{{" }}` for the braces themselves. */
-const GAP = /\{\{\s*(?:"\{\{"|(?<file>[^\s{}|"](?:[^{}|"\n]*[^\s{}|"])?)\s*(?<url>\|\s*url)?)\s*\}\}/g
+const GAP = /\{\{\s*(?:"\{\{"|(?<file>[^\s{}|"](?:[^{}|"\n]*[^\s{}|"])?)(?<url>\s*\|\s*url)?)\s*\}\}/g
 /** The letter that replaces each placeholder while the text around it is parsed. */
 const MARK = 'z'
 

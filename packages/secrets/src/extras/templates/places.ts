@@ -38,7 +38,8 @@ function isJson(text: string): boolean {
 
 /** Finds the places in a JSON template. A placeholder outside of a string gets double quotes. */
 export const inJson: FindPlaces = (text, marks) => {
-  const around = regionsOf(text, /"(?:\\[^]|[^"\\])*"/g)
+  // An open string matches too. Otherwise the search would begin again at each escaped quote in it.
+  const around = regionsOf(text, /"(?:\\[^]|[^"\\])*"?/g)
   const places = marks.map((mark): Place => (around(mark) === null ? ['"', 'json', '"'] : ['', 'json', '']))
   const isBare = new Set(marks.filter((_mark, at) => places[at]?.[0] !== ''))
   return isJson(text.replace(/z/g, (letter, at: number) => (isBare.has(at) ? 'null' : letter))) ? places : null
@@ -56,7 +57,7 @@ const inIniValues =
     return marks.map((mark) => {
       const { from, text: line } = lines(mark) ?? { from: mark, text: '' }
       if (/^\s*[;#]/.test(line)) return 'it stands in a comment; remove it there'
-      const before = /^[^=:]*[=:]\s*(.*)$/.exec(line.slice(0, mark - from))?.[1]
+      const before = /^[^=:]*[=:]\s*(\S.*|)$/.exec(line.slice(0, mark - from))?.[1]
       if (before === undefined) return 'it stands before the equals sign; INI files have values after it'
       return placeAfter(before, line)
     })

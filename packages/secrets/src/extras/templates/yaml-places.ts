@@ -1,4 +1,4 @@
-import type { parseAllDocuments, Scalar, visit } from 'yaml'
+import type { isScalar, parseAllDocuments, Scalar, visit, YAMLMap } from 'yaml'
 import type { FindPlaces } from './places.ts'
 
 const NOT_A_VALUE = 'it stands in a comment, a key or another part of YAML that is no value'
@@ -10,23 +10,34 @@ const IN_BLOCK = 'a block of text cannot hold every value; write it as the value
 
 /** The functions of the package `yaml` that this file uses. */
 interface Yaml {
+  readonly isScalar: typeof isScalar
   readonly parseAllDocuments: typeof parseAllDocuments
   readonly visit: typeof visit
+}
+
+/** Does the parser's check `uniqueKeys` in linear time. The parser compares each pair of keys, which can take seconds. */
+function hasKeyTwice({ isScalar }: Yaml, { items }: YAMLMap): boolean {
+  const keys = items.flatMap(({ key }) => (isScalar(key) && !Number.isNaN(key.value) ? [key.value] : []))
+  return new Set(keys).size < keys.length
 }
 
 /** Returns all scalars of a YAML text except the keys, or `null` if the text is not valid YAML. */
 function valuesIn(yaml: Yaml, text: string): readonly Scalar[] | null {
   const values: Scalar[] = []
+  const maps: YAMLMap[] = []
   try {
-    for (const document of [yaml.parseAllDocuments(text, { logLevel: 'silent' })].flat()) {
+    for (const document of [yaml.parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false })].flat()) {
       if (document.errors.length > 0) return null
       yaml.visit(document, {
+        Map: (_key, node) => {
+          maps.push(node)
+        },
         Scalar: (key, node) => {
           if (key !== 'key') values.push(node)
         },
       })
     }
-    return values
+    return maps.some((map) => hasKeyTwice(yaml, map)) ? null : values
   } catch {
     // The parser throws if the text is nested too deeply.
     return null
