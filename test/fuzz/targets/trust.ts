@@ -11,6 +11,7 @@ import { isSignedCose, isSignedEnvelope } from '../../../packages/trust/src/node
 import { readFromTar } from '../../../packages/trust/src/node/tar-file.ts'
 import { createTrust } from '../../../packages/trust/src/verify/trust.ts'
 import { canonical, type DialectName, type Forge, forge, keyOf } from '../../trust/forge.ts'
+import { tarEntry, writeTarChecksum } from '../../trust/tar-entry.ts'
 import { fixedSigner, NOW, P256_KEY, signP256 } from '../pki.ts'
 import { attempt, isSame, type Target, type Targets } from '../target.ts'
 
@@ -83,19 +84,6 @@ function signedCose(): { readonly envelope: Buffer; readonly signed: readonly Bu
   }
 }
 
-function tarEntry(name: string, type: string, content: string): Buffer {
-  const entry = Buffer.alloc(512 * (1 + Math.ceil(content.length / 512)))
-  const fields = {
-    0: name,
-    124: content.length.toString(8).padStart(11, '0'),
-    156: type,
-    257: 'ustar\x0000',
-    512: content,
-  }
-  for (const [at, text] of Object.entries(fields)) entry.write(text, Number(at))
-  return entry
-}
-
 export const trustTargets: Targets = {
   json: () => ({
     files: /strict-json|^trust\/src\/json\/(read|canonical)-json/,
@@ -162,9 +150,7 @@ export const trustTargets: Targets = {
         // Anybody can correct a checksum.
         for (let at = 0; at + 512 <= input.length; at += 512) {
           const header = input.subarray(at, at + 512)
-          if (header.toString('latin1', 257, 262) !== 'ustar') continue
-          const sum = header.fill(' ', 148, 156).reduce((total, byte) => total + byte, 0)
-          header.write(`${sum.toString(8)}\0`, 148)
+          if (header.toString('latin1', 257, 262) === 'ustar') writeTarChecksum(header)
         }
         writeFileSync(path, input)
         const file = await readFromTar(path, 'root.json', 100)

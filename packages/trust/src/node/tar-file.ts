@@ -73,7 +73,8 @@ export async function readFromTar(path: string, name: string, maxBytes: number):
   const file = await open(path)
   try {
     const files = await list(file)
-    const folder = [...files.keys()].find((each) => /(^|\/)timestamp\.json$/.test(each))?.replace(/[^/]*$/, '') ?? ''
+    const timestamp = [...files.keys()].find((each) => /(^|\/)timestamp\.json$/.test(each)) ?? ''
+    const folder = timestamp.slice(0, timestamp.lastIndexOf('/') + 1)
     const found = files.get(`${folder}${name}`)
     return found === undefined ? null : new Uint8Array(await readAt(file, found.at, Math.min(found.size, maxBytes + 1)))
   } finally {
