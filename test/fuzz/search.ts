@@ -119,7 +119,7 @@ export async function search({ target, coverage, dice, words, goesOn, onInput, o
     if (seconds > MAX_SECONDS) seconds = Math.min(seconds, (await runOnce(target, input, coverage)).seconds)
     if (seconds > MAX_SECONDS) problem ??= `it takes ${Math.round(seconds)} seconds`
     totals.slowestSeconds = Math.max(totals.slowestSeconds, seconds)
-    const kind = problem?.split('\n', 1)[0]?.replaceAll(/\d+/g, '')
+    const kind = problem?.split('\n', 1)[0]?.replaceAll(/\d+/g, '').slice(0, 80)
     if (problem === null || kind === undefined || known.has(kind)) continue
     known.add(kind)
     onFinding(problem, input)
