@@ -35,7 +35,7 @@ export function formatWarning({ kind, count, some, at }: Warning, now: number): 
     case 'nodes-duplicated':
       return `Two machines use the identity of one node: ${names}. Switch one of them off, then: leastwise node approve NODE`
     case 'other-cluster':
-      return `Nodes of another cluster call, and no node has joined this one: ${names}. If this manager has lost its state, stop it. Then give it its volume, or restore a backup.`
+      return `Nodes of another cluster call, and no node has joined this one${names === 'unknown' ? '' : `. Their cluster is ${names}`}. If this manager has lost its state, stop it. Then give it its volume, or restore a backup.`
     case 'backup-outdated':
       return 'The newest backup is older than the root, so no node would trust its restore. Make a new one: leastwise backup FILE'
     case 'root-ending':

@@ -59,7 +59,7 @@ export const membershipStatePart: StatePart<Membership, MembershipCommand, Membe
         step: {
           kind: 'node',
           id: 'all',
-          why: 'Approve the nodes that have joined since. Nodes report later removals; check them with node ls, and remove each lost or stolen machine by its id',
+          why: 'Approve the nodes that have joined since, which node waiting lists. Nodes report later removals; check them with node ls, and remove each lost or stolen machine by its id',
           command: ['node', 'ls'],
         },
       },

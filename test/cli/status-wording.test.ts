@@ -21,3 +21,10 @@ it.each([
   const root = { phase: 'reissuing', abort: 'reverts', ...counts, stragglers: [], blockers: [] } as const
   expect(describeRootRotation(root, { instant: String })).toContain(words)
 })
+
+it.each([
+  ['unknown', 'no node has joined this one. If'],
+  ['vfgkpn7tce3c9wfgy2q6c6l99', 'no node has joined this one. Their cluster is vfgkpn7tce3c9wfgy2q6c6l99. If'],
+])('the warning of calls from the cluster "%s" names only a known id', (id, words) => {
+  expect(formatWarning({ kind: 'other-cluster', count: 1, some: [id] }, 0)).toContain(words)
+})
