@@ -3,8 +3,22 @@ import { copyDirectory, type Fleet, HOUR_MS, type Member } from './fleet.ts'
 import type { Machine } from './machine.ts'
 import type { World } from './world.ts'
 
-/** A fault or an operator's action. It resolves when the fault has stopped. */
-type Fault = (fleet: Fleet) => Promise<void>
+/** The choices of a scripted fault. A choice that is missing is made at random. */
+export interface Plan {
+  readonly on?: Member
+  /** How long the fault lasts. */
+  readonly ms?: number
+  readonly clockErrorMs?: number
+  /** Whether a node renews at the start of the fault. */
+  readonly renews?: boolean
+  /** Whether the member restarts on its full disk. */
+  readonly restarts?: boolean
+  readonly loss?: Machine['lostAnswers']
+  readonly changesUntilKill?: number
+}
+
+/** A fault or an operator's action. It resolves when the fault has stopped, with `false` if it was not possible. */
+type Fault = (fleet: Fleet, plan: Plan) => Promise<unknown>
 
 const [SECOND_MS, MINUTE_MS, DAY_MS] = [1000, 60_000, 24 * HOUR_MS]
 const CLOCK_ERRORS_MS = [10 * SECOND_MS, 4 * MINUTE_MS, 20 * MINUTE_MS, 2 * HOUR_MS, 30 * DAY_MS]
@@ -15,8 +29,8 @@ const TCP_PATIENCE_MS = 15 * MINUTE_MS
 const inWords = (ms: number): string => `${ms / 1000} s`
 
 /** Returns how long a fault lasts. A node of the blocks has to join again if its certificate expires meanwhile. */
-function lasting(fleet: Fleet, machine: Machine, fault: string, choices = DURATIONS_MS): number {
-  const ms = fleet.world.pick(choices)
+function lasting(fleet: Fleet, machine: Machine, fault: string, plan: Plan, choices = DURATIONS_MS): number {
+  const ms = plan.ms ?? fleet.world.pick(choices)
   fleet.world.note(machine.name, `${fault}, for ${inWords(ms)}`)
   if (fleet.shape.kind === 'blocks' && ms > 10 * MINUTE_MS) for (const node of fleet.nodes) node.mayLoseIdentity = true
   return ms
@@ -24,20 +38,24 @@ function lasting(fleet: Fleet, machine: Machine, fault: string, choices = DURATI
 
 /** Gives a fault one member for itself, so that no other fault stops or starts that member. */
 const onOwn =
-  (group: 'members' | 'nodes' | 'managers', fault: (fleet: Fleet, member: Member) => Promise<void>): Fault =>
-  async (fleet) => {
-    const member = fleet.world.pick(fleet[group])
-    if (member.isBusy) return
+  (
+    group: 'members' | 'nodes' | 'managers',
+    fault: (fleet: Fleet, member: Member, plan: Plan) => Promise<unknown>,
+  ): Fault =>
+  async (fleet, plan) => {
+    const member = plan.on ?? fleet.world.pick(fleet[group])
+    if (member.isBusy) return false
     member.isBusy = true
-    await fault(fleet, member)
+    const result = await fault(fleet, member, plan)
     member.isBusy = false
+    return result
   }
 
-async function withWrongClock(fleet: Fleet, { machine }: Member, begin: () => void): Promise<void> {
-  const errorMs = fleet.world.pick(CLOCK_ERRORS_MS) * fleet.world.pick([-1, 1])
+async function withWrongClock(fleet: Fleet, { machine }: Member, plan: Plan, begin: () => void): Promise<void> {
+  const errorMs = plan.clockErrorMs ?? fleet.world.pick(CLOCK_ERRORS_MS) * fleet.world.pick([-1, 1])
   machine.clockOffsetMs += errorMs
   fleet.clockErrorMs = Math.max(fleet.clockErrorMs, Math.abs(errorMs), Math.abs(machine.clockOffsetMs))
-  const ms = lasting(fleet, machine, `has its clock off by ${inWords(errorMs)}`)
+  const ms = lasting(fleet, machine, `has its clock off by ${inWords(errorMs)}`, plan)
   if (fleet.shape.kind === 'blocks' && Math.abs(errorMs) > 10 * MINUTE_MS)
     for (const node of fleet.nodes) node.mayLoseIdentity = true
   begin()
@@ -68,8 +86,10 @@ async function renew(fleet: Fleet, node: Member): Promise<void> {
 }
 
 /** Half of the faults meet a renewal, because a renewal writes to the disk and needs its answer. */
-function sometimesRenew(fleet: Fleet, member: Member): void {
-  if (fleet.world.below(2) === 0) void renew(fleet, member.role === 'manager' ? fleet.world.pick(fleet.nodes) : member)
+function sometimesRenew(fleet: Fleet, member: Member, { renews }: Plan): void {
+  if (!(renews ?? fleet.world.below(2) === 0)) return
+  const other = renews === true ? fleet.nodes[0]! : fleet.world.pick(fleet.nodes)
+  void renew(fleet, member.role === 'manager' ? other : member)
 }
 
 function restart(fleet: Fleet, member: Member): void {
@@ -101,74 +121,78 @@ function startCopy(fleet: Fleet, { machine, role, options }: Member, name: strin
 }
 
 export const FAULTS = {
-  clockStep: async (fleet) => {
-    const member = fleet.world.pick(fleet.members)
-    await withWrongClock(fleet, member, () => sometimesRenew(fleet, member))
+  clockStep: async (fleet, plan) => {
+    const member = plan.on ?? fleet.world.pick(fleet.members)
+    await withWrongClock(fleet, member, plan, () => sometimesRenew(fleet, member, plan))
   },
 
-  bootWithWrongClock: onOwn('members', async (fleet, member) => {
-    await withWrongClock(fleet, member, () => restart(fleet, member))
+  bootWithWrongClock: onOwn('members', async (fleet, member, plan) => {
+    await withWrongClock(fleet, member, plan, () => restart(fleet, member))
   }),
 
-  sleep: onOwn('members', async (fleet, { machine }) => {
-    await suspend(fleet.world, [machine], lasting(fleet, machine, 'sleeps', [...DURATIONS_MS, 65 * MINUTE_MS]))
+  sleep: onOwn('members', async (fleet, { machine }, plan) => {
+    await suspend(fleet.world, [machine], lasting(fleet, machine, 'sleeps', plan, [...DURATIONS_MS, 65 * MINUTE_MS]))
   }),
 
-  lostAnswers: async (fleet) => {
+  lostAnswers: async (fleet, plan) => {
     const { world } = fleet
-    const member = world.pick(fleet.members)
+    const member = plan.on ?? world.pick(fleet.members)
     const { machine } = member
-    machine.lostAnswers = { from: 1 + world.below(5), isSilent: world.below(2) === 0 }
-    const ms = lasting(fleet, machine, `loses answers: ${JSON.stringify(machine.lostAnswers)}`)
-    sometimesRenew(fleet, member)
+    machine.lostAnswers = plan.loss ?? { from: 1 + world.below(5), isSilent: world.below(2) === 0 }
+    const ms = lasting(fleet, machine, `loses answers: ${JSON.stringify(machine.lostAnswers)}`, plan)
+    sometimesRenew(fleet, member, plan)
     await world.sleep(ms)
     machine.lostAnswers = null
     world.network.resetAll(machine, 'silenced')
   },
 
-  fullDisk: onOwn('members', async (fleet, member) => {
+  fullDisk: onOwn('members', async (fleet, member, plan) => {
     const fill = (isFull: boolean): void => {
       member.machine.isDiskFull = isFull
       fleet.world.tell(member.machine, { kind: 'disk', state: { isFull } })
     }
     fill(true)
     member.hasLostFiles = true
-    const ms = lasting(fleet, member.machine, 'has a full disk')
-    if (fleet.world.below(2) === 0) restart(fleet, member)
-    else sometimesRenew(fleet, member)
+    const ms = lasting(fleet, member.machine, 'has a full disk', plan)
+    if (plan.restarts ?? fleet.world.below(2) === 0) restart(fleet, member)
+    else sometimesRenew(fleet, member, plan)
     await fleet.world.sleep(ms)
     fill(false)
   }),
 
-  kill: onOwn('members', async (fleet, member) => {
+  kill: onOwn('members', async (fleet, member, plan) => {
     const { world } = fleet
-    world.tell(member.machine, { kind: 'disk', state: { changesUntilKill: 1 + world.below(6) } })
-    sometimesRenew(fleet, member)
-    await world.sleep(world.pick([3, 8, 15, 6000]))
+    world.tell(member.machine, {
+      kind: 'disk',
+      state: { changesUntilKill: plan.changesUntilKill ?? 1 + world.below(6) },
+    })
+    sometimesRenew(fleet, member, plan)
+    await world.sleep(plan.changesUntilKill === undefined ? world.pick([3, 8, 15, 6000]) : 6000)
     world.kill(member.machine)
-    await world.sleep(lasting(fleet, member.machine, 'is killed'))
+    await world.sleep(lasting(fleet, member.machine, 'is killed', plan))
     restart(fleet, member)
   }),
 
-  snapshot: async (fleet) => {
-    const node = fleet.world.pick(fleet.nodes)
+  snapshot: async (fleet, plan) => {
+    const node = plan.on ?? fleet.world.pick(fleet.nodes)
     await takeSnapshot(fleet, node)
     await renew(fleet, node)
   },
 
   /** The manual promises that a snapshot outlives one root rotation in a cluster, and none with the blocks. */
-  restoreNode: onOwn('nodes', async (fleet, node) => {
-    if (fleet.rotations > (fleet.shape.kind === 'blocks' ? 0 : 1)) return
+  restoreNode: onOwn('nodes', async (fleet, node, plan) => {
+    if (fleet.rotations > (fleet.shape.kind === 'blocks' ? 0 : 1)) return false
     fleet.world.kill(node.machine)
-    await fleet.world.sleep(lasting(fleet, node.machine, 'is restored from its snapshot'))
+    await fleet.world.sleep(lasting(fleet, node.machine, 'is restored from its snapshot', plan))
     copyDirectory(snapshotOf(node), node.machine.directory)
     Object.assign(node, { mayLoseIdentity: true, hasLostFiles: true, mustRefuse: new Set() })
     restart(fleet, node)
+    return true
   }),
 
   /** The operator repeats the evictions, as the manual says. A node cannot tell a lost root from an impostor's. */
   restoreManager: onOwn('managers', async (fleet, manager) => {
-    if (fleet.shape.managers > 1 || fleet.rotations > 0 || manager.machine.clockOffsetMs !== 0) return
+    if (fleet.shape.managers > 1 || fleet.rotations > 0 || manager.machine.clockOffsetMs !== 0) return false
     const { machine } = manager
     fleet.world.kill(machine)
     fleet.world.note(machine.name, 'is restored from its backup')
@@ -183,38 +207,46 @@ export const FAULTS = {
     if (needsBackup(fleet, manager)) rmSync(machine.directory, { recursive: true, force: true })
     else copyDirectory(snapshotOf(manager), machine.directory)
     await fleet.start(manager, { backup: snapshotOf(manager) })
+    return true
   }),
 
-  copy: async (fleet) => {
-    const node = fleet.world.pick(fleet.nodes)
+  copy: async (fleet, plan) => {
+    const node = plan.on ?? fleet.world.pick(fleet.nodes)
     node.mayLoseIdentity = true
     const { machine } = startCopy(fleet, node, 'copy', {})
-    await fleet.world.sleep(lasting(fleet, machine, 'runs'))
+    await fleet.world.sleep(lasting(fleet, machine, 'runs', plan))
     fleet.world.kill(machine)
   },
 
   /** In a cluster, the thief stays away from the managers' own ports. So it does not hear of its eviction. */
-  theftAndEviction: async (fleet) => {
-    const node = fleet.world.pick(fleet.nodes)
+  theftAndEviction: async (fleet, plan) => {
+    const node = plan.on ?? fleet.world.pick(fleet.nodes)
     const { nodeId } = node
-    if (!fleet.isUp(node)) return
+    if (!fleet.isUp(node)) return false
     const isCluster = fleet.shape.kind === 'cluster'
     const thief = startCopy(fleet, node, 'thief', isCluster ? { acceptStaleEvictions: true } : { isThief: true })
     thief.machine.allowedPorts = [8080, 8443]
     fleet.thieves.push(thief)
-    for (const { machine } of fleet.thieves.splice(0, fleet.thieves.length - 2)) fleet.world.kill(machine)
+    fleet.stopThieves(2)
     node.mayLoseIdentity = true
     fleet.stolen.add(nodeId)
-    await fleet.world.sleep(fleet.world.pick([10, 5000]))
+    await fleet.world.sleep(plan.ms ?? fleet.world.pick([10, 5000]))
     await fleet.evict(nodeId)
+    return true
   },
 
   rotateRoot: async (fleet) => await fleet.rotateRoot(),
+
+  /** The host of all machines sleeps. */
+  suspendAll: async (fleet, plan) => {
+    const { world, outsider } = fleet
+    const choices = [40 * MINUTE_MS, 2 * DAY_MS, 20 * DAY_MS]
+    await suspend(world, world.machines, lasting(fleet, outsider, 'sleeps with all other machines', plan, choices))
+  },
 } satisfies Record<string, Fault>
 
-/** The host of all machines sleeps. */
-export async function suspendAll(fleet: Fleet): Promise<void> {
-  const { world, replayer } = fleet
-  const ms = lasting(fleet, replayer, 'sleeps with all other machines', [40 * MINUTE_MS, 2 * DAY_MS, 20 * DAY_MS])
-  await suspend(world, world.machines, ms)
+export type FaultName = keyof typeof FAULTS
+
+export async function cause(fleet: Fleet, name: FaultName, plan: Plan = {}): Promise<void> {
+  if ((await FAULTS[name](fleet, plan)) !== false) fleet.faults.add(name)
 }

@@ -51,18 +51,22 @@ export class Fleet {
   readonly stolen = new Set<string>()
   /** The ids whose eviction a manager has confirmed. */
   readonly evicted = new Set<string>()
+  /** The names of the faults that have taken effect. */
+  readonly faults = new Set<string>()
+  /** Whether all calls are also tried during the faults, and twice after them. That doubles the cost of a round. */
+  isThorough = false
   rotations = 0
   needsNewRoot = false
   /** The largest error of a clock in this round of faults. */
   clockErrorMs = 0
   readonly world: World
   readonly shape: Shape
-  readonly replayer: Machine
+  readonly outsider: Machine
 
   constructor(world: World, shape: Shape) {
     this.world = world
     this.shape = shape
-    this.replayer = world.add('replayer')
+    this.outsider = world.add('outsider')
   }
 
   get members(): Member[] {
@@ -78,19 +82,20 @@ export class Fleet {
   }
 
   #onServed({ machine, mustRefuse, proofs }: Member, nodeId: string, proof?: string): void {
-    if (mustRefuse.has(nodeId)) this.world.fail(`${machine.name} has served the evicted node ${nodeId}`)
+    if (mustRefuse.has(nodeId)) this.world.fail('eviction', `${machine.name} has served the evicted node ${nodeId}`)
     if (proof === undefined) return
-    if (proofs.has(proof)) this.world.fail(`${machine.name} has accepted a proof twice`)
+    if (proofs.has(proof)) this.world.fail('proof-once', `${machine.name} has accepted a proof twice`)
     proofs.add(proof)
   }
 
   #onIdentity(member: Member, nodeId: string): void {
     const { machine, nodeId: former } = member
+    if (former !== '' && !member.mayLoseIdentity)
+      this.world.check('identity', nodeId === former, `${machine.name} has lost its identity for no cause`)
     if (nodeId === former) return
     this.world.note(machine.name, `is the node ${nodeId}`)
     if (member.role !== 'manager') this.ids.add(nodeId)
     Object.assign(member, { nodeId, mustRefuse: new Set() })
-    if (former !== '' && !member.mayLoseIdentity) this.world.fail(`${machine.name} has lost its identity for no cause`)
   }
 
   #onReport(member: Member, report: Report): void {
@@ -152,6 +157,11 @@ export class Fleet {
     if (failure?.code === 'NOT_FOUND' && this.stolen.has(nodeId)) this.needsNewRoot = true
   }
 
+  /** Stops all thieves but the newest `kept`. */
+  stopThieves(kept = 0): void {
+    for (const { machine } of this.thieves.splice(0, this.thieves.length - kept)) this.world.kill(machine)
+  }
+
   async rotateRoot(): Promise<void> {
     this.rotations += 1
     const { failure } = await this.world.call(this.anyManager().machine, 'rotateRoot')
@@ -163,7 +173,7 @@ export class Fleet {
     const { world, shape } = this
     const database = shape.managers === 2 ? world.add('database') : undefined
     if (database !== undefined) await world.boot(database, 'database.database')
-    if (shape.kind === 'cluster') await world.boot(this.replayer, 'replay.replayer')
+    await world.boot(this.outsider, 'outsider.outsider')
     const options = { front: BALANCER, unlockKey: UNLOCK_KEY, database: database?.address, lifetimeMs: HOUR_MS }
     for (let count = 1; count <= shape.managers; count += 1) {
       const manager = this.add(`manager${count}`, 'manager', { ...options, onStore: shape.onStore })

@@ -37,23 +37,32 @@ async function tryCalls(fleet: Fleet, node: Member): Promise<string[]> {
   const neighbour = fleet.nodes[(fleet.nodes.indexOf(node) + 1) % fleet.nodes.length]!
   const others = fleet.thieves.includes(node) ? fleet.nodes : [neighbour]
   const servers = [...fleet.managers, ...others].filter((server) => fleet.isUp(server))
-  const calls = servers.flatMap(({ machine, role }) =>
+  const calls = servers.flatMap(({ machine, role, mustRefuse }) =>
     ways.map(async (way) => {
       const { failure } = await world.call(node.machine, way, machine.address, role === 'manager' ? role : 'worker')
+      // A refusal for another cause, such as an expiry, says nothing about the eviction.
+      if (mustRefuse.has(node.nodeId) && failure?.code.includes('EVICTED') === true) world.exercised.add('eviction')
       return failure && `${node.machine.name} ${way} ${machine.name}: ${failure.code}`
     }),
   )
   return (await Promise.all(calls)).filter((failure) => failure !== undefined)
 }
 
+async function replayProofs(fleet: Fleet): Promise<void> {
+  const { world, outsider } = fleet
+  const replays = fleet.members.flatMap(({ machine, proofs }) =>
+    [...proofs].slice(-1).map(async (proof) => {
+      const { failure } = await world.call(outsider, 'replay', machine.address, proof)
+      if (failure?.code.startsWith('PROOF_REPLAYED') === true) world.exercised.add('proof-once')
+    }),
+  )
+  await Promise.all(replays)
+}
+
 /** The attackers try their keys and the newest proofs. The servers' reports show a success. */
 export async function attack(fleet: Fleet): Promise<void> {
-  const { world, replayer } = fleet
-  const replays = fleet.members.flatMap(({ machine, proofs }) =>
-    [...proofs].slice(-1).map(async (proof) => await world.call(replayer, 'replay', machine.address, proof)),
-  )
   const thieves = fleet.thieves.filter((thief) => fleet.isUp(thief))
-  await Promise.all([...replays, ...thieves.map(async (thief) => await tryCalls(fleet, thief))])
+  await Promise.all([replayProofs(fleet), ...thieves.map(async (thief) => await tryCalls(fleet, thief))])
 }
 
 /** Each node calls the managers and the next node, and the worker runs a task. Returns what does not work. */
@@ -75,7 +84,7 @@ async function revive(fleet: Fleet, member: Member): Promise<boolean> {
   const { machine, end } = member
   if (machine.process !== null) return false
   const remedy = end === null ? 'restart' : REMEDIES[end.code]
-  if (remedy === undefined) fleet.world.fail(`${machine.name} has ended with ${end?.code}, which names no remedy`)
+  if (end !== null) fleet.world.check('remedy', remedy !== undefined, `${machine.name} has ended with ${end.code}`)
   fleet.world.note('operator', `lets ${machine.name} ${remedy}`)
   if (remedy === 'join again') {
     const token = await fleet.invite()
@@ -124,11 +133,17 @@ async function inspect(fleet: Fleet): Promise<{ states: string[]; problems: stri
   if (fleet.shape.kind === 'blocks') states.push('without status')
   else for (const manager of fleet.managers) states.push(await followStatus(fleet, manager))
   const problems = await probe(fleet)
-  await attack(fleet)
+  if (fleet.isThorough) await attack(fleet)
   if (hasEvicted) problems.push('an eviction is new')
   if (states.includes('rotating')) problems.push('the root rotation has not ended')
   if (problems.length > 0) fleet.world.note('operator', `sees: ${problems.join('; ')}`)
   return { states, problems }
+}
+
+function checkProofTimes({ world, shape, clockErrorMs }: Fleet, problems: readonly string[]): void {
+  const late = problems.find((problem) => problem.includes('PROOF_EXPIRED'))
+  if (late !== undefined) world.fail('proof-time', late)
+  if (shape.kind === 'cluster' && clockErrorMs > 0) world.exercised.add('proof-time')
 }
 
 /** Call it when all faults have stopped. It resolves when all members work. */
@@ -139,16 +154,19 @@ export async function settle(fleet: Fleet): Promise<void> {
   for (;;) {
     const began = world.now
     const { states, problems } = await inspect(fleet)
-    if (!wasBroken && problems.length === 0) break
     if (states.includes('remedied')) [remedies, remediedAt] = [remedies + 1, began]
+    checkProofTimes(fleet, began - remediedAt >= RETRY_MS ? problems : [])
+    if (!wasBroken && problems.length === 0) break
     if (!wasBroken || states.some((state) => state !== 'healthy')) unhealthyAt = began
     wasBroken = problems.length > 0
-    const late = problems.find((problem) => problem.includes('PROOF_EXPIRED'))
-    if (late !== undefined && began - remediedAt >= RETRY_MS) world.fail(`a proof depends on the clocks: ${late}`)
-    if (wasBroken && began - unhealthyAt > STATUS_DELAY_MS) world.fail(`status is healthy, but: ${problems[0]}`)
-    if (wasBroken && (began - remediedAt > RECOVERY_MS || remedies > MOST_REMEDIES))
-      world.fail(`no recovery: ${problems[0]}`)
+    if (wasBroken && fleet.shape.kind === 'cluster')
+      world.check('status', began - unhealthyAt <= STATUS_DELAY_MS, `status is healthy, but: ${problems[0]}`)
+    if (wasBroken)
+      world.check('recovery', began - remediedAt <= RECOVERY_MS && remedies <= MOST_REMEDIES, `${problems[0]}`)
+    // A proof lasts for less than the next wait.
+    if (!wasBroken) await replayProofs(fleet)
     await world.sleep(wasBroken ? RETRY_MS : QUIET_MS)
+    if (!wasBroken && !fleet.isThorough) break
   }
   fleet.clockErrorMs = 0
   for (const member of fleet.members) {

@@ -10,7 +10,13 @@ export const LIBFAKETIME = (existsSync('/usr/lib') ? readdirSync('/usr/lib') : [
   .find((path) => existsSync(path))
 
 /** The true time at which each run begins. */
-const EPOCH = Date.UTC(2027, 0, 4)
+export const EPOCH = Date.UTC(2027, 0, 4)
+
+/**
+ * In an idle fleet, timers fire only at multiples of this time, as on a machine that saves power. Otherwise the polls of
+ * the managers would take most of a run's processor time.
+ */
+const IDLE_TICK_MS = 3000
 
 export interface Failure {
   readonly code: string
@@ -45,6 +51,7 @@ export type Output =
 interface StepResult {
   readonly outputs: Output[]
   readonly timerAt: number
+  readonly shortTimerAt: number
 }
 
 /** A process from its start to its end. It runs only during {@link Process.step}. */
@@ -56,6 +63,7 @@ export class Process {
   errorOutput = ''
   /** The next timer, by the monotonic clock. */
   #timerAt = Infinity
+  #shortTimerAt = Infinity
   readonly #startedAt: number
   readonly #child: ChildProcess
   readonly #channel: Duplex
@@ -66,11 +74,11 @@ export class Process {
   constructor(address: string, seed: string, now: number) {
     this.#startedAt = now
     this.monotonicZero = now
-    const { FLEET_CHECKOUT, NODE_COMPILE_CACHE } = process.env
+    const { FLEET_CHECKOUT, FLEET_PLANTED, NODE_COMPILE_CACHE } = process.env
     const faketime = { FAKETIME: '+0', FAKETIME_NO_CACHE: '1', FAKETIME_DONT_FAKE_MONOTONIC: '1', TZ: 'UTC' }
-    const env = { ...faketime, FLEET_CHECKOUT, NODE_COMPILE_CACHE, LD_PRELOAD: LIBFAKETIME, UV_THREADPOOL_SIZE: '1' }
+    const env = { FLEET_CHECKOUT, FLEET_PLANTED, NODE_COMPILE_CACHE, LD_PRELOAD: LIBFAKETIME, UV_THREADPOOL_SIZE: '1' }
     this.#child = spawn(process.execPath, [join(import.meta.dirname, 'machine/main.mjs')], {
-      env: { ...env, MACHINE_ADDRESS: address, MACHINE_SEED: seed },
+      env: { ...faketime, ...env, MACHINE_ADDRESS: address, MACHINE_SEED: seed },
       stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
     })
     this.#channel = (this.#child.stdio[3] as Duplex).on('error', () => undefined)
@@ -98,9 +106,11 @@ export class Process {
     return this.#child.signalCode === 'SIGKILL'
   }
 
-  /** The true time at which the process has something to do. */
-  get dueAt(): number {
-    return Math.min(this.inbox[0]?.at ?? Infinity, this.monotonicZero + this.#timerAt)
+  /** The true time at which the process has something to do. Timers after `idleFrom` may be late. */
+  dueAt(idleFrom: number): number {
+    const exact = this.monotonicZero + this.#timerAt
+    const timerAt = exact <= idleFrom ? exact : Math.ceil(exact / IDLE_TICK_MS) * IDLE_TICK_MS
+    return Math.min(this.inbox[0]?.at ?? Infinity, timerAt, this.monotonicZero + this.#shortTimerAt)
   }
 
   #nextResult(): Promise<StepResult | null> {
@@ -120,6 +130,7 @@ export class Process {
     this.#channel.write(Buffer.concat([Buffer.from(Uint32Array.of(body.length).buffer), body]))
     const result = await this.#ready
     this.#timerAt = result?.timerAt ?? Infinity
+    this.#shortTimerAt = result?.shortTimerAt ?? Infinity
     return result?.outputs ?? null
   }
 

@@ -1,8 +1,11 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { FAULTS, suspendAll, takeSnapshot } from './faults.ts'
+import { cause, FAULTS, type FaultName, takeSnapshot } from './faults.ts'
 import { Fleet, type Shape } from './fleet.ts'
+import type { Law } from './law-names.ts'
 import { attack, probe, settle } from './laws.ts'
+import { quietHour } from './quiet-hour.ts'
+import type { Round } from './scripts.ts'
 import { World } from './world.ts'
 
 const SHAPES: readonly Shape[] = [
@@ -17,53 +20,66 @@ const HISTORIES = `.leastwise/tests/${process.env['FLEET_CHECKOUT'] === undefine
 async function keepCalling(fleet: Fleet, isOver: () => boolean): Promise<void> {
   for (let pauseMs = 3000; !isOver(); pauseMs *= 4) {
     await fleet.world.sleep(pauseMs)
-    if (!isOver()) void Promise.all([probe(fleet), attack(fleet)])
+    if (!isOver() && !fleet.outsider.isAsleep) void Promise.all([fleet.isThorough && probe(fleet), attack(fleet)])
   }
 }
 
+const OVERLAPPING = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== 'suspendAll')
+
 /** Up to three faults overlap. */
-async function causeFaults(fleet: Fleet): Promise<void> {
+export const randomRound: Round = async (fleet) => {
   const { world } = fleet
-  let isOver = false
-  void keepCalling(fleet, () => isOver)
+  fleet.isThorough = true
+  if (world.below(12) === 0) {
+    await cause(fleet, 'suspendAll')
+    return
+  }
   const faults = Array.from({ length: 1 + world.below(3) }, async () => {
-    const fault = world.pick(Object.values(FAULTS))
+    const name = world.pick(OVERLAPPING)
     await world.sleep(world.pick([0, 5, 1000, 10_000]))
-    await fault(fleet)
+    await cause(fleet, name)
   })
   await Promise.all(faults)
-  isOver = true
 }
 
-/** One round of faults. It resolves when they have stopped. */
-export type Round = (fleet: Fleet) => Promise<void>
+export const shapeOf = (seed: number): Shape => ({ ...SHAPES[seed % SHAPES.length]!, onStore: seed % 8 === 6 })
 
-export const randomRound: Round = async (fleet) =>
-  await (fleet.world.below(12) === 0 ? suspendAll(fleet) : causeFaults(fleet))
+/** What has happened in a run. */
+export interface Run {
+  readonly history: readonly string[]
+  readonly faults: ReadonlySet<string>
+  readonly exercised: ReadonlySet<Law>
+}
 
-/** Runs one seed, and returns its history. If a law is broken, the error names a file with the history. */
-export async function simulate(seed: number, rounds = Array.from({ length: 4 }, () => randomRound)): Promise<string[]> {
+/** Runs one seed. If a law is broken, the error names a file with the history. */
+export async function simulate(seed: number, rounds: readonly Round[], { endsQuietly = true } = {}): Promise<Run> {
   await using world = new World(seed)
-  const fleet = new Fleet(world, { ...SHAPES[seed % SHAPES.length]!, onStore: seed % 8 === 6 })
+  const fleet = new Fleet(world, shapeOf(seed))
   try {
     await world.run(async () => {
       await fleet.found()
       await settle(fleet)
       for (const member of fleet.members) await takeSnapshot(fleet, member)
       for (const round of rounds) {
+        let isOver = false
+        void keepCalling(fleet, () => isOver)
         await round(fleet)
+        isOver = true
         await settle(fleet)
       }
+      if (endsQuietly) await quietHour(fleet)
     })
-  } catch (cause) {
+  } catch (error) {
     const folder = join(import.meta.dirname, '../../..', HISTORIES)
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(folder, `${seed}.txt`), `${world.history.join('\n')}\n`)
-    throw new Error(`seed ${seed}: ${(cause as Error).message}\nIts history is ${HISTORIES}/${seed}.txt`, { cause })
+    throw new Error(`seed ${seed}: ${(error as Error).message}\nIts history is ${HISTORIES}/${seed}.txt`, {
+      cause: error,
+    })
   } finally {
     // A worker that is killed leaves its empty directory for secrets.
     for (const name of [...fleet.ids].flatMap((id) => [id, `${id}.alive`]))
       rmSync(`/dev/shm/leastwise-${process.geteuid?.()}-${name}`, { recursive: true, force: true })
   }
-  return world.history
+  return { history: world.history, faults: fleet.faults, exercised: world.exercised }
 }

@@ -3,16 +3,17 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
+import type { Law } from './law-names.ts'
 import { type Failure, type Input, type Machine, type Output, Process } from './machine.ts'
 import { Network } from './network.ts'
 
 /** The address of a balancer before the machines {@link World.behindBalancer}. */
 export const BALANCER = '10.0.1.1'
 const CALL_LIMIT_MS = 90_000
+/** The fleet counts as idle this long after the script's last call. */
+const IDLE_AFTER_MS = 3000
 
 type Answer<Value = unknown> = { value: Value; failure?: never } | { value?: never; failure: Failure }
-
-const dueAt = ({ process, isAsleep }: Machine): number => (isAsleep ? undefined : process?.dueAt) ?? Infinity
 
 /** Machines, their network and the true time. The time jumps to the next packet or timer. */
 export class World implements AsyncDisposable {
@@ -21,6 +22,8 @@ export class World implements AsyncDisposable {
   readonly machines: Machine[] = []
   readonly behindBalancer: Machine[] = []
   readonly history: string[] = []
+  /** The laws that the run has put to the test. */
+  readonly exercised = new Set<Law>()
   readonly network = new Network(
     () => this.now,
     (host) =>
@@ -35,6 +38,7 @@ export class World implements AsyncDisposable {
   readonly #calls = new Map<number, { machine: Machine; resolve: (answer: Answer) => void }>()
   readonly #exits: Promise<unknown>[] = []
   #alarms: { at: number; ring: () => void }[] = []
+  #idleFrom = 0
   #count = 0
   #boots = 0
   #draws = 0
@@ -60,10 +64,20 @@ export class World implements AsyncDisposable {
     )
   }
 
-  /** Ends the run. */
-  fail(text: string): void {
-    this.note('LAW', text)
+  #end(text: string): void {
+    this.note('FAILURE', text)
     this.#failure ??= new Error(text)
+  }
+
+  /** Ends the run. */
+  fail(law: Law, text: string): void {
+    this.#end(`the law "${law}" is broken: ${text}`)
+  }
+
+  /** Call it only in a situation that could break the law. */
+  check(law: Law, holds: boolean, text: string): void {
+    this.exercised.add(law)
+    if (!holds) this.fail(law, text)
   }
 
   add(name: string): Machine {
@@ -75,6 +89,7 @@ export class World implements AsyncDisposable {
   }
 
   tell(machine: Machine, input: Input): void {
+    this.#idleFrom = this.now + IDLE_AFTER_MS
     machine.process?.inbox.push({ at: this.now + 1, input })
   }
 
@@ -137,7 +152,7 @@ export class World implements AsyncDisposable {
     const outputs = await process.step(this.now, machine.clockOffsetMs)
     if (outputs === null) {
       if (process.wasKilled) this.note(machine.name, 'is killed while it writes')
-      else this.fail(`${machine.name} has crashed: ${process.errorOutput}`)
+      else this.fail('remedy', `${machine.name} has crashed: ${process.errorOutput}`)
       this.kill(machine)
     }
     for (const output of outputs ?? []) this.#handle(machine, process, output)
@@ -147,8 +162,10 @@ export class World implements AsyncDisposable {
   /** Lets time pass until the script has ended, or a law is broken. */
   async run(script: () => Promise<void>): Promise<void> {
     const state = { isDone: false }
+    const dueAt = ({ process, isAsleep }: Machine): number =>
+      (isAsleep ? undefined : process?.dueAt(this.#idleFrom)) ?? Infinity
     void script()
-      .catch((error: unknown) => this.fail(String((error as Error).stack)))
+      .catch((error: unknown) => this.#end(String((error as Error).stack)))
       .finally(() => Object.assign(state, { isDone: true }))
     await turn()
     while (!state.isDone && this.#failure === null) {

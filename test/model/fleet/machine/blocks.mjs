@@ -8,7 +8,6 @@ import { listenerOf, send } from './requests.mjs'
 
 const { openCa, openIdentity } = await load('identity/node')
 const { openJoinTokens } = await load('tokens/node')
-const POLL_MS = 20_000
 
 const reportFailure = (during, error) => report('event', { event: JSON.stringify({ during, ...failureOf(error) }) })
 
@@ -67,13 +66,15 @@ export async function node({ directory, managers: [host], token: invitation = '[
   })
   serve(me, {})
   report('opened', { nodeId: me.nodeId })
+  let pollMs = 20_000
   const poll = async () => await me.updateEvictions(await post('/list', '', me.clientOptions()))
   void (async () => {
-    for (; ; await sleep(POLL_MS)) await poll().catch((error) => fail('poll', error))
+    for (; ; await sleep(pollMs)) await poll().catch((error) => fail('poll', error))
   })()
   return {
     close: me.close,
     renew: me.renewNow,
+    pollEvery: (ms) => void (pollMs = ms),
     callWithTls: async (to, role) => await send(`https://${to}:8443/`, me.clientOptions({ role })),
   }
 }

@@ -64,10 +64,10 @@ export function setClocks(times) {
   sinceBoot = times.sinceBoot
 }
 
-/** The earliest timer, or undefined. */
-export function nextTimer() {
+/** The earliest of the timers that are shorter than `belowMs`, or undefined. */
+export function nextTimer(belowMs = Infinity) {
   let next
-  for (const timer of pending) if (next === undefined || timer.dueAt < next.dueAt) next = timer
+  for (const timer of pending) if (timer.ms < belowMs && (next === undefined || timer.dueAt < next.dueAt)) next = timer
   return next
 }
 

@@ -3,9 +3,11 @@
 import { readSync, writeSync } from 'node:fs'
 import module from 'node:module'
 import { setImmediate as turn } from 'node:timers/promises'
-import { deserialize, serialize } from 'node:v8'
+import { deserialize, serialize, setFlagsFromString } from 'node:v8'
 
 const CHANNEL = 3
+/** A shorter timer belongs to work that is under way, and is never late. */
+const SHORT_TIMER_MS = 200
 // The disk's faults must not reach the channel to the simulation.
 const write = writeSync
 await import('./random.mjs')
@@ -21,6 +23,8 @@ let program = {
     program = await (await import(`./${file}.mjs`))[name](options)
     // A process that is killed does not store its compiled code.
     module.flushCompileCache?.()
+    // Optimizing costs a short-lived process more than it saves. Earlier, the flag would make V8 reject cached code.
+    setFlagsFromString('--invocation-count-for-maglev=5000 --invocation-count-for-turbofan=100000')
   },
 }
 
@@ -57,7 +61,8 @@ function readExactly(length) {
 }
 
 process.on('beforeExit', () => {
-  const body = serialize({ outputs: outbox.splice(0), timerAt: nextTimer()?.dueAt ?? Infinity })
+  const [timerAt, shortTimerAt] = [nextTimer(), nextTimer(SHORT_TIMER_MS)].map((timer) => timer?.dueAt ?? Infinity)
+  const body = serialize({ outputs: outbox.splice(0), timerAt, shortTimerAt })
   const message = Buffer.concat([Buffer.from(Uint32Array.of(body.length).buffer), body])
   for (let at = 0; at < message.length; ) at += write(CHANNEL, message, at)
   setImmediate(runStep, deserialize(readExactly(readExactly(4).readUInt32LE())))
