@@ -1,0 +1,91 @@
+// Tests the simulation of a fleet. It builds a copy of the packages with the faults of `planted-faults.mjs`, and runs
+// the simulation's script with each fault. It prints the law that breaks, and exits 1 if a fault breaks none.
+//
+//   node tools/plant-faults.mjs [NAME...]   the default is all faults
+//   node tools/plant-faults.mjs --check     only checks that the place of each fault is in the sources
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join, resolve } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
+import { PLANTED_FAULTS } from './planted-faults.mjs'
+
+const root = resolve(import.meta.dirname, '..')
+/** The packages that the simulated machines load. */
+const LOADED = ['cluster', 'identity', 'raftlog', 'raftlog-etcd', 'secrets', 'swarm', 'tokens', 'trust']
+
+function stop(status, message) {
+  console.error(`plant-faults: ${message}`)
+  process.exit(status)
+}
+
+/** Returns the edited sources by their paths. */
+function editSources() {
+  const sources = new Map()
+  const sourcesOf = (name) => {
+    const folder = join('packages', name, 'src')
+    const paths = readdirSync(join(root, folder), { recursive: true }).filter((path) => path.endsWith('.ts'))
+    return paths.map((path) => [join(folder, path), readFileSync(join(root, folder, path), 'utf8')])
+  }
+  const edited = new Map()
+  for (const [fault, { edits }] of Object.entries(PLANTED_FAULTS))
+    for (const [name, text, replacement] of edits) {
+      if (!sources.has(name)) sources.set(name, sourcesOf(name))
+      const places = sources.get(name).flatMap((source) => source[1].split(text).slice(1).fill(source))
+      if (places.length !== 1)
+        stop(1, `${fault}: packages/${name} has "${text}" ${places.length} times; update tools/planted-faults.mjs`)
+      const [[path, code]] = places
+      const planted = replacement.replaceAll('PLANTED', `(process.env.FLEET_PLANTED === '${fault}')`)
+      edited.set(path, (edited.get(path) ?? code).replace(text, planted))
+    }
+  return edited
+}
+
+async function buildCopy(copy, edited) {
+  const filter = (path) => basename(path) !== 'dist'
+  cpSync(join(root, 'packages'), join(copy, 'packages'), { recursive: true, filter })
+  mkdirSync(join(copy, 'node_modules'))
+  for (const name of readdirSync(join(root, 'node_modules'))) {
+    const [from, to] = [root, copy].map((folder) => join(folder, 'node_modules', name))
+    // The links to our own packages are relative, so they lead into the copy.
+    if (name === '@leastwise') cpSync(from, to, { recursive: true, verbatimSymlinks: true })
+    else symlinkSync(from, to)
+  }
+  for (const [path, code] of edited) writeFileSync(join(copy, path), code)
+  await (await import('./bundle.mjs')).bundlePackages(copy, LOADED)
+}
+
+/** Returns the law that the fault breaks and how, or null. */
+function findBrokenLaw(copy, fault) {
+  const test = ['test/model/fleet.long', '-t', `script of seed ${PLANTED_FAULTS[fault].shape}$`]
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...test], {
+    cwd: root,
+    env: { ...process.env, FLEET_CHECKOUT: copy, FLEET_PLANTED: fault, FLEET_SEED: undefined },
+    encoding: 'utf8',
+  })
+  const output = stripVTControlCharacters(stdout + stderr)
+  const broken = /Error: seed \d+: (the law ".+)/.exec(output)?.[1] ?? null
+  if (broken === null && status !== 0) console.error(output)
+  return broken
+}
+
+const given = process.argv.slice(2)
+const edited = editSources()
+if (given[0] === '--check') {
+  console.log(Object.keys(PLANTED_FAULTS).join('\n'))
+  process.exit(0)
+}
+const unknown = given.find((name) => !Object.hasOwn(PLANTED_FAULTS, name))
+if (unknown !== undefined) stop(2, `there is no fault "${unknown}"; --check lists the names`)
+
+const copy = mkdtempSync(join(tmpdir(), 'planted-'))
+try {
+  await buildCopy(copy, edited)
+  for (const fault of given.length > 0 ? given : Object.keys(PLANTED_FAULTS)) {
+    const broken = findBrokenLaw(copy, fault)
+    console.log(`${fault.padEnd(24)} ${broken ?? 'NOT FOUND'}`)
+    if (broken === null) process.exitCode = 1
+  }
+} finally {
+  rmSync(copy, { recursive: true, force: true })
+}

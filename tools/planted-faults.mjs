@@ -1,0 +1,96 @@
+// The faults that the simulation of a fleet must find. `tools/plant-faults.mjs` puts them into a copy of the packages.
+//
+// `shape` is the seed whose script finds the fault. An edit names a package, a text that occurs once in its sources,
+// and the replacement. There, `$&` is the text, and `PLANTED` is true only while this fault is tried.
+export const PLANTED_FAULTS = {
+  'eviction-ignored': {
+    shape: 1,
+    edits: [
+      [
+        'identity',
+        'const hit = evictionHitting(view.set, peer, at)',
+        '$& && (PLANTED ? null : evictionHitting(view.set, peer, at))',
+      ],
+    ],
+  },
+  'eviction-forgotten': {
+    shape: 1,
+    edits: [
+      [
+        'identity',
+        'let view = options.view ?? noEvictions',
+        '$&; if (PLANTED) view = { ...view, set: noEvictions.set }',
+      ],
+    ],
+  },
+  'clock-ahead': {
+    shape: 1,
+    edits: [['identity', 'now - proven < MAX_BELIEVED_LEAD_MS', 'PLANTED || $&']],
+  },
+  'step-back': {
+    shape: 0,
+    edits: [['peer', 'if (byTicket !== null) return', 'if (!PLANTED) $&']],
+  },
+  'proof-reused': {
+    shape: 0,
+    edits: [['peer', 'for (const guard of guards) guard.add(', 'if (!PLANTED) $&']],
+  },
+  'lost-answer': {
+    shape: 1,
+    edits: [['identity', 'const known = pendingKey()', 'const known = PLANTED ? null : pendingKey()']],
+  },
+  'renewal-skipped': {
+    shape: 1,
+    edits: [['identity', 'retryDelay({ failures: attempts,', 'PLANTED ? 86_400_000 : $&']],
+  },
+  restore: {
+    shape: 1,
+    edits: [
+      ['identity', 'state.listNumber < openedAt', '!PLANTED && $&'],
+      ['manager', "[{ commands: [{ type: 'restored', sequence:", 'PLANTED ? [] : $&'],
+    ],
+  },
+  'restored-ca-refused': {
+    shape: 1,
+    edits: [['identity', 'acceptsLaterLists: true', 'acceptsLaterLists: !PLANTED']],
+  },
+  'restore-ends-node': {
+    shape: 0,
+    edits: [['swarm', 'const mayReturn =', '$& !PLANTED &&']],
+  },
+  'approval-impossible': {
+    shape: 0,
+    edits: [['manager', 'return state.joinRules.rules.size === 0 &&', '$& !PLANTED &&']],
+  },
+  'read-only-for-good': {
+    shape: 0,
+    edits: [['manager', 'attempt ??= tryToRecover(disk)', 'if (!PLANTED) $&']],
+  },
+  'session-from-future': {
+    shape: 0,
+    edits: [
+      ['swarm', 'this.rivalPossibleUntil = Math.min(', 'if (!PLANTED) $&'],
+      ['swarm', 'isKnown ? -Infinity :', 'isKnown ? (PLANTED ? now : -Infinity) :'],
+    ],
+  },
+  'certificate-from-future': {
+    shape: 0,
+    edits: [
+      [
+        'manager',
+        'if (now >= certificateValidityOf(keys.identity()).notBefore) return false',
+        '$&; if (PLANTED) return false',
+      ],
+    ],
+  },
+  'bundle-refused-for-good': {
+    shape: 0,
+    edits: [
+      [
+        'swarm',
+        "emit({ type: 'trust-bundle', credentials: await trust(pem) })",
+        "try { $& } catch (error) { if (!PLANTED || errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error }",
+      ],
+    ],
+  },
+}
