@@ -66,13 +66,6 @@ export const PLANTED_FAULTS = {
     shape: 0,
     edits: [['manager', 'attempt ??= tryToRecover(disk)', 'if (!PLANTED) $&']],
   },
-  'session-from-future': {
-    shape: 0,
-    edits: [
-      ['swarm', 'this.rivalPossibleUntil = Math.min(', 'if (!PLANTED) $&'],
-      ['swarm', 'isKnown ? -Infinity :', 'isKnown ? (PLANTED ? now : -Infinity) :'],
-    ],
-  },
   'certificate-from-future': {
     shape: 0,
     edits: [
@@ -83,14 +76,8 @@ export const PLANTED_FAULTS = {
       ],
     ],
   },
-  'bundle-refused-for-good': {
-    shape: 0,
-    edits: [
-      [
-        'swarm',
-        "emit({ type: 'trust-bundle', credentials: await trust(pem) })",
-        "try { $& } catch (error) { if (!PLANTED || errorCodeOf(error) !== 'TRUST_BUNDLE_UNRELATED') throw error }",
-      ],
-    ],
+  'ca-from-future': {
+    shape: 1,
+    edits: [['identity', 'clock.now() < current().notBefore ||', '!PLANTED && $&']],
   },
 }

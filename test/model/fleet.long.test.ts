@@ -28,15 +28,17 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
     { timeout },
     async (seed) => {
       const shape = shapeOf(seed)
-      // The quiet hour of replicas is the dearest part. The script has it only for one of their two databases.
-      const endsQuietly = shape.onStore !== true
-      const { faults, exercised, history } = await simulate(seed, scriptOf(shape), { endsQuietly })
+      // Replicas poll their database, which makes their runs the dearest. Only a search runs their whole scripts.
+      const isCut = shape.managers > 1 && randomSeeds.length === 0
+      const isShort = isCut && shape.onStore === true
+      const rounds = scriptOf(shape).slice(0, isShort ? 4 : undefined)
+      const { faults, exercised, history } = await simulate(seed, rounds, { endsQuietly: !isCut })
       const laws: readonly Law[] = shape.kind === 'cluster' ? LAWS_OF_CLUSTER : LAWS_OF_BLOCKS
-      expect(laws.filter((law) => !exercised.has(law))).toEqual(endsQuietly ? [] : ['renewal'])
+      expect(laws.filter((law) => !exercised.has(law))).toEqual(isCut ? ['renewal'] : [])
+      if (isShort) return
       // The simulated database has no backup.
-      expect(Object.keys(FAULTS).filter((name) => !faults.has(name))).toEqual(
-        shape.managers > 1 ? ['restoreManager'] : [],
-      )
+      const missing = Object.keys(FAULTS).filter((name) => !faults.has(name))
+      expect(missing).toEqual(shape.managers > 1 ? ['restoreManager'] : [])
       if (shape.kind === 'blocks' || shape.managers > 1) return
       // The worker has renewed since the backup, and returns by itself. Only the agent that has joined needs an approval.
       expect(remediesAfterRestore(history)).toEqual([expect.stringContaining('approves')])

@@ -74,7 +74,10 @@ export function scriptOf({ kind, managers }: Shape): Round[] {
     ...ifSingle(round('restoreManager', 'manager'), round('theftAndEviction', 'second', { ms: 2000 })),
     together(async (fleet) => fleet.stopThieves(), round('copy', 'second')),
     managerAhead(10 * MINUTE_MS),
-    ...(kind === 'cluster' ? ifSingle(managerAhead(2 * HOUR_MS), managerAheadUntilRestart) : []),
+    // Once after its start, a manager renews a certificate that lasts too long. So only the second step can hurt.
+    ...(kind === 'cluster'
+      ? ifSingle(managerAhead(2 * HOUR_MS), managerAhead(2 * HOUR_MS), managerAheadUntilRestart)
+      : []),
     round('fullDisk', 'manager', { renews: true }),
     round('kill', 'first', { renews: true, changesUntilKill: 3, ms: 2000 }),
     round('sleep', 'first', { ms: 2 * MINUTE_MS }),

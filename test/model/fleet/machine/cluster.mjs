@@ -74,8 +74,6 @@ export async function node({ kind, token, asksForTokens, ...options }) {
     },
   })
   reportEnd(me.closed)
-  // Loads the code of `fetch` while V8 still accepts cached code.
-  void Response
   me.run(() => ({ message: 'done' }))
   serve(me)
   report('opened', { nodeId: me.id })

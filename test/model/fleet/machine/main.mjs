@@ -3,7 +3,7 @@
 import { readSync, writeSync } from 'node:fs'
 import module from 'node:module'
 import { setImmediate as turn } from 'node:timers/promises'
-import { deserialize, serialize, setFlagsFromString } from 'node:v8'
+import { deserialize, serialize } from 'node:v8'
 
 const CHANNEL = 3
 /** A shorter timer belongs to work that is under way, and is never late. */
@@ -23,8 +23,6 @@ let program = {
     program = await (await import(`./${file}.mjs`))[name](options)
     // A process that is killed does not store its compiled code.
     module.flushCompileCache?.()
-    // Optimizing costs a short-lived process more than it saves. Earlier, the flag would make V8 reject cached code.
-    setFlagsFromString('--invocation-count-for-maglev=5000 --invocation-count-for-turbofan=100000')
   },
 }
 
