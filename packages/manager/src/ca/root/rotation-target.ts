@@ -2,6 +2,7 @@ import { ClusterError } from '@leastwise/contract'
 import {
   type AuthorityRoot,
   type Certificate,
+  CROSS_SIGNED_LIFETIME_MS,
   crossSignRoot,
   type FoundedAuthority,
   parseCertificate,
@@ -13,6 +14,9 @@ import { openCurrentIssuer, ROOT_KEY_MISSING_MESSAGE, systemCrypto } from './loc
 import { createRootCa, doNothing, importSuppliedCa, parseSingleRoot, type SuppliedCa } from './new-root.ts'
 
 const SERIAL_BYTES = 20
+const HOUR_MS = 3_600_000
+/** The manager's clock may be this far ahead during a rotation. A clock in the wrong time zone stays within it. */
+const MAX_CLOCK_LEAD_MS = 24 * HOUR_MS
 
 /** The new root to which a root rotation moves. */
 export interface RotationTarget {
@@ -33,6 +37,13 @@ export interface RotationTargetOptions {
 }
 
 const rootKeyUnavailableError = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
+
+/**
+ * The time by which a created root and its cross-signature are dated. With the manager's own time, a clock that is
+ * ahead would make them begin in the future, and all nodes would refuse the manager after the clock's correction.
+ */
+const earlyDateOfRoot = ({ notBefore, notAfter }: Certificate, now: number): number =>
+  now > notAfter ? now : Math.min(now, Math.max(notBefore + HOUR_MS, now - MAX_CLOCK_LEAD_MS))
 
 /**
  * Creates or validates the target root of a rotation, and cross-signs the target root with the current root. Nothing is
@@ -61,12 +72,15 @@ export async function prepareRotationTarget(
   // `aims` counts the target roots of all rotations, so each root of this cluster gets a unique name. The name
   // distinguishes the certificate chains of the old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
+  const dated = brought === null ? earlyDateOfRoot(parseCertificate(inForce.certificate), now) : now
   const { root, signer, discard } =
-    brought === null ? await createRootCa(rootSigner, { now, commonName }) : await importTargetRoot(brought, options)
+    brought === null
+      ? await createRootCa(rootSigner, { now: dated, commonName })
+      : await importTargetRoot(brought, options)
   try {
     const crossSigned = isElsewhere
       ? await crossSignWithExternalCa(parseCertificate(root.certificate), signer, options)
-      : await crossSignLocally(parseCertificate(root.certificate), options)
+      : await crossSignLocally(parseCertificate(root.certificate), dated, options)
     return { root, crossSigned, discard }
   } catch (error) {
     await discard()
@@ -96,11 +110,13 @@ async function importTargetRoot(
 
 async function crossSignLocally(
   root: Certificate,
+  dated: number,
   { authority, rootSigner, now }: RotationTargetOptions,
 ): Promise<Certificate> {
   const { certificate: issuer, signer } = await openCurrentIssuer(authority, rootSigner, '')
   const serial = systemCrypto.random.bytes(SERIAL_BYTES)
-  return await crossSignRoot({ root, issuer, signer, serial, now, verifier: systemCrypto.verifier })
+  const lifetimeMs = CROSS_SIGNED_LIFETIME_MS + (now - dated)
+  return await crossSignRoot({ root, issuer, signer, serial, now: dated, lifetimeMs, verifier: systemCrypto.verifier })
 }
 
 async function crossSignWithExternalCa(
