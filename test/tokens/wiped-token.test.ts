@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { createJoinToken, parseJoinToken } from '../../packages/tokens/src/index.ts'
+import { createJoinToken, parseJoinToken } from '../../packages/tokens/src/parts.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 const decoded = vi.hoisted((): Uint8Array[] => [])
