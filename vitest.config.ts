@@ -77,7 +77,8 @@ export default defineConfig({
     reporters: ['minimal', './tools/closing-line.mjs'],
     // Node 20 parses the extra certificates at each start of a process, and no test needs them.
     env: { NODE_EXTRA_CA_CERTS: '' },
-    testTimeout: 120_000,
+    // This only ends a test that hangs. Some tests calculate for a minute, on a processor that four workers share.
+    testTimeout: 300_000,
     expect: { poll: { timeout: 20_000 } },
     maxWorkers: 4,
     hookTimeout: 120_000,
