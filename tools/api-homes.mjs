@@ -14,8 +14,9 @@ const shapeOf = (member) => [isOptional(member), signaturesOf(member)[0]?.type ?
  *
  * @param mainCalls - The most important call comes first. Of other calls, only the parameter `options` counts.
  * @param pages - The page of each declaration that has one.
+ * @param requests - The members whose description has a request. Their type counts as the first declaring type.
  */
-export function findHomes(mainCalls, pages) {
+export function findHomes(mainCalls, pages, requests) {
   const usesByNode = new Map()
   function usesOf(member) {
     const node = sourceNodes.get(member) ?? member
@@ -33,7 +34,9 @@ export function findHomes(mainCalls, pages) {
     }
   for (const [type, page] of pages)
     if (page.startsWith('types/'))
-      for (const member of membersOf(type)) usesOf(member)[member.inheritedFrom ? 'others' : 'declaring'].push(page)
+      for (const member of membersOf(type))
+        if (requests.has(member)) usesOf(member).declaring.unshift(page)
+        else usesOf(member)[member.inheritedFrom ? 'others' : 'declaring'].push(page)
 
   return (member) => {
     if (member?.flags === undefined) return undefined

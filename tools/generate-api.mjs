@@ -37,8 +37,8 @@ const pages = new Map([
 ])
 
 const mainCalls = topics.flatMap(({ calls }) => calls.map(({ declaration }) => declaration))
-const homeOf = findHomes(mainCalls, pages)
 const requests = describeOperations(exported)
+const homeOf = findHomes(mainCalls, pages, requests)
 const lowerEntryPoints = await readLowerEntryPoints()
 
 const files = new Map()
