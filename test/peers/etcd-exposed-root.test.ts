@@ -35,7 +35,8 @@ describePeer('a manager that could read the key of the root in the log', needs('
         await expect.poll(() => nameOfRoot(first), { timeout: 60_000 }).toBe('CN=swarm-ca-3')
         expect(worker.process.events.filter(({ event }) => event === 'evicted')).toEqual([])
       } finally {
-        await etcd.close()
+        // A root rotation still writes. Without etcd, a manager would wait for the outcome of a write before it ends.
+        await sandbox[Symbol.asyncDispose]().finally(() => etcd.close())
       }
     },
   )

@@ -43,7 +43,8 @@ describePeer('evicting through one of several managers', needs('etcd'), () => {
       const winner = loser === first ? second : first
       expect(await managersOf(winner)).toEqual([winner.nodeId])
     } finally {
-      await etcd.close()
+      // A root rotation still writes. Without etcd, a manager would wait for the outcome of a write before it ends.
+      await sandbox[Symbol.asyncDispose]().finally(() => etcd.close())
     }
   })
 })
@@ -79,10 +80,9 @@ describePeer('demoting managers that share a log in etcd', needs('etcd'), () => 
       expect(await managersOf(winner)).toEqual([winner.nodeId])
       await createSecret(winner, 'last')
       expect(await secretNames(winner)).toEqual(['after', 'last'])
-      // Its root rotation still writes. Without etcd, it would wait for the outcome of a write before it ends.
-      await winner.process.kill('SIGTERM')
     } finally {
-      await etcd.close()
+      // A root rotation still writes. Without etcd, a manager would wait for the outcome of a write before it ends.
+      await sandbox[Symbol.asyncDispose]().finally(() => etcd.close())
     }
   })
 })

@@ -71,7 +71,8 @@ describePeer('a rotation of the root, with three managers over etcd', needs('etc
         [second.nodeId, third.nodeId, ...workers.map(({ nodeId }) => nodeId)].toSorted(),
       )
     } finally {
-      await etcd.close()
+      // A root rotation still writes. Without etcd, a manager would wait for the outcome of a write before it ends.
+      await sandbox[Symbol.asyncDispose]().finally(() => etcd.close())
     }
   })
 })
