@@ -28,7 +28,15 @@ export const appStatesStatePart: StatePart<AppStates, AppStateCommand, AppStateE
   },
 
   evolve(states: AppStates, event: AppStateEvent): AppStates {
-    return new Map(states).set(event.name, historyOfAppState(states, event.name).after(event))
+    try {
+      return new Map(states).set(event.name, historyOfAppState(states, event.name).after(event))
+    } catch {
+      // The error is not passed on, because it may quote the state.
+      throw new ClusterError(
+        'JOURNAL_UNREADABLE',
+        'the log holds a state of the host that this version cannot read; use the version that wrote it',
+      )
+    }
   },
 
   *history(states) {

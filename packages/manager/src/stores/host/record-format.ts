@@ -70,8 +70,9 @@ export function encodeRecord(index: number, { writer, count, steps }: RecordCont
 type Fields = Readonly<Record<string, unknown>>
 
 function isStep(step: Fields): boolean {
-  const kind = String(step['kind'])
-  if (!Object.hasOwn(STEP_FIELDS, kind)) return false
+  const { kind, bytes } = step
+  // With a negative length, several steps could repeat the same bytes.
+  if (typeof kind !== 'string' || !Object.hasOwn(STEP_FIELDS, kind) || Number(bytes) < 0) return false
   return Object.entries({ ...STEP_FIELDS[kind as StepKind], bytes: 'number' }).every(([name, type]) =>
     type === 'string' ? typeof step[name] === 'string' : Number.isSafeInteger(step[name]),
   )

@@ -35,13 +35,21 @@ const unreadableJournalError = (): RaftLogError =>
     'the journal holds a record that this version does not know; use the version that wrote it',
   )
 
+function applyRecord(before: StateHistory, record: unknown): StateHistory {
+  const { type, version = FIRST_VERSION } = Object(record) as { readonly type?: unknown; readonly version?: unknown }
+  try {
+    if ((type === 'host-recorded' || type === 'host-kept') && Number.isSafeInteger(version))
+      return before.after(record as AppStateRecord)
+  } catch {
+    // The error is not passed on, because it may quote the state.
+  }
+  throw unreadableJournalError()
+}
+
 function applyRecords(before: StateHistory, bytes: Uint8Array): StateHistory {
   let history = before
-  for (const record of decodePlainDataListItems(bytes.subarray(JOURNAL_V2_PREFIX.length), RaftLogError)) {
-    const { type } = Object(record) as { readonly type?: unknown }
-    if (type !== 'host-recorded' && type !== 'host-kept') throw unreadableJournalError()
-    history = history.after(record as AppStateRecord)
-  }
+  for (const record of decodePlainDataListItems(bytes.subarray(JOURNAL_V2_PREFIX.length), RaftLogError))
+    history = applyRecord(history, record)
   return history
 }
 
@@ -55,7 +63,7 @@ export function encodeEntry(records: readonly AppStateRecord[]): Uint8Array {
 export function applyEntry(before: StateHistory, entry: Uint8Array): StateHistory {
   if (hasV2Prefix(entry)) return applyRecords(before, entry)
   return [...decodePlainDataListItems(entry, RaftLogError)].reduce<StateHistory>(
-    (history, event) => history.after({ type: 'host-recorded', event }),
+    (history, event) => applyRecord(history, { type: 'host-recorded', event }),
     before,
   )
 }
@@ -69,5 +77,5 @@ export function encodeSnapshot(history: StateHistory): Uint8Array {
 
 export function decodeSnapshot(snapshot: Uint8Array): StateHistory {
   if (hasV2Prefix(snapshot)) return applyRecords(StateHistory.EMPTY, snapshot)
-  return StateHistory.EMPTY.after({ type: 'host-kept', state: decodePlainData(snapshot, RaftLogError) })
+  return applyRecord(StateHistory.EMPTY, { type: 'host-kept', state: decodePlainData(snapshot, RaftLogError) })
 }

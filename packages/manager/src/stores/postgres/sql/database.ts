@@ -1,6 +1,7 @@
 import { awaitUnlessAborted } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
+import { IS_ANSWER } from './answers.ts'
 import { CALL_TIMEOUT_MS, type CallKind, openConnections } from './connections.ts'
 import { closedClientError, hasSqlState, SQLSTATES, translateDriverError } from './driver-errors.ts'
 import { findSchema, quoteIdentifier } from './find-schema.ts'
@@ -128,7 +129,13 @@ export function openDatabase(
     const [kind, expressionIn] = CALLS[name]
     const { quotedName, usesPolicies } = await awaitUnlessAborted(prepared, signal)
     const settings = usesPolicies ? [] : [SET_ROW_SECURITY_OFF]
-    return await select(kind, expressionIn(quotedName), [JSON.stringify(request)], signal, settings)
+    const answer = await select(kind, expressionIn(quotedName), [JSON.stringify(request)], signal, settings)
+    if (IS_ANSWER[name](answer)) return answer
+    // The call may have been applied, as after a lost answer.
+    throw new EtcdLogError(
+      'ETCD_UNREACHABLE',
+      'the answer of PostgreSQL is malformed; find out who has changed the tables or the functions, and run POSTGRES_SCHEMA again',
+    )
   }
   return {
     call: async (name, request, signal) => {
