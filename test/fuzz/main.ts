@@ -4,6 +4,9 @@ import { Dice } from '../swarm/http2/fuzz/dice.ts'
 import { Coverage, processorSeconds, search } from './search.ts'
 import type { Targets } from './target.ts'
 import { certificateTargets } from './targets/certificates.ts'
+import { evictionTargets } from './targets/evictions.ts'
+import { recordTargets } from './targets/records.ts'
+import { rowTargets } from './targets/rows.ts'
 import { storageTargets } from './targets/storage.ts'
 import { textTargets } from './targets/texts.ts'
 import { trustTargets } from './targets/trust.ts'
@@ -12,7 +15,16 @@ import { wireTargets } from './targets/wire.ts'
 /** Sets the function that each branch of the packages calls. The bundle defines it. */
 declare function onBranch(count: (branch: number) => void): void
 
-const TARGETS: Targets = { ...certificateTargets, ...wireTargets, ...trustTargets, ...textTargets, ...storageTargets }
+const TARGETS: Targets = {
+  ...certificateTargets,
+  ...wireTargets,
+  ...trustTargets,
+  ...textTargets,
+  ...storageTargets,
+  ...evictionTargets,
+  ...recordTargets,
+  ...rowTargets,
+}
 
 const { names, seed, seconds, input, files, words, current, scratch } = workerData as {
   readonly names: readonly string[]

@@ -39,3 +39,15 @@ export const readVector = (path: string): Buffer => readFileSync(new URL(`../vec
 /** Whether an error has one of our codes. Node's errors have codes too, such as `ERR_OUT_OF_RANGE` and `ENOENT`. */
 export const isRefusal = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && /^(?!ERR_)[A-Z]/.test(String(error.code)) && !('errno' in error)
+
+/** One of the formats of a target. */
+export type Format = Pick<Target, 'run' | 'seeds'>
+
+/** Joins several formats. The first byte of an input chooses the format of the rest. */
+export const anyFormat = (...formats: readonly Format[]): Format => ({
+  seeds: formats.flatMap(({ seeds }, at) => seeds.map((seed) => Buffer.concat([Buffer.of(at), Buffer.from(seed)]))),
+  run: async (input) => await formats[(input[0] ?? 0) % formats.length]!.run(input.subarray(1)),
+})
+
+/** Anybody can correct a checksum, so three of four inputs get the right one. */
+export const getsChecksum = (input: Uint8Array): boolean => input.reduce((sum, byte) => sum + byte, 0) % 4 !== 0

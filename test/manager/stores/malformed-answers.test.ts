@@ -18,7 +18,7 @@ describe('an answer of PostgreSQL', () => {
     ['range', null],
     ['range', { revision: '3' }],
     ['range', { revision: '3x', rows: [] }],
-    ['range', { revision: '3', rows: [{ ...ROW }] }],
+    ['range', { revision: '3', rows: [Object.fromEntries(ROW.entries())] }],
     ['range', { revision: '3', rows: [ROW.with(5, '')] }],
     ['range', { revision: '3', rows: [['/a', { length: 2 ** 30 }, '3', '2', '1', '0']] }],
     ['ranges', [{ revision: 1.5, rows: [] }]],
