@@ -74,7 +74,7 @@ class LongestFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     setupFiles: ['test/support/matchers.ts'],
-    reporters: ['minimal', './tools/closing-line.mjs'],
+    reporters: ['minimal', './tools/closing-line.mjs', './tools/defences-ran.mjs'],
     // Node 20 parses the extra certificates at each start of a process, and no test needs them.
     env: { NODE_EXTRA_CA_CERTS: '' },
     // This only ends a test that hangs. Some tests calculate for a minute, on a processor that four workers share.

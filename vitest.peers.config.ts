@@ -49,7 +49,7 @@ class LongestFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     setupFiles: ['test/support/matchers.ts'],
-    reporters: ['default', './tools/closing-line.mjs', './tools/skipped-peers.mjs'],
+    reporters: ['default', './tools/closing-line.mjs', './tools/skipped-peers.mjs', './tools/defences-ran.mjs'],
     // Node 20 parses the extra certificates at each start of a process, and only npm needs them.
     env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },
     // They mostly wait. With a third worker, the demo misses its deadlines on two processors.

@@ -1,5 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { readTests } from './defence-tests.ts'
 import areas from './defences.json' with { type: 'json' }
 
 interface Defence {
@@ -14,14 +15,14 @@ interface Defence {
 const defences: readonly Defence[] = Object.values(areas).flat() as readonly Defence[]
 
 describe('the defences of the threat model', () => {
-  it.each(defences)('$defence: its tests exist', ({ tests }) => {
+  it.each(defences)('$defence: it names a test', ({ tests }) => {
     expect(Object.values(tests).flat()).not.toEqual([])
-    for (const [file, titles] of Object.entries(tests)) {
-      const path = new URL(`../../${file}`, import.meta.url)
-      expect(existsSync(path), file).toBe(true)
-      const source = readFileSync(path, 'utf8')
-      for (const title of titles) expect(source).toContain(title)
-    }
+  })
+
+  it.each([...new Set(defences.flatMap(({ tests }) => Object.keys(tests)))])('%s: its tests run and assert', (file) => {
+    const flawOf = readTests(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8'))
+    for (const { defence, tests } of defences)
+      for (const title of tests[file] ?? []) expect(flawOf(title), `"${defence}" needs "${title}"`).toBeNull()
   })
 
   it('are many', () => {
