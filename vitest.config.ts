@@ -2,6 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { defineConfig, type Plugin } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { RecordFiredChecks } from './tools/pins-records.mjs'
+import { switchChecks } from './tools/pins-switches.mjs'
 
 const conditions = ['@leastwise/source', 'import', 'module', 'node', 'default']
 
@@ -50,16 +52,27 @@ const filesOf = (kind: string): string[] => all.filter((path) => kindOf(path) ==
 
 const setupFiles = ['test/support/seeded-laws.ts']
 
+/** With `PINS=1`, a run records which checks of the security core each test makes fire. `npm run pins` reads that. */
+const isRecorded = process.env.PINS === '1'
+const recorded = isRecorded ? { ...fromSources, plugins: [...fromSources.plugins, switchChecks] } : fromSources
+const recordedSetupFiles = isRecorded ? [...setupFiles, 'test/pins/record.ts'] : setupFiles
+
 /** In the order in which they begin: the longest first, so that no processor waits for the last file. */
 const projects = [
-  ...['long', 'timed'].map((name) => ({ ...fromSources, test: { name, include: filesOf(name), setupFiles } })),
+  { ...recorded, test: { name: 'long', include: filesOf('long'), setupFiles: recordedSetupFiles } },
+  { ...fromSources, test: { name: 'timed', include: filesOf('timed'), setupFiles } },
   ...['slow', 'quick'].flatMap((name) => [
     // Their processes run what is built, and so they load the same.
     { test: { name: `${name}-processes`, include: filesOf(name).filter(needsIsolation), ...fromBuild } },
     // Loading the packages anew for each file would take longer than the tests.
     {
-      ...fromSources,
-      test: { name, include: filesOf(name).filter((path) => !needsIsolation(path)), setupFiles, isolate: false },
+      ...recorded,
+      test: {
+        name,
+        include: filesOf(name).filter((path) => !needsIsolation(path)),
+        setupFiles: recordedSetupFiles,
+        isolate: false,
+      },
     },
   ]),
 ]
@@ -74,7 +87,12 @@ class LongestFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     setupFiles: ['test/support/matchers.ts'],
-    reporters: ['minimal', './tools/closing-line.mjs', './tools/defences-ran.mjs'],
+    reporters: [
+      'minimal',
+      './tools/closing-line.mjs',
+      './tools/defences-ran.mjs',
+      ...(isRecorded ? [new RecordFiredChecks()] : []),
+    ],
     // Node 20 parses the extra certificates at each start of a process, and no test needs them.
     env: { NODE_EXTRA_CA_CERTS: '' },
     // This only ends a test that hangs. Some tests calculate for a minute, on a processor that four workers share.

@@ -1,0 +1,182 @@
+// Finds the checks of the security core in its sources, for `npm run pins`. See "Pin the checks" in CONTRIBUTING.md.
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseAst } from 'rolldown/parseAst'
+
+/** The security core: files and folders below `packages`. */
+export const AREAS = {
+  certificates: ['identity/src/verifying', 'identity/src/issuing'],
+  evictions: ['identity/src/eviction'],
+  tokens: [
+    'tokens/src/registry',
+    'tokens/src/node/open-join-tokens.ts',
+    ...['id', 'join-token', 'token-hash', 'token-secret', 'trust-digest', 'unlock-key'].map(
+      (name) => `tokens/src/${name}.ts`,
+    ),
+  ],
+  log: [
+    'raftlog/src/format',
+    'raftlog/src/keys',
+    'raftlog/src/node/cipher-suite.ts',
+    ...['directory-scan', 'frame-walk', 'replay', 'sealed-file', 'segment-walk', 'snapshot-file', 'torn-tail'].map(
+      (name) => `raftlog/src/files/${name}.ts`,
+    ),
+  ],
+  proofs: ['peer/src/proofs'],
+  'join rules': ['manager/src/nodes/join-rules', 'manager/src/state/parts/identity/join-rules.ts'],
+  rights: [
+    'manager/src/operations/rights',
+    'manager/src/state/zone-contents.ts',
+    ...['caller-check', 'dispatch', 'operator-operations'].map((name) => `manager/src/operations/${name}.ts`),
+    ...['identify', 'peer-authorization'].map((name) => `manager/src/nodes/${name}.ts`),
+    ...['job-login', 'manager-proofs', 'operator-port', 'serve-operators', 'service-peer-check'].map(
+      (name) => `manager/src/server/${name}.ts`,
+    ),
+  ],
+  admission: ['trust/src/admit', 'trust/src/verify', 'trust/src/sealed', 'trust/src/node/sealed', 'agent/src/sealed'],
+}
+
+/** Functions whose result is a refusal. */
+const REFUSING_CALL = /^(deny|lack|refus|reject|fail|malformed|invalid|tail|gap|fault|broken|wrong|untrusted|damage)/i
+/** Functions that throw a refusal. */
+const CHECKING_CALL = /^(admit|assert|authorize|check|ensure|judge|refuse|require|strictly|verify)([A-Z]|$)/
+/** Functions for which `true` means allowed. */
+const ALLOWING = /^(allows|covers|is(Allowed|LimitedTo|Permitted|Signed|Valid|Within)|matches|may|owns|permits|verif)/
+/** In these files, `true` means allowed for each function. */
+const RULE_FILES = /\/zone-commands\.ts$/
+/** Functions for which `false` means allowed. */
+const BARRING = /^(is(Barred|Wrong)|may(Guess|Touch)|would)/
+/** Functions that refuse with `null`. */
+const PARSING = /^(date|decode|open|parse|read|unseal|unwrap)/
+/** Functions that refuse with a text. */
+const EXPLAINING = /fault|problem|reason|way|why/i
+/** A mistake of the host's program is no attack, so the checks of arguments and of our own invariants do not count. */
+const ARGUMENT_ERROR = /new (Type|Range)Error|wrongArgument|usageError|'USAGE'|'INTERNAL'/
+const ARGUMENT_CHECK =
+  /^check(Array|Bigint|Boolean|Bytes|Command|ComparableTime|Function|Instant|List|Number|NumberType|Object|OneOf|Open|Options?|Ports?|Signal|StalePolicy|String|StringOrNumber|Text|Type|Wants|WholeNumber|Wrapper)$/
+
+const isFunction = ({ type }) => type.includes('Function')
+const calleeOf = ({ callee }) => callee.property?.name ?? callee.name ?? ''
+const childrenOf = (node) =>
+  Object.values(node)
+    .flat()
+    .filter((child) => typeof child?.type === 'string')
+
+const operandsOf = (node, operator) =>
+  node.type === 'LogicalExpression' && node.operator === operator
+    ? [node.left, node.right].flatMap((side) => operandsOf(side, operator))
+    : [node]
+
+/** Whether the function `name` refuses by returning this value. */
+function isRefusingValue(value, name, textOf) {
+  if (value.type === 'CallExpression') return REFUSING_CALL.test(calleeOf(value))
+  if (value.raw === 'false') return !BARRING.test(name)
+  if (value.raw === 'null') return PARSING.test(name)
+  if (value.type === 'TemplateLiteral' || typeof value.value === 'string')
+    return EXPLAINING.test(name) || value.value === 'malformed'
+  return /allowed: false|ok: false/.test(textOf(value))
+}
+
+function isRefusal(statement, name, textOf) {
+  const last = statement.type === 'BlockStatement' ? statement.body.at(-1) : statement
+  if (last === undefined || ARGUMENT_ERROR.test(textOf(last))) return false
+  if (last.type === 'ThrowStatement') return !/^(cause|error|failure|signal\.reason)$/.test(textOf(last.argument))
+  if (last.type === 'ReturnStatement') return last.argument !== null && isRefusingValue(last.argument, name, textOf)
+  return /^(reasons\.push\(|yield \{ code|(different|excess)\.add\()/.test(textOf(last))
+}
+
+/**
+ * The checks in one file. `refusesIf` is the value of the expression that leads to the refusal.
+ *
+ * - A `condition` leads to a refusal. Each operand of its `||` counts, and each operand of a permission's `&&`.
+ * - A `bound` is a comparison in a condition. Switched off, it lets one more value pass.
+ * - A `call` is a statement such as `checkChain(…)`. Switched off, its refusal is ignored.
+ */
+export function findChecks(code, file) {
+  const textOf = ({ start, end }) => code.slice(start, end).replaceAll(/\s+/g, ' ')
+  const [checks, counts] = [[], new Map()]
+
+  function add(kind, node, name, refusesIf) {
+    const text = `${file} ${name}: ${kind === 'bound' ? 'the bound of ' : ''}${textOf(node).slice(0, 100).trimEnd()}`
+    const count = counts.set(text, (counts.get(text) ?? 0) + 1).get(text)
+    const line = code.slice(0, node.start).split('\n').length
+    checks.push({ id: count === 1 ? text : `${text} (${count})`, file, line, kind, node, refusesIf })
+  }
+
+  function addBounds(node, name, refusesIf) {
+    if (node.type === 'UnaryExpression' && node.operator === '!') addBounds(node.argument, name, !refusesIf)
+    if (node.type === 'LogicalExpression') for (const side of [node.left, node.right]) addBounds(side, name, refusesIf)
+    if (node.type === 'BinaryExpression' && /^[<>]=?$/.test(node.operator)) add('bound', node, name, refusesIf)
+  }
+
+  function addConditions(test, name, refusesIf) {
+    for (const operand of operandsOf(test, refusesIf ? '||' : '&&')) add('condition', operand, name, refusesIf)
+    addBounds(test, name, refusesIf)
+  }
+
+  function addPermission(value, name) {
+    if (value.type === 'ConditionalExpression')
+      for (const branch of [value.consequent, value.alternate]) addPermission(branch, name)
+    else if (value.type !== 'Literal')
+      for (const operand of operandsOf(value, '&&')) {
+        const choices = operandsOf(operand, '||')
+        const pairs = choices.filter((choice) => operandsOf(choice, '&&').length > 1)
+        if (pairs.length === 0) addConditions(operand, name, false)
+        for (const pair of pairs) addPermission(pair, name)
+      }
+  }
+
+  function visitResult(value, { name, isNamed, allows }) {
+    if (BARRING.test(name)) {
+      if (isNamed && value.type !== 'Literal') addConditions(value, name, true)
+    } else if (allows) addPermission(value, name)
+    else if (value.type === 'ConditionalExpression') {
+      const [onTrue, onFalse] = [value.consequent, value.alternate].map((side) => isRefusingValue(side, name, textOf))
+      if (onTrue !== onFalse) addConditions(value.test, name, onTrue)
+    }
+  }
+
+  function scopeOf(node, parent, outer) {
+    const own = (node.id ?? parent.id ?? parent.key)?.name
+    const returns = node.returnType ? textOf(node.returnType) : null
+    const allows = RULE_FILES.test(file)
+      ? own !== undefined && (returns ?? ': boolean') === ': boolean'
+      : ALLOWING.test(own ?? '') && returns === ': boolean'
+    return { name: own ?? outer.name, isNamed: own !== undefined, allows }
+  }
+
+  function visit(node, parent, outer) {
+    const scope = isFunction(node) ? scopeOf(node, parent, outer) : outer
+    if (node.type === 'IfStatement' && isRefusal(node.consequent, scope.name, textOf))
+      addConditions(node.test, scope.name, true)
+    if (node.type === 'ReturnStatement' && node.argument !== null) visitResult(node.argument, scope)
+    if (node.type === 'ArrowFunctionExpression' && node.expression) visitResult(node.body, scope)
+    if (node.type === 'ExpressionStatement') {
+      const call = node.expression.type === 'AwaitExpression' ? node.expression.argument : node.expression
+      if (call.type === 'CallExpression' && CHECKING_CALL.test(calleeOf(call)) && !ARGUMENT_CHECK.test(calleeOf(call)))
+        add('call', node, scope.name, true)
+    }
+    for (const child of childrenOf(node).sort((one, other) => one.start - other.start)) visit(child, node, scope)
+  }
+
+  visit(parseAst(code, { lang: 'ts', preserveParens: false }), null, { name: '' })
+  return checks
+}
+
+export const areaOf = (file) =>
+  Object.keys(AREAS).find((area) => AREAS[area].some((place) => file === place || file.startsWith(`${place}/`)))
+
+/** Throws if a place of `AREAS` is gone, so that a moved file does not leave the core unnoticed. */
+export function findAllChecks(packages) {
+  const filesIn = (place) =>
+    place.endsWith('.ts')
+      ? [place]
+      : readdirSync(join(packages, place), { recursive: true })
+          .filter((name) => name.endsWith('.ts'))
+          .map((name) => `${place}/${name}`)
+          .sort()
+  return Object.values(AREAS)
+    .flat()
+    .flatMap(filesIn)
+    .flatMap((file) => findChecks(readFileSync(join(packages, file), 'utf8'), file))
+}
