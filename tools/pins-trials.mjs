@@ -14,15 +14,15 @@ function trialsOf(check, records) {
     .flatMap((record) => {
       const verdict = record.verdicts[check]
       const firing = record.tests.filter(({ fired }) => fired.includes(check))
-      const whole = { check, record, tests: null, ms: record.ms, likelyMs: record.ms }
+      const whole = { check, record, tests: null, ms: record.ms }
       // A test may need the tests before it.
       if (verdict !== undefined) return verdict === 'unclear' ? [whole] : []
       if (record.firedOutsideTests.includes(check)) return [whole]
       if (firing.length === 0) return []
       const ms = firing.reduce((sum, test) => sum + test.ms, record.setupMs)
-      return [{ check, record, tests: firing.map(({ name }) => name), ms, likelyMs: record.setupMs + firing[0].ms }]
+      return [{ check, record, tests: firing.map(({ name }) => name), ms }]
     })
-    .sort((one, other) => one.likelyMs - other.likelyMs)
+    .sort((one, other) => one.ms - other.ms)
 }
 
 function writeTrial({ check, record, tests }, number, folder) {

@@ -49,8 +49,9 @@ if (records.length === 0) {
 }
 
 const fired = new Set(records.flatMap((one) => [...one.firedOutsideTests, ...one.tests.flatMap((test) => test.fired)]))
-const due = checks.map(({ id }) => id).filter((id) => !reasons.has(id))
-if (!isFiringEnough) await runTrials(due, records, writeRecord)
+const due = checks.map(({ id }) => id).filter((id) => !reasons.has(id) && !isNoticed(id, records))
+const chosen = records.filter(({ file }) => testFiles.length === 0 || testFiles.some((name) => file.includes(name)))
+if (!isFiringEnough) await runTrials(due, chosen, writeRecord)
 
 const passes = ({ id }) => !reasons.has(id) && (isFiringEnough ? fired.has(id) : isNoticed(id, records))
 for (const check of checks.filter((one) => !passes(one) && !reasons.has(one.id)))
