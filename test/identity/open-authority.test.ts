@@ -103,6 +103,7 @@ describe('openAuthority', () => {
       [await twin({ extensions: [keyUsage(0x06), basicConstraints(false)] })],
       [cross, stranger.root],
       [cross, next.root],
+      [await twin({ issuer: forgeName([CN, 'another']) }), old.root],
       [cross, old.root, old.root],
     ]
     for (const intermediates of chains) {

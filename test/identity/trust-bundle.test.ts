@@ -4,6 +4,7 @@ import {
   MAX_TRUST_BUNDLE_ROOTS,
   parseCertificate,
   parseTrustBundle,
+  type SignatureVerifier,
   verifyTrustBundleRoots,
 } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
@@ -109,6 +110,16 @@ describe('verifyTrustBundleRoots', () => {
     await verify(pem, notAfter)
     await expect(verify(pem, notBefore - 1)).rejects.toThrowCode('TRUST_BUNDLE_ROOT_INVALID')
     await expect(verify(pem, notAfter + 1)).rejects.toThrowCode('TRUST_BUNDLE_ROOT_INVALID')
+  })
+
+  it('refuses a root that names an algorithm of another key type, even if the verifier ignores that name', async () => {
+    const verifier: SignatureVerifier = {
+      verify: (key, _algorithm, signed, signature) => systemVerifier.verify(key, 'ecdsa-sha256', signed, signature),
+    }
+    const options = { verifier, now: VECTOR_NOW }
+    await expect(verifyTrustBundleRoots(parseTrustBundle(await root()), options)).resolves.toBeUndefined()
+    const mislabelled = parseTrustBundle(await root({ algorithm: 'rsa-sha256' }))
+    await expect(verifyTrustBundleRoots(mislabelled, options)).rejects.toThrowCode('TRUST_BUNDLE_ROOT_INVALID')
   })
 
   it('refuses the whole bundle if one certificate is not a valid root', async () => {

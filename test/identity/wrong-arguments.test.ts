@@ -83,6 +83,11 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
     'clusterId',
   ],
   [
+    'a URL as the trust domain of a root',
+    () => identity.selfSignedRoot(signer, { ...needs, trustDomain: wrong('spiffe://example.org') }),
+    'trustDomain',
+  ],
+  [
     'text as a serial number',
     () => identity.crossSignRoot({ ...needs, root, issuer: root, signer, serial: wrong('s'.repeat(20)) }),
     'serial',

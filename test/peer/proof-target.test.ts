@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { hashContent } from '../../packages/peer/src/proofs/proof-format.ts'
 import {
   normalizeEncoding,
+  parseHttpUrl,
   parseRequestUrl,
   toCanonicalPath,
   toCanonicalQuery,
@@ -12,6 +13,7 @@ import {
 import { checkProofTarget } from '../../packages/peer/src/proofs/request-match.ts'
 
 const ORIGIN = 'https://app.example'
+const CLAIMS = { jti: '', iat: 0, htm: 'GET', htu: `${ORIGIN}/`, qsh: hashContent('a=1'), qph: undefined, bsh: '' }
 
 function matches(signed: string, received: string, release: '0.3' | '0.4' = '0.4'): boolean {
   const { resource, query } = parseRequestUrl('test', ORIGIN + signed)
@@ -97,6 +99,25 @@ describe('the URL of a proof', () => {
         expect(matches(`/?${text}`, `/?${new URLSearchParams(text).toString()}`)).toBe(true)
       }),
     )
+  })
+
+  it('can have the schemes of HTTP and WebSocket, and no other', () => {
+    const originOf = (scheme: string) => parseHttpUrl(`${scheme}://app.example/`)?.origin ?? null
+    expect(['https', 'wss', 'ftp', 'httpx'].map(originOf)).toEqual([ORIGIN, ORIGIN, null, null])
+  })
+
+  it('is refused for another origin with a message that names the expected origin', () => {
+    const check = (origin: string) => () => checkProofTarget(CLAIMS, { method: 'GET', pathAndQuery: '/?a=1' }, [origin])
+    expect(check(ORIGIN)).not.toThrow()
+    expect(check('https://other.example')).toThrowCode('PROOF_MISMATCH')
+    expect(check('https://other.example')).toThrow('another origin than https://other.example')
+  })
+
+  it('does not match by the claim qsh if the claim qph is for another query', () => {
+    const check = (qph: string) => () =>
+      checkProofTarget({ ...CLAIMS, qph }, { method: 'GET', pathAndQuery: '/?a=1' }, [ORIGIN])
+    expect(check(hashContent('a=1'))).not.toThrow()
+    expect(check(hashContent('a=2'))).toThrowCode('PROOF_MISMATCH')
   })
 
   it('has the forms that the examples of the specification show', () => {

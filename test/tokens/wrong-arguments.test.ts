@@ -39,6 +39,11 @@ describe('a value of a wrong type', () => {
     ['no role', () => decide({ role: undefined }), 'role'],
     ['an unknown role in a rotation', () => decide({ type: 'rotate', overlapMs: 0, role: 'Worker' }), 'role'],
     ['a buffer as a hash', () => decide({ secretHash: Buffer.from(secretHash) }), 'a hash'],
+    [
+      'a buffer as the hash of a redeemed token',
+      () => decide({ type: 'redeem', secretHash: Buffer.from(secretHash), publicKeyHash: secretHash, nodeId: id }),
+      'a hash',
+    ],
     ['a date as the time of a command', () => decide({ now: new Date(NOW) }), 'now'],
     ['a number as a zone', () => decide({ zone: 1 }), 'zone'],
     ['text as a duration', () => decide({ removeAfterMs: '1h' }), 'removeAfterMs'],
