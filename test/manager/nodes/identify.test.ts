@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls'
+import { systemClock } from '@leastwise/base/node'
 import {
   createCsr,
   formatCertificateChain,
@@ -14,23 +15,28 @@ import {
   serverContextOptions,
   type TlsIdentity,
 } from '@leastwise/identity/node/parts'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { parseTrustDomain } from '@leastwise/identity/parts'
+import { memoryLog } from '@leastwise/raftlog'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createPeerIdentifier } from '../../../packages/manager/src/nodes/identify.ts'
 import { createPeerAuthorization } from '../../../packages/manager/src/nodes/peer-authorization.ts'
+import { createManagerProofVerifier } from '../../../packages/manager/src/server/manager-proofs.ts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../../packages/manager/src/state/cluster-state.ts'
 import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
-import { DAY, deps, type IssuingManager, issuingManager, leafNamed } from '../../identity/intermediate-support.ts'
+import { openStore } from '../../../packages/manager/src/state/store.ts'
+import { DAY, deps, type IssuingManager, issuingManager, leafNamed, uri } from '../../identity/intermediate-support.ts'
 import { dial, identityOf, listen, type TestServer } from '../../identity/tls-support.ts'
 import { type TestCluster, testCluster, testNodeId } from '../../support/test-authority.ts'
 
 const WORKER = testNodeId(7)
+const trustDomain = parseTrustDomain('example.org')
 
 let cluster: TestCluster
 let issuer: IssuingManager
 beforeAll(async () => {
   cluster = await testCluster()
-  issuer = await issuingManager({ cluster })
+  issuer = await issuingManager({ cluster, grant: { trustDomain } })
 })
 
 interface Leaf {
@@ -98,7 +104,7 @@ const managerOrders = (nodeId: string, csr: string, certificate: string, serial:
 /** A manager's door in front of a cluster with two managers and a worker, whose certificates are from the intermediate of one of them. */
 async function scene() {
   const [first, second] = [await leaf('admit', 'a'.repeat(64)), await leaf('renew', 'b'.repeat(64))]
-  const other = await cluster.issue({ role: 'manager' })
+  const other = await cluster.issue({ role: 'manager', nodeId: testNodeId(8) })
   let state: ClusterState = emptyCluster
   const order = (...orders: readonly ClusterCommand[]): void => {
     state = decideCluster(state, orders).reduce(evolveCluster, state)
@@ -135,9 +141,11 @@ async function scene() {
     second,
     order,
     enter,
+    door,
     standing,
-    evict: () => {
-      order(...buildEvictionCommands(state, issuer.manager.nodeId, 'gone', Date.now()))
+    readState: () => state,
+    evict: (nodeId = issuer.manager.nodeId) => {
+      order(...buildEvictionCommands(state, nodeId, 'gone', Date.now()))
     },
   }
 }
@@ -202,5 +210,60 @@ describe('a node whose issuing intermediate was revoked', () => {
     await expect(enter(thief.identity)).rejects.toThrowCode('PEER_ISSUER_REVOKED')
     // Whoever has an old number is nobody: as such he fetches what everybody may, and renews nothing.
     expect(await enter(forged)).toBeNull()
+  })
+})
+
+describe("a manager's check of the signer of a request proof", () => {
+  it.each([
+    ['the node', 'PEER_EVICTED', WORKER],
+    ['the manager that has issued its certificate', 'PEER_ISSUER_REVOKED', undefined],
+  ])('refuses a node after the eviction of %s, with %s', async (_whom, code, evicted) => {
+    const { first, door, standing, readState, evict } = await scene()
+    const stopping = new AbortController()
+    onTestFinished(() => {
+      stopping.abort()
+    })
+    const roots = [cluster.root]
+    const { peerOfChain } = createManagerProofVerifier({
+      origins: [],
+      store: { ...(await openStore(memoryLog())), state: readState },
+      identifying: door,
+      standing,
+      logLag: { check: () => undefined },
+      roots: { present: () => roots, formerRootsDrain: () => false },
+      clock: systemClock,
+      lastUse: undefined,
+      announce: () => undefined,
+      signal: stopping.signal,
+    })
+    const [certificate] = parseCertificateChain(first.identity.certificateChain)
+    const check = () => peerOfChain([certificate!, issuer.intermediate], Date.now())
+    expect(check().nodeId).toBe(WORKER)
+    evict(evicted)
+    expect(check).toThrowCode(code)
+  })
+})
+
+describe('a node certificate with the SPIFFE ID of another node', () => {
+  it('is refused in a TLS handshake, and as the chain of a proof', async () => {
+    const { order, enter, door } = await scene()
+    order({ part: 'spiffe', command: { type: 'set-trust-domain', trustDomain } })
+    const { forge, intermediate } = issuer
+    const nodeId = testNodeId(1)
+    const signer = createNodeKey()
+    const chainWithIdOf = async (named: string) => {
+      const names = ['swarm-worker', `${nodeId}.${cluster.clusterId}`, uri(`spiffe://example.org/node/${named}`)]
+      return [await forge({ publicKey: signer.publicKey, extensions: leafNamed(intermediate, names) }), intermediate]
+    }
+    const [own, foreign] = [await chainWithIdOf(nodeId), await chainWithIdOf(WORKER)]
+    const connect = async (chain: typeof own) =>
+      await enter({
+        privateKey: exportPrivateKey(signer),
+        certificateChain: formatCertificateChain(chain),
+        trustBundle: cluster.root.pem,
+      })
+    expect([await connect(own), door.verifyChain(own, [cluster.root])]).toMatchObject([{ nodeId }, { nodeId }])
+    await expect(connect(foreign)).rejects.toThrowCode('PEER_SPIFFE_ID_INVALID')
+    expect(() => door.verifyChain(foreign, [cluster.root])).toThrowCode('PEER_SPIFFE_ID_INVALID')
   })
 })

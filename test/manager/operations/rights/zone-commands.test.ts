@@ -199,5 +199,9 @@ describe.each<OperatorRights>([{ readOnly: true }, { readOnly: true, publishOnly
       expect(checkOf([], rights)).not.toThrow()
       expect(checkOf(newSecret, rights)).toThrowCode('NOT_ALLOWED')
     })
+
+    it('refuses a change that the operator of any zone may make', () => {
+      expect(checkOf(createTaskKeys, rights)).toThrowCode('NOT_ALLOWED')
+    })
   },
 )
