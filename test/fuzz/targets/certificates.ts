@@ -68,9 +68,13 @@ function compareWithOpenSsl(ours: Certificate): void {
   deepStrictEqual(dnsNames, ours.dnsNames, 'node:crypto reads other DNS names')
 }
 
+/** The memory of `@peculiar/x509` can grow with the square of its input, and would count as that of our parser. */
+const askPeculiar = <Value>(der: Uint8Array, read: () => Value): Value | undefined =>
+  der.length > 4096 ? undefined : attempt(read)
+
 /** This reader also decodes extensions that we ignore, so it may refuse what we accept. */
 function compareWithPeculiar(ours: Certificate): void {
-  const theirs = attempt(() => new peculiar.X509Certificate(ours.der))
+  const theirs = askPeculiar(ours.der, () => new peculiar.X509Certificate(ours.der))
   if (theirs === undefined || attempt(() => theirs.extensions) === undefined) return
   // It adds 1900 to a year below 100.
   if (Math.min(ours.notBefore, ours.notAfter) > Date.UTC(100, 0))
@@ -171,7 +175,7 @@ export const certificateTargets: Targets = {
       isDer: true,
       run: async (input) => {
         const ours = parseCsr(input)
-        const key = attempt(() => new peculiar.Pkcs10CertificateRequest(ours.der).publicKey.rawData)
+        const key = askPeculiar(ours.der, () => new peculiar.Pkcs10CertificateRequest(ours.der).publicKey.rawData)
         ok(key === undefined || isSame(new Uint8Array(key), ours.publicKey), 'the keys differ')
         await verifyCsr(ours, verifier)
         createPublicKey({ key: Buffer.from(ours.publicKey), format: 'der', type: 'spki' })
