@@ -36,7 +36,7 @@ describe('correctly signed metadata', () => {
       'the snapshot of a Notary collection lists another root',
       'notary',
       'snapshot',
-      (files) => (files.root!.hashes.sha256 = Buffer.alloc(32).toString('base64')),
+      (files) => (files['root']!.hashes.sha256 = Buffer.alloc(32).toString('base64')),
       'METADATA_MIXED',
     ],
   ])('is refused if %s', async (_, dialect, role, change, code) => {
