@@ -22,6 +22,7 @@ const REMEDIES: Record<string, 'restart' | 'join again'> = {
   RECOVERY_KEY_SUPERSEDED: 'join again',
   JOIN_TOKEN_REJECTED: 'join again',
   TOKEN_NEEDED: 'join again',
+  CA_DIGEST_MISMATCH: 'join again',
   CERT_HAS_EXPIRED: 'restart',
   MANAGER_UNTRUSTED: 'restart',
   MANAGER_UNREACHABLE: 'restart',
@@ -85,6 +86,8 @@ async function revive(fleet: Fleet, member: Member): Promise<boolean> {
   if (machine.process !== null) return false
   const remedy = end === null ? 'restart' : REMEDIES[end.code]
   if (end !== null) fleet.world.check('remedy', remedy !== undefined, `${machine.name} has ended with ${end.code}`)
+  if (end?.code === 'CA_DIGEST_MISMATCH' && fleet.rotations === 0)
+    fleet.world.fail('remedy', `${machine.name} refuses a root that was never replaced`)
   fleet.world.note('operator', `lets ${machine.name} ${remedy}`)
   if (remedy === 'join again') {
     const token = await fleet.invite()
