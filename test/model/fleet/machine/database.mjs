@@ -6,6 +6,8 @@ import { load } from './packages.mjs'
 
 const { EtcdLogError, memoryEtcd } = await load('raftlog-etcd')
 const PORT = 5432
+// In an idle fleet, a late timer can make a poll outlast the timeout. So a replica sometimes loses its connection
+// without a fault, and reports `ETCD_UNREACHABLE`.
 const LONG_POLL_MS = 8000
 const CALL_TIMEOUT_MS = 10_000
 const KEY_VALUE_CALLS = ['range', 'txn', 'compact', 'grantLease', 'keepLease', 'revokeLease']

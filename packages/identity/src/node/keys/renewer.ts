@@ -1,4 +1,4 @@
-import { asError, raceJobs } from '@leastwise/base'
+import { asError, raceJobs, readMonotonic } from '@leastwise/base'
 import type { Validity } from '../../certificate/validity.ts'
 import { MAX_SLEEP_MS, type RenewalOptions, renewals } from '../../renewal/renewal.ts'
 import { createTrigger } from '../../renewal/trigger.ts'
@@ -59,10 +59,13 @@ export function createRenewer<Held extends Validity>(options: RenewerOptions<Hel
   const trigger = createTrigger()
   let next: Awaited | null = null
   let endedBy: Error | null = null
+  /** The end of a short pause, by the monotonic clock. It outlasts the sleeps between two readings of the clock. */
+  let shortPauseEndsAt = Infinity
 
   const renewOnce = async (signal: AbortSignal): Promise<Held> => {
     const awaited = next
     next = null
+    shortPauseEndsAt = Infinity
     try {
       const renewed = await renew(nextKey, signal)
       nextKey.drop()
@@ -76,12 +79,17 @@ export function createRenewer<Held extends Validity>(options: RenewerOptions<Hel
   }
   const wake = async ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
     const pauseMs = shortPauseMs?.() ?? null
-    if (pauseMs === null) await trigger.wake({ signal })
-    else
-      await raceJobs(signal, [
-        async (waiting) => await trigger.wake({ signal: waiting }),
-        async (waiting) => await clock.sleep(pauseMs, { signal: waiting }),
-      ])
+    if (pauseMs === null) {
+      await trigger.wake({ signal })
+      return
+    }
+    const now = readMonotonic(clock)
+    const leftMs = Math.max(0, Math.min(pauseMs, shortPauseEndsAt - now))
+    shortPauseEndsAt = now + leftMs
+    await raceJobs(signal, [
+      async (waiting) => await trigger.wake({ signal: waiting }),
+      async (waiting) => await clock.sleep(leftMs, { signal: waiting }),
+    ])
   }
 
   return {

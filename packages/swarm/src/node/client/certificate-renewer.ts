@@ -63,6 +63,17 @@ function trackAttempts(emit: RenewalDependencies['emit']) {
   }
 }
 
+/** Whether the pause after a failed renewal stays short, no matter how long the failures have lasted. */
+function needsShortPause({ renewalJwt }: RunAgentOptions, failure: unknown, expired: () => boolean): boolean {
+  // A node that renews with a JWT stops when its certificate expires.
+  if (renewalJwt !== undefined) return true
+  const code = errorCodeOf(failure)
+  // Nothing tells the node that its disk has room again, and a root rotation may wait for the node.
+  if (code === 'KEY_FILE_WRITE_FAILED') return true
+  // The node can do no work.
+  return code === 'MANAGER_UNREACHABLE' && expired()
+}
+
 /**
  * Renews the node's certificate when the renewal is due or a manager requests it. Also recovers the identity after the
  * certificate has expired.
@@ -166,8 +177,7 @@ export function createCertificateRenewer(
     }
   }
 
-  let isUnreachable = false
-  let isFailing = false
+  let failure: unknown = null
   const renewer: Renewer<NodeCredentials> = createRenewer({
     current,
     savedKey,
@@ -179,17 +189,13 @@ export function createCertificateRenewer(
     clock,
     jitter: () => randomFraction(random),
     issuerClock,
-    // In two cases the pause stays short, no matter how long the failures have lasted. First, the certificate has
-    // expired and the manager is unreachable, so the node can do no work. Second, the node renews with a JWT, so it
-    // stops when its certificate expires.
     shortPauseMs: () =>
-      (options.renewalJwt === undefined ? isUnreachable && expired() : isFailing)
+      failure !== null && needsShortPause(options, failure, expired)
         ? RECOVERY_POLL_MS * (1 - randomFraction(random) / 2)
         : null,
     onState: ({ nextRenewalAt, lastError, clockSkew: measured }) => {
       if (nextRenewalAt === null) return
-      isFailing = lastError !== null
-      isUnreachable = errorCodeOf(lastError) === 'MANAGER_UNREACHABLE'
+      failure = lastError
       if (measured !== null && measured !== clockSkew && !mayBeOld) {
         clockSkew = measured
         emit({ type: 'clock-skew', ...measured, skewed: isSkewed(measured) })
@@ -206,7 +212,7 @@ export function createCertificateRenewer(
     isReturning,
     renewIfExpired,
     whenIdle: activity.whenIdle,
-    retryNow: () => (isFailing && !renewing ? request() : undefined),
+    retryNow: () => (failure !== null && !renewing ? request() : undefined),
     wasAsked: renewer.wasAsked,
     certified,
     expiryEnded,
