@@ -32,3 +32,15 @@ it('a rotation before the start of the current root makes a root that is valid a
   const now = FOUNDED - HOUR_MS / 2
   expect((await rotateAt(now)).root.notBefore).toBe(now - HOUR_MS)
 })
+
+it('a supplied root gets a cross-signature that is valid at once, although the clock is a day ahead', async () => {
+  const trueTime = FOUNDED + 100 * DAY_MS
+  const { root: current } = await createRootCa(null, { now: FOUNDED })
+  const { root: own } = await createRootCa(null, { now: trueTime, commonName: 'own root' })
+  const authority = { roots: [current], aims: 0, lifetimeMs: DAY_MS } as never
+  const options = { authority, rootSigner: null, now: trueTime + DAY_MS, signal: new AbortController().signal }
+  const supplied = { certificates: own.certificate, privateKey: new Uint8Array(own.privateKey!) }
+  const { crossSigned } = await prepareRotationTarget(supplied, options)
+  expect(crossSigned.notBefore).toBeLessThanOrEqual(trueTime)
+  expect(crossSigned.notAfter).toBe(trueTime + 401 * DAY_MS)
+})

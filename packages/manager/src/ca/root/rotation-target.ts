@@ -39,7 +39,7 @@ export interface RotationTargetOptions {
 const rootKeyUnavailableError = (what: string): ClusterError => new ClusterError('ROOT_KEY_OUTSIDE', what)
 
 /**
- * The time by which a created root and its cross-signature are dated. With the manager's own time, a clock that is
+ * The time by which a created root and each cross-signature are dated. With the manager's own time, a clock that is
  * ahead would make them begin in the future, and all nodes would refuse the manager after the clock's correction.
  */
 const earlyDateOfRoot = ({ notBefore, notAfter }: Certificate, now: number): number =>
@@ -72,15 +72,16 @@ export async function prepareRotationTarget(
   // `aims` counts the target roots of all rotations, so each root of this cluster gets a unique name. The name
   // distinguishes the certificate chains of the old and the new root.
   const commonName = `swarm-ca-${authority.aims + 2}`
-  const dated = brought === null ? earlyDateOfRoot(parseCertificate(inForce.certificate), now) : now
+  const dated = earlyDateOfRoot(parseCertificate(inForce.certificate), now)
   const { root, signer, discard } =
     brought === null
       ? await createRootCa(rootSigner, { now: dated, commonName })
       : await importTargetRoot(brought, options)
   try {
+    const target = parseCertificate(root.certificate)
     const crossSigned = isElsewhere
-      ? await crossSignWithExternalCa(parseCertificate(root.certificate), signer, options)
-      : await crossSignLocally(parseCertificate(root.certificate), dated, options)
+      ? await crossSignWithExternalCa(target, signer, options)
+      : await crossSignLocally(target, Math.min(now, Math.max(dated, target.notBefore)), options)
     return { root, crossSigned, discard }
   } catch (error) {
     await discard()
