@@ -102,6 +102,8 @@ export class Fleet {
     if (report.kind === 'served') this.#onServed(member, report.nodeId, report.proof)
     else if (report.kind === 'ended') this.#end(member, report)
     else if (report.kind === 'asks-for-token') void this.#bringToken(member.machine)
+    // The manual asks for a correct clock first, and then for another rotation.
+    else if (report.kind === 'root-from-future') this.needsNewRoot ||= member.machine.clockOffsetMs === 0
     else this.#onIdentity(member, report.nodeId)
   }
 

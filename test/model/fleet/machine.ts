@@ -40,6 +40,7 @@ export type Report =
   | { kind: 'opened' | 'joined'; nodeId: string }
   | { kind: 'served'; nodeId: string; proof?: string }
   | { kind: 'asks-for-token' }
+  | { kind: 'root-from-future' }
   | ({ kind: 'ended' } & Failure)
 
 export type Output =

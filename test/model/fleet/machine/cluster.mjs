@@ -7,7 +7,11 @@ import { listenerOf, requireSuccess, send, TIMEOUT_MS } from './requests.mjs'
 
 const address = process.env.MACHINE_ADDRESS
 const origin = `http://${address}:8080`
-const onEvent = (event) => report('event', { event: JSON.stringify(event) })
+
+function onEvent(event) {
+  report('event', { event: JSON.stringify(event) })
+  if (event.event === 'root-rotation-delayed' && event.code === 'TRUST_BUNDLE_ROOT_INVALID') report('root-from-future')
+}
 
 const reportEnd = (closed) =>
   void closed.then(

@@ -25,6 +25,7 @@ import { buildEvictionCommands } from '../../state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
+import { createFutureRootReporter } from './future-root.ts'
 import { watchPresentedRoots } from './presented-roots.ts'
 import { startRootRotation } from './start-rotation.ts'
 
@@ -99,25 +100,26 @@ function buildFinishRootRotationCommands(
   return [finish, { part: 'tokens', command: { type: 'retire', now, endsAt: now + rotation.policy.tokenOverlapMs } }]
 }
 
+/**
+ * Returns the command that plans another root rotation, if the root's key is still marked as exposed. Without that
+ * plan, the mark would be lost when the current rotation ends.
+ */
+function stillExposed(state: ClusterState, now: number): readonly ClusterCommand[] {
+  const { rotation } = requireFoundedAuthority(state)
+  if (rotation?.policy.isExposed !== true) return []
+  return [{ part: 'authority', command: { type: 'plan-rotation', policy: rotation.policy, now } }]
+}
+
 export function createRootRotationDriver(options: RootRotationDriverOptions): RootRotationDriver {
   const { pauseRotation = sleepBetweenRotationSteps } = options
   const { nodeId: self, store, keys, presence, load, identity, engine, rootSigner, recheck, now, announce } = options
   const { saw, presented } = watchPresentedRoots(options)
+  const reportFutureRoot = createFutureRootReporter(options)
   const roster = createRotationRoster({ isReachable: (nodeId) => isReachable(nodeId, self, presence) })
   const members = (state: ClusterState): RotationMembers => roster.of(state.membership)
 
   const order = async (plan: (state: ClusterState) => readonly ClusterCommand[]): Promise<FoundedAuthority> =>
     requireFoundedAuthority(await store.commit(plan))
-
-  /**
-   * Returns the command that plans another root rotation, if the root's key is still marked as exposed. Without that
-   * plan, the mark would be lost when the current rotation ends.
-   */
-  const stillExposed = (state: ClusterState): readonly ClusterCommand[] => {
-    const { rotation } = requireFoundedAuthority(state)
-    if (rotation?.policy.isExposed !== true) return []
-    return [{ part: 'authority', command: { type: 'plan-rotation', policy: rotation.policy, now: now() } }]
-  }
 
   let retryAt = 0
   /** Starts to replace a root whose key was exposed, as soon as removed managers can no longer read the log. */
@@ -177,12 +179,16 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
     if (due.length > 0) recheck()
     await askNext()
     if (countBehind(requireFoundedAuthority(store.state()), members(store.state()), now()) > 0) return
-    await order((state) => [...buildFinishRootRotationCommands(state, members(state), now()), ...stillExposed(state)])
+    await order((state) => [
+      ...buildFinishRootRotationCommands(state, members(state), now()),
+      ...stillExposed(state, now()),
+    ])
     announce({ event: 'root-rotation', phase: requireFoundedAuthority(store.state()).rotation?.phase ?? 'idle' })
   }
 
   const step = async (signal: AbortSignal): Promise<void> => {
     const noted = requireFoundedAuthority(store.state()).rotation
+    reportFutureRoot(noted)
     if (noted !== null) await replaceExposed(noted.policy, signal)
     const authority = requireFoundedAuthority(store.state())
     const trustBundle = trustBundleOf(authority)
@@ -201,7 +207,7 @@ export function createRootRotationDriver(options: RootRotationDriverOptions): Ro
         if (now() < (rotation.tokensUntil ?? 0)) break
         await order((state) => [
           { part: 'authority', command: { type: 'close-rotation', now: now() } },
-          ...stillExposed(state),
+          ...stillExposed(state, now()),
         ])
         announce({ event: 'root-rotation', phase: 'idle' })
         break
