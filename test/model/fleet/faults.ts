@@ -198,8 +198,8 @@ export const FAULTS = {
     fleet.world.note(machine.name, 'is restored from its backup')
     // A manager that knows too little is no removal. Only a node that can get a token takes a new id by itself.
     for (const node of fleet.nodes) {
-      const takesToken =
-        node.options['asksForTokens'] === true && idsInBackup.get(manager)?.includes(node.nodeId) !== true
+      node.isMissingInBackup = idsInBackup.get(manager)?.includes(node.nodeId) !== true
+      const takesToken = node.options['asksForTokens'] === true && node.isMissingInBackup
       node.mayLoseIdentity ||= fleet.shape.kind === 'blocks' || takesToken
     }
     Object.assign(manager, { hasLostFiles: true, mustRefuse: new Set() })

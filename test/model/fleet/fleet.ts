@@ -1,5 +1,5 @@
 import { cpSync, existsSync, lstatSync, rmSync } from 'node:fs'
-import type { Failure, Machine, Report } from './machine.ts'
+import { EPOCH, type Failure, type Machine, type Report } from './machine.ts'
 import { BALANCER, type World } from './world.ts'
 
 export const HOUR_MS = 3_600_000
@@ -24,6 +24,10 @@ export interface Member {
   end: Failure | null
   /** Whether a fault allows that the member has to join again. */
   mayLoseIdentity: boolean
+  /** Whether the manager was restored in this round of faults, from a backup that lacks this node. */
+  isMissingInBackup?: boolean
+  /** The end of the newest certificate of a cluster's node. */
+  notAfter?: number
   /** Whether the disk was full or restored in this round of faults. */
   hasLostFiles: boolean
   /** Whether a fault is stopping or starting the member. */
@@ -102,6 +106,7 @@ export class Fleet {
     if (report.kind === 'served') this.#onServed(member, report.nodeId, report.proof)
     else if (report.kind === 'ended') this.#end(member, report)
     else if (report.kind === 'asks-for-token') void this.#bringToken(member.machine)
+    else if (report.kind === 'certified') member.notAfter = report.notAfter
     // The manual asks for a correct clock first, and then for another rotation.
     else if (report.kind === 'root-from-future') this.needsNewRoot ||= member.machine.clockOffsetMs === 0
     else this.#onIdentity(member, report.nodeId)
@@ -110,6 +115,9 @@ export class Fleet {
   #end(member: Member, end: Failure): void {
     this.world.note(member.machine.name, `has ended with ${end.code} ${end.message ?? ''}`)
     member.end = end
+    // The manual asks for a new token if the certificate of such a node expires before its approval.
+    const hasExpired = EPOCH + this.world.now + this.clockErrorMs > (member.notAfter ?? Infinity)
+    if (member.isMissingInBackup === true && hasExpired) member.mayLoseIdentity = true
     this.world.kill(member.machine)
   }
 

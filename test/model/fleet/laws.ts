@@ -174,7 +174,7 @@ export async function settle(fleet: Fleet): Promise<void> {
   fleet.clockErrorMs = 0
   for (const member of fleet.members) {
     for (const id of fleet.evicted) member.mustRefuse.add(id)
-    Object.assign(member, { mayLoseIdentity: false, hasLostFiles: false })
+    Object.assign(member, { mayLoseIdentity: false, hasLostFiles: false, isMissingInBackup: false })
   }
   await attack(fleet)
 }

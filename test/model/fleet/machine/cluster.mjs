@@ -74,6 +74,7 @@ export async function node({ kind, token, asksForTokens, ...options }) {
     origin,
     onEvent: (event) => {
       if (event.event === 'joined') report('joined', { nodeId: event.nodeId })
+      if (event.event === 'joined' || event.event === 'renewed') report('certified', { notAfter: event.notAfter })
       onEvent(event)
     },
   })
