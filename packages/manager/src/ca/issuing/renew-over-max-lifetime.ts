@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCodeOf } from '@leastwise/contract'
-import { isOverlong, nextToShorten, nodeOf } from '@leastwise/identity/internal'
+import { isOverlong, type NodeId, nextToShorten, nodeOf } from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
@@ -13,6 +13,8 @@ export interface LifetimeShorteningOptions extends Pick<ManagerComponents, 'anno
 }
 
 const POLL_INTERVAL_MS = 500
+/** If this manager's clock is behind, each certificate of another manager seems too long, and so does its renewal. */
+const REPEAT_INTERVAL_MS = 60_000
 
 /**
  * Finds nodes whose certificates last longer than the configured lifetime, and asks them to renew. Only connected nodes
@@ -24,14 +26,24 @@ export async function renewCertificatesOverMaxLifetime(
   signal: AbortSignal,
 ): Promise<void> {
   const { nodeId: self, store, presence, renewSelf, now, announce } = options
-  const isReachable = (nodeId: string): boolean => nodeId !== self && presence.get(nodeId) === 'ready'
-  const next = (state: ClusterState): readonly ClusterCommand[] => {
+  let asked = { nodeIds: new Set<string>(), lifetimeMs: 0, since: 0 }
+  const next = (state: ClusterState): readonly NodeId[] => {
     const { lifetimeMs } = requireFoundedAuthority(state)
-    const at = now()
-    return nextToShorten(state.membership, { lifetimeMs, now: at, isReachable }).map((nodeId) => ({
-      part: 'membership',
-      command: { type: 'request-renewal', nodeId, now: at },
-    }))
+    if (lifetimeMs !== asked.lifetimeMs || Math.abs(now() - asked.since) >= REPEAT_INTERVAL_MS)
+      asked = { nodeIds: new Set(), lifetimeMs, since: now() }
+    const hasRenewed = (nodeId: string): boolean =>
+      asked.nodeIds.has(nodeId) && nodeOf(state.membership, nodeId)?.status === 'issued'
+    const isReachable = (nodeId: string): boolean =>
+      nodeId !== self && presence.get(nodeId) === 'ready' && !hasRenewed(nodeId)
+    return nextToShorten(state.membership, { lifetimeMs, now: now(), isReachable })
+  }
+  const askNext = async (): Promise<void> => {
+    let nodeIds: readonly NodeId[] = []
+    await store.commit((state): readonly ClusterCommand[] => {
+      nodeIds = next(state)
+      return nodeIds.map((nodeId) => ({ part: 'membership', command: { type: 'request-renewal', nodeId, now: now() } }))
+    })
+    for (const nodeId of nodeIds) asked.nodeIds.add(nodeId)
   }
   // The configured lifetime for which this manager has last started to renew its own certificate. The manager starts
   // one renewal for each change of the lifetime. If that renewal fails, the regular renewal schedule retries.
@@ -39,7 +51,7 @@ export async function renewCertificatesOverMaxLifetime(
   while (!signal.aborted) {
     try {
       const state = store.state()
-      if (next(state).length > 0) await store.commit(next)
+      if (next(state).length > 0) await askNext()
       const { lifetimeMs } = requireFoundedAuthority(state)
       const own = nodeOf(state.membership, self)
       if (renewedFor !== lifetimeMs && own !== null && isOverlong(own, { lifetimeMs, now: now() })) {
