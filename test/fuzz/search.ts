@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 import type { Dice } from '../swarm/http2/fuzz/dice.ts'
 import { type Material, mutateBytes, mutateDer } from './mutate.ts'
@@ -110,6 +111,8 @@ export async function search({ target, coverage, dice, words, goesOn, onInput, o
   const known = new Set<string>()
   for (; totals.inputs < seeds.length || goesOn(totals.inputs); totals.inputs += 1) {
     const input = seeds[totals.inputs] ?? mutation()
+    // Most targets wait only for promises, so their callbacks for the event loop would fill the memory.
+    if (totals.inputs % 1000 === 999) await nextTurn().then(() => coverage.finish())
     onInput(input)
     const outcome = await runOnce(target, input, coverage)
     if (outcome.isInteresting && totals.inputs >= seeds.length) corpus.push(input)
