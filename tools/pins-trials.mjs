@@ -1,5 +1,5 @@
 // Runs the trials of `npm run pins`. Each trial is a generated test file, so one process loads the packages for many.
-import { createWriteStream, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createWriteStream, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { startVitest } from 'vitest/node'
 import { ROOT } from './pins-records.mjs'
@@ -44,6 +44,15 @@ function readResult(path) {
   }
 }
 
+/** The process of a trial may have crashed long ago, and another program may have its number. */
+function isOwnChild(pid) {
+  try {
+    return readFileSync(`/proc/${pid}/status`, 'utf8').includes(`\nPPid:\t${process.pid}\n`)
+  } catch {
+    return false
+  }
+}
+
 async function runRound(trials, folder, onChange) {
   const open = new Set(trials.map((trial, number) => ({ ...trial, result: writeTrial(trial, number, folder) })))
 
@@ -62,7 +71,7 @@ async function runRound(trials, folder, onChange) {
         open.delete(trial)
       } else if (!trial.isEnded && Date.now() - trial.start > HANG_MS + 10 * trial.ms) {
         trial.isEnded = true
-        if (existsSync(`/proc/${result.pid}`)) process.kill(result.pid, 'SIGKILL')
+        if (isOwnChild(result.pid)) process.kill(result.pid, 'SIGKILL')
       }
     }
   }
