@@ -62,7 +62,7 @@ for (const area of [...Object.keys(AREAS), 'all']) {
   const listed = own.filter(({ id }) => reasons.has(id)).length
   const verb = isFiringEnough ? 'fire' : 'are pinned'
   if (own.length > 0)
-    console.log(`pins: ${area}: ${own.filter(passes).length} of ${own.length} checks ${verb}, ${listed} are exceptions`)
+    console.log(`pins: ${area}: ${own.filter(passes).length} of ${own.length} checks ${verb}; exceptions: ${listed}`)
 }
 // A test that failed with a check off may have left a server behind.
 process.exit(problems.length === 0 ? 0 : 1)
