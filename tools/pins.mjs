@@ -41,7 +41,8 @@ if (checks.length === 0) problems.push('no check has this text in its name')
 
 const isWholeRun = testFiles.length === 0 && parts === undefined && !isFiringEnough
 if (isWholeRun) rmSync(RECORDS, { recursive: true, force: true })
-if ((isWholeRun || testFiles.length > 0) && !recordTests(testFiles)) problems.push('a test fails with all checks on')
+if ((isWholeRun || testFiles.length > 0) && !recordTests(testFiles))
+  problems.push('the tests do not pass with all checks on')
 const records = readRecords()
 if (records.length === 0) {
   console.error('pins: no test is recorded; run `npm run pins`, or the tests with PINS=1')
