@@ -162,8 +162,8 @@ export const textTargets: Targets = {
       const template = await parseTemplate(text, format)
       const plain = render(template, PLAIN_VALUE)
       if (plain === undefined) return false
-      // A filter chooses the escapes, in place of the format.
-      const usual = /\|\s*\w+\s*\}\}/.test(text) ? undefined : attempt(() => read?.(plain))
+      // A filter chooses the escapes, in place of the format. dotenv needs quadratic time for a run of empty lines.
+      const usual = /\|\s*\w+\s*\}\}|\s{256}/.test(text) ? undefined : attempt(() => read?.(plain))
       const isScript = template.some((part) => typeof part !== 'string' && part.orShell === true)
       for (const value of HARD_VALUES) {
         const file = render(template, value)
