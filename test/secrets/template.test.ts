@@ -14,6 +14,8 @@ describe('a template', () => {
   it.each([
     ['A=1\nURL="{{ a }}"/${DB}', 1],
     ['A=1\nURL="{{ a }}";', 1],
+    ['A=1\nURL="{{ a }}"\f;', 1],
+    ['A=1\nURL="{{ a }}"\u00a0;', 1],
     ["A=1\nURL='{{ a }}';", 1],
     ['A=1\nURL="$HOST/{{ a }}" x', 1],
     ['A="x";\nURL="$HOST/{{ a }}" # a comment\r\n', 0],
@@ -44,10 +46,11 @@ describe('a template', () => {
     },
   )
 
-  // Each takes from 3 to 20 seconds if the time grows with the square of the length, and else a few milliseconds.
+  // Each takes over 3 seconds if the time grows with the square of the length, and else a few milliseconds.
   it.each<readonly [TemplateFormat, string, string]>([
     ['none', 'spaces in an open placeholder', `{{ a${' '.repeat(65_000)}"`],
     ['json', 'escaped quotes in an open string', `"${'\\"'.repeat(32_500)}`],
+    ['yaml', 'empty lines behind a misplaced quote', `a: |\n  x\n}}'${'\n'.repeat(65_000)}'x`],
     ['ini', 'spaces before a carriage return', `a=${' '.repeat(65_000)}x\r{{ a }}`],
   ])('in the format %s with 65,000 bytes of %s is refused quickly', async (format, _what, text) => {
     const before = process.cpuUsage()

@@ -61,7 +61,7 @@ export const readByNode = ({ text, head }: Statement): string =>
 
 /** Whether more than a comment follows the closing quote of a value. Node drops that text, and dotenv keeps the quotes. */
 export const hasTextAfterQuote = ({ text, head }: Statement): boolean =>
-  head !== null && /^(?:'[^']*'|"[^"]*")[ \t]*[^\s#]/.test(text.slice(head.length))
+  head !== null && /^(?:'[^']*'|"[^"]*")[^\S\r\n]*[^\s#]/.test(text.slice(head.length))
 
 /**
  * Returns an assignment with quotes added around its unquoted value. It adds them only if the value stays the same, and

@@ -26,7 +26,9 @@ function valuesIn(yaml: Yaml, text: string): readonly Scalar[] | null {
   const values: Scalar[] = []
   const maps: YAMLMap[] = []
   try {
-    for (const document of [yaml.parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false })].flat()) {
+    // To quote the line of each error, the parser would need quadratic time for a run of empty lines.
+    const options = { logLevel: 'silent', prettyErrors: false, uniqueKeys: false } as const
+    for (const document of [yaml.parseAllDocuments(text, options)].flat()) {
       if (document.errors.length > 0) return null
       yaml.visit(document, {
         Map: (_key, node) => {
