@@ -28,6 +28,8 @@ describe('a template', () => {
 
   it.each<readonly [TemplateFormat, string, string, number]>([
     ['env', 'A=1\nexprot B="{{ a }}"', 'x\nADMIN=1', 1],
+    ['env', 'database:\nB="{{ a }}"', 'x\nADMIN=1', 1],
+    ['env', '# database:\nB="{{ a }}"', 'x\nADMIN=1', 0],
     ['env', 'A=1\nexport B="b" C={{ a }}', 'x\rADMIN=1', 1],
     ['env', 'A=1\nexprot B="{{ a }}"', 'x ADMIN=1', 0],
     ['env', 'A=1\nexprot B="{{ a | url }}"', 'x\nADMIN=1', 0],

@@ -1,5 +1,5 @@
 import type { Secret } from '../../secret.ts'
-import { hasTextAfterQuote, statementsOf } from './env-statements.ts'
+import { followsBareColon, hasTextAfterQuote, statementsOf } from './env-statements.ts'
 import { ESCAPES } from './escapes.ts'
 import type { Placeholder, Template } from './placeholder.ts'
 
@@ -19,6 +19,8 @@ const NOT_PLAIN = `a character that Node, dotenv and a shell read differently th
 const NO_TEXT = `a carriage return or bytes that are not UTF-8, which Node and dotenv change; write it with | url, ${WAY_OUT}`
 const NO_QUOTES = `an apostrophe together with one of " $ \\ \` in its value, which no quotes hold for Node, dotenv and a shell alike; write it with | url, ${WAY_OUT}`
 const TEXT_AFTER_QUOTE = `text after its closing quote, so dotenv keeps the quotes, and may read a line of the secret as another variable; move that text into the quotes, ${WAY_OUT}`
+const AFTER_COLON =
+  'a line NAME: before it, so dotenv misses this value, and may read a line of the secret as another variable; put # before that line'
 const LINE_IN_COMMAND = `a line break where only a shell reads it, so Node and dotenv may read a line of the secret as another variable; write NAME="VALUE", ${WAY_OUT}`
 
 type Part = Template[number]
@@ -28,14 +30,18 @@ const isNoText = (bytes: Uint8Array): boolean =>
 const hasLineBreak = (bytes: Uint8Array): boolean => bytes.includes(LINE_FEED) || bytes.includes(CARRIAGE_RETURN)
 const isSpecial = (bytes: Uint8Array): boolean => bytes.some((byte) => SPECIAL_IN_DOUBLE_QUOTES.has(byte))
 
-/** Returns those of the placeholders, by index, whose statement has text after the closing quote of its value. */
-function findBeforeStrayText(parts: Template, indices: readonly number[]): readonly number[] {
+/** Returns those of the placeholders, by index, whose statement is misread. */
+function findMisread(
+  parts: Template,
+  indices: readonly number[],
+  isMisread: typeof followsBareColon,
+): readonly number[] {
   if (indices.length === 0) return []
   const texts = parts.map((part) => (typeof part === 'string' ? part : 'z'))
-  const stray = statementsOf(texts.join('')).filter(hasTextAfterQuote)
+  const misread = statementsOf(texts.join('')).filter(isMisread)
   return indices.filter((at) => {
     const offset = texts.slice(0, at).reduce((sum, { length }) => sum + length, 0)
-    return stray.some(({ from, text }) => from <= offset && offset < from + text.length)
+    return misread.some(({ from, text }) => from <= offset && offset < from + text.length)
   })
 }
 
@@ -113,6 +119,8 @@ export function forEnvReaders(
     if (place.env === 'value') at = Math.max(at, template.indexOf("'", at))
     else if (unfit === null) unquoted.push(at)
   }
-  for (const at of findBeforeStrayText(parts, unquoted)) warn(TEXT_AFTER_QUOTE, at)
+  for (const at of findMisread(parts, unquoted, hasTextAfterQuote)) warn(TEXT_AFTER_QUOTE, at)
+  const inEnv = template.flatMap((part, at) => (typeof part !== 'string' && part.env !== undefined ? [at] : []))
+  for (const at of findMisread(parts, inEnv, followsBareColon)) warn(AFTER_COLON, at)
   return parts
 }

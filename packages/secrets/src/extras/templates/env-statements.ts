@@ -63,6 +63,10 @@ export const readByNode = ({ text, head }: Statement): string =>
 export const hasTextAfterQuote = ({ text, head }: Statement): boolean =>
   head !== null && /^(?:'[^']*'|"[^"]*")[^\S\r\n]*[^\s#]/.test(text.slice(head.length))
 
+/** Whether the line before a statement is `NAME:`. dotenv then reads the statement's first line as the value of that name. */
+export const followsBareColon = (_statement: Statement, at: number, all: readonly Statement[]): boolean =>
+  /^\s*(?:export\s+)?[\w.-]+:\r?$/.test(all[at - 1]?.text ?? '')
+
 /**
  * Returns an assignment with quotes added around its unquoted value. It adds them only if the value stays the same, and
  * all readers then agree on it.
