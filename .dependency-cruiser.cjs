@@ -60,7 +60,14 @@ const LAYERS = {
 
 /** The folders that each store of the manager may import. A manager on etcd has a key file on its disk. */
 const STORES = 'packages/manager/src/stores/'
-const STORE_ARROWS = { etcd: ['disk', 'shared'], postgres: ['disk', 'shared'], disk: ['shared'], host: [], shared: [] }
+const STORE_ARROWS = {
+  etcd: ['disk', 'shared'],
+  replicas: ['disk', 'shared'],
+  postgres: ['shared'],
+  disk: ['shared'],
+  host: ['shared'],
+  shared: [],
+}
 
 /** The packages with the entry points `parts` and `internal`, and with folders `extras`. */
 const SMALL = 'identity|raftlog|secrets|tokens'

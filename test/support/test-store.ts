@@ -8,7 +8,7 @@ export function testStore() {
   const of = (name: string): Records => rows.get(name) ?? []
   /** Each record that was ever stored. */
   const written: Uint8Array[] = []
-  const store: Required<Store> = {
+  const store: Required<Omit<Store, 'pollMs'>> = {
     read: async (name, from) => of(name).filter(({ index }) => index >= from),
     append: async (name, index, record) => {
       if (index !== (of(name).at(-1)?.index ?? -1) + 1) return false

@@ -10,7 +10,7 @@ import { testStore } from '../../support/test-store.ts'
 const call = { signal: new AbortController().signal }
 const ALL = { key: '/', end: '0' }
 
-function connect(store: Required<Store>, clock = systemClock): KeyValueStore {
+function connect(store: Store & Required<Pick<Store, 'trim'>>, clock = systemClock): KeyValueStore {
   const client = createKeyValueClient(store, clock)
   onTestFinished(() => void client.close())
   return client

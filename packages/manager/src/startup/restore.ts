@@ -26,7 +26,7 @@ import { checkEtcdHasNoCluster, claimCluster } from '../stores/etcd/cluster-clai
 import { connectOrThrowUsageError } from '../stores/etcd/etcd-client.ts'
 import { moveIntoEtcd } from '../stores/etcd/move-into-etcd.ts'
 import { encodeLogMembership } from '../stores/etcd/own-membership.ts'
-import { moveIntoDatabase, restoreIntoDatabase } from '../stores/postgres/restore-replicas.ts'
+import { moveIntoDatabase, restoreIntoDatabase } from '../stores/replicas/restore-replicas.ts'
 import { MEMBERSHIP_ENTRY_NAME } from '../stores/shared/member.ts'
 
 /** The manager that was restored from a backup. */

@@ -214,7 +214,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     settings.signal.throwIfAborted()
     if (replicas === null) await startInDirectory()
     else {
-      const { openReplica } = await import('../stores/postgres/open-replica.ts')
+      const { openReplica } = await import('../stores/replicas/open-replica.ts')
       await serve(await openReplica(replicas, { ...settings, signal }))
     }
     isStarting = false

@@ -6,14 +6,13 @@ import {
   readMonotonic,
   whenAborted,
 } from '@leastwise/base'
-import type { Store } from '@leastwise/base/node'
 import type { CallOptions, KeyValueStore, TxnAnswer, WatchAnswer } from '@leastwise/raftlog-etcd'
 import type { KeyTable, Span } from './key-table.ts'
 import { compacted, isWithin, planTransaction, readRange, refused, spanOf } from './plan-transaction.ts'
 import { RecordFollower } from './record-follower.ts'
 import type { Step } from './record-format.ts'
 import { createRecordWriter, type RecordWriter } from './record-writer.ts'
-import { createStoreCalls, storeFailed } from './store-calls.ts'
+import { createStoreCalls, type ManagerStore, storeFailed } from './store-calls.ts'
 import { createTrimmer } from './trim-records.ts'
 
 /** The pause between two reads for the changes of other processes. */
@@ -97,7 +96,7 @@ async function* watchSpan(
  * Creates the key-value store of a shared log on the host's `Store`. Each process holds all keys in memory. It decides a
  * transaction on its copy, and appends the effects at the next index. After a conflict it reads and decides again.
  */
-export function createKeyValueClient(store: Required<Store>, clock: Clock): KeyValueStore {
+export function createKeyValueClient(store: ManagerStore, clock: Clock): KeyValueStore {
   const now = (): number => readMonotonic(clock)
   // The second signal ends the calls of the store that are still running.
   const [closing, closed] = [new AbortController(), new AbortController()]

@@ -11,6 +11,9 @@ const LONG_CALL_MS = 30_000
 /** The message of a driver may quote a whole statement. */
 const MAX_REASON_CHARS = 200
 
+/** A store with all methods that a manager needs. */
+export type ManagerStore = Store & Required<Pick<Store, 'trim'>>
+
 /** The methods of the host's store for a manager. Each call ends in time, with a checked result or a coded error. */
 export interface StoreCalls {
   /** The result may have gaps, which an interrupted `trim` has left. */
@@ -31,8 +34,8 @@ const isAscending = (records: readonly (Partial<StoredRecord> | null)[], from: n
       isBytes(each?.record),
   )
 
-export function createStoreCalls(store: Required<Store>, clock: Clock, closed: AbortSignal): StoreCalls {
-  const call = async (method: keyof Store, limitMs: number, run: () => Promise<unknown>): Promise<unknown> => {
+export function createStoreCalls(store: ManagerStore, clock: Clock, closed: AbortSignal): StoreCalls {
+  const call = async (method: keyof StoreCalls, limitMs: number, run: () => Promise<unknown>): Promise<unknown> => {
     // A synchronous database must not keep the timers and sockets of the process waiting.
     await nextTurn()
     closed.throwIfAborted()

@@ -3,6 +3,7 @@ import { checkArgument } from '@leastwise/contract'
 import type { RollbackAnchor } from '@leastwise/raftlog/internal'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
 import { createKeyValueClient } from './key-value-client.ts'
+import type { ManagerStore } from './store-calls.ts'
 
 interface StoreOptions {
   readonly store?: Store
@@ -26,7 +27,7 @@ export function withStoreAsLog<Options extends StoreOptions>(
   if (anchor !== undefined) checkArgument(call, 'anchor.advance', anchor.advance, 'a function')
   const log: ReplicaLog = {
     kind: 'replicas',
-    connect: () => createKeyValueClient(store as Required<Store>, systemClock),
+    connect: () => createKeyValueClient(store as ManagerStore, systemClock),
     clusterId: null,
     rollbackAnchor: anchor ?? null,
     acceptRollback: acceptRollback ?? null,

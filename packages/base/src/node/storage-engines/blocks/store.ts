@@ -18,6 +18,11 @@ export interface Store {
   readonly append: (name: string, index: number, record: Uint8Array) => Promise<boolean>
   /** Deletes the records before this index, the oldest first. A manager requires this method. */
   readonly trim?: (name: string, before: number) => Promise<void>
+  /**
+   * The pause between two reads of an idle manager, block or journal, in milliseconds. A longer pause saves queries. A
+   * change of another process then arrives up to this much later.
+   */
+  readonly pollMs?: number
 }
 
 /**

@@ -32,9 +32,6 @@ export const notAppliedError = (message: string): EtcdLogError =>
 export const closedClientError = (): EtcdLogError =>
   new EtcdLogError('ETCD_UNREACHABLE', 'the client of PostgreSQL is closed')
 
-export const noClusterError = (): RaftLogError =>
-  new RaftLogError('LOG_MISSING', 'the database holds no cluster; check its address, or restore a backup')
-
 const CHECK_ADDRESS = 'check the address of the primary database, and try again'
 
 /** Returns the error's code, and the server's own words if it has sent some. */

@@ -1,5 +1,6 @@
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
-import { hasSqlState, noClusterError, SQLSTATES } from './driver-errors.ts'
+import { noClusterError } from '../../shared/no-cluster.ts'
+import { hasSqlState, SQLSTATES } from './driver-errors.ts'
 import { quoteIdentifier, ROWS_ARE_HIDDEN_SQL, type SelectJson } from './find-schema.ts'
 import { insertCounterSql, LOCK_SCHEMA_SQL, POSTGRES_SCHEMA } from './schema.ts'
 

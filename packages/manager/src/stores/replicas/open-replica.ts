@@ -8,6 +8,7 @@ import { decideCluster, emptyCluster, evolveCluster } from '../../state/cluster-
 import { openNewClusterAuthority, requirePlausibleCurrentTime } from '../disk/first-start.ts'
 import type { UnlockedManager } from '../disk/unlock-manager.ts'
 import { prepareLogAfterRollback } from '../shared/accept-rollback.ts'
+import { noClusterError } from '../shared/no-cluster.ts'
 import {
   hasClusterClaim,
   type OpenedReplicaLog,
@@ -21,7 +22,6 @@ import { advanceAnchor, toAnchorRequirements } from './replica-anchor.ts'
 import { createReplicaComponents, type ReplicaDependencies } from './replica-engine.ts'
 import { deriveReplicaKey, type ReplicaKey } from './replica-key.ts'
 import { databaseRolledBackError, readRollbackMarker, removeRollbackMarker } from './rollback-marker.ts'
-import { noClusterError } from './sql/driver-errors.ts'
 
 type NewClusterSettings = Pick<ManagerSettings, 'directory' | 'ownCa' | 'signal'>
 
