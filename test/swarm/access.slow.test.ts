@@ -1,7 +1,14 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { IdentityError } from '@leastwise/identity'
-import { clientContextOptions, systemClock } from '@leastwise/identity/node/parts'
-import { ACCESS_TABLE, checkAccess, type NodeCredentials, RENEWAL_METHODS } from '@leastwise/swarm'
+import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
+import {
+  ACCESS_TABLE,
+  checkAccess,
+  createLogBroker,
+  type LogBroker,
+  type NodeCredentials,
+  RENEWAL_METHODS,
+} from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { field, openCall, rawCall, rawHttp2 } from '../support/swarm-raw.ts'
 import { credentialsOf, type RunningManager, startManager } from '../support/swarm-server.ts'
@@ -16,26 +23,20 @@ const METHODS = Object.keys(ACCESS_TABLE)
 const OPEN = ['CA/GetRootCACertificate', 'NodeCA/IssueNodeCertificate', 'NodeCA/NodeCertificateStatus']
 const PERMISSION_DENIED = 7
 
-/** Streams that stay open are asked until something comes, or until the server has clearly let them in. */
+/** A broker that sends a subscription at once. Without it, an admitted node would get no sign of its admission. */
+const eagerBroker = (): LogBroker => ({
+  ...createLogBroker({ clock: systemClock, random: systemRandom }),
+  subscriptions: async function* () {
+    yield await Promise.resolve({ id: 'first', taskIds: ['task'], since: 0, follow: false, close: false })
+  },
+})
+
+/** Waits for the end of a call. A stream that stays open is closed at its first message. */
 async function statusOf(
   session: ClientHttp2Session,
   method: string,
 ): Promise<{ status: number | null; code: string | null; message: string }> {
   const { stream, answer } = openCall(session, method, new Uint8Array())
-  if (method === 'LogBroker/ListenSubscriptions') {
-    const opened = await Promise.race([
-      new Promise<'open'>((resolve) =>
-        setTimeout(() => {
-          resolve('open')
-        }, 100),
-      ),
-      answer,
-    ])
-    if (opened === 'open') {
-      stream.close()
-      return { status: 0, code: null, message: '' }
-    }
-  }
   if (method === 'Dispatcher/Session')
     stream.once('data', () => {
       stream.close()
@@ -52,7 +53,7 @@ const callersOf = async (running: RunningManager) => ({
 
 describe("access control for a manager's RPC methods", () => {
   it('every method allows exactly the callers that the access table lists', async () => {
-    const running = await startManager()
+    const running = await startManager({ logs: eagerBroker() })
     const { worker, manager, anonymous } = await callersOf(running)
     const evictedNode = await running.member()
     running.manager.evicted.add(evictedNode.nodeId)
@@ -67,6 +68,22 @@ describe("access control for a manager's RPC methods", () => {
       expect([method, byWorker.status === PERMISSION_DENIED]).toEqual([method, method === 'CA/GetUnlockKey'])
       expect([method, byNobody.status === PERMISSION_DENIED]).toEqual([method, !OPEN.includes(method)])
     }
+  })
+
+  it('without a log broker, the stream of subscriptions refuses the same callers and admits the same', async () => {
+    const running = await startManager()
+    const { worker, manager, anonymous } = await callersOf(running)
+    const evictedNode = await running.member()
+    running.manager.evicted.add(evictedNode.nodeId)
+    const evicted = await rawHttp2(running.port, tlsOf(evictedNode))
+    const method = 'LogBroker/ListenSubscriptions'
+    const admitted = [worker, manager].map((session) => openCall(session, method, new Uint8Array()).stream)
+    expect(await statusOf(evicted, method)).toMatchObject({ status: PERMISSION_DENIED, code: 'PEER_EVICTED' })
+    expect(await statusOf(anonymous, method)).toMatchObject({ status: PERMISSION_DENIED, code: 'CALLER_ANONYMOUS' })
+    // The calls of a connection start in order, so a refusal would arrive before the answer to a later call.
+    for (const session of [worker, manager])
+      expect(await rawCall(session, 'CA/GetRootCACertificate')).toMatchObject({ grpcStatus: 0 })
+    expect(admitted.map(({ closed }) => closed)).toEqual([false, false])
   })
 
   it('refuses a caller whose certificate expired after the connection was opened', async () => {
