@@ -2,6 +2,7 @@
 //
 //   node tools/generate-aliases.mjs          write them
 //   node tools/generate-aliases.mjs --check  fail if they are not what would be written
+import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import ts from 'typescript'
 import { SMALL } from './packages.mjs'
@@ -24,6 +25,21 @@ const checker = program.getTypeChecker()
 const listedIn = (...path) =>
   program.getSourceFile(join(root, ...path)).statements.flatMap(({ exportClause }) => exportClause?.elements ?? [])
 
+/** The source files of all entry points of `leastwise`. */
+const entryFiles = Object.values(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).exports).flatMap(
+  ({ types }) => types?.replace(/^\.\/dist\/([^/]+)\/(.+)\.d\.ts$/, 'packages/$1/src/$2.ts') ?? [],
+)
+
+/** The names that entry points take from the `internal.ts` of a small package. */
+const passedOn = new Set(
+  entryFiles
+    .flatMap(
+      (file) => ts.createSourceFile(file, readFileSync(join(root, file), 'utf8'), ts.ScriptTarget.Latest).statements,
+    )
+    .filter(({ moduleSpecifier }) => moduleSpecifier?.text.endsWith('/internal'))
+    .flatMap(({ exportClause }) => exportClause?.elements.map(({ name }) => name.text) ?? []),
+)
+
 const isSymbol = ({ type, initializer }) =>
   type?.operator === ts.SyntaxKind.UniqueKeyword || /^Symbol[.(]/.test(initializer?.getText() ?? '')
 
@@ -37,7 +53,8 @@ function exportOf(element, specifier) {
   if (ts.isClassDeclaration(value) || ts.getJSDocDeprecatedTag(value)) return { plain: `export ${passOn}` }
   const tag = `/** @deprecated Import it from \`${specifier}\`. */`
   // A user's declaration files must be able to name the symbol itself.
-  if (isSymbol(value)) return { tagged: `export {\n  ${tag}\n  ${name},\n} from './parts.ts'` }
+  // `export *` from two entry points compiles only if a name that both have is one declaration.
+  if (isSymbol(value) || passedOn.has(name)) return { tagged: `export {\n  ${tag}\n  ${name},\n} from './parts.ts'` }
   // With `typeof`, the type of `let limit = MAX_NODES` would be that one number.
   if (ts.isVariableDeclaration(value) && value.type === undefined && ts.isLiteralExpression(value.initializer))
     return { tagged: `${tag}\nexport const ${name} = ${value.initializer.getText()}` }

@@ -135,8 +135,10 @@ export const createIssuePool: typeof parts.createIssuePool = parts.createIssuePo
 /** @deprecated Import it from `leastwise/identity/node/parts`. */
 export const createPeerGate: typeof parts.createPeerGate = parts.createPeerGate
 
-/** @deprecated Import it from `leastwise/identity/node/parts`. */
-export const createPendingKey: typeof parts.createPendingKey = parts.createPendingKey
+export {
+  /** @deprecated Import it from `leastwise/identity/node/parts`. */
+  createPendingKey,
+} from './parts.ts'
 
 /** @deprecated Import it from `leastwise/identity/node/parts`. */
 export const createRenewer: typeof parts.createRenewer = parts.createRenewer
