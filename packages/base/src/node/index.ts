@@ -8,6 +8,7 @@ export { retryUntilDirectoryFree } from './directory/wait-for-directory.ts'
 export { httpModuleFor, openProxyTunnel, ProxyRefusal, startTlsInTunnel } from './http/proxy-tunnel.ts'
 export { findProxy, portOf } from './http/proxy-variables.ts'
 export { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from './http/send-request.ts'
+export { createManualClock, type ManualClock } from './manual-clock.ts'
 export {
   DURABLE_WRITES_FLAG,
   hasModeBits,
@@ -27,6 +28,7 @@ export { resetsApart } from './resets-apart.ts'
 export { acquireSocketLock, listenExclusively } from './socket-lock.ts'
 export { openBlockState } from './storage-engines/blocks/block-state.ts'
 export type { BlockStore } from './storage-engines/blocks/call-store.ts'
+export { checkStore } from './storage-engines/blocks/check-store.ts'
 export {
   BLOCK_OPTION_TYPES,
   type Block,

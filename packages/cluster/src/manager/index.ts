@@ -1,6 +1,6 @@
 // The exports of the tarball `@leastwise/manager`: all that `leastwise` offers to the host of a manager.
 export { CLUSTER_ERROR_CODES, ClusterError, keepDebuggerShut } from '@leastwise/contract'
-export { dangerouslyExposeManagerToTheInternet, memoryStore } from '@leastwise/identity/node/internal'
+export { checkStore, dangerouslyExposeManagerToTheInternet, memoryStore } from '@leastwise/identity/node/internal'
 export * from '../etcd/index.ts'
 export type * from '../index.ts'
 export { openManager, restoreManager, verifyAudit, verifyReceipts } from '../opening.ts'
@@ -8,5 +8,4 @@ export * from '../operator/index.ts'
 export * from '../postgres/index.ts'
 export * from '../root/index.ts'
 export * from '../sources/index.ts'
-export { checkStore } from '../testing/check-store.ts'
 export { createUnlockKey } from '../unlock-key.ts'

@@ -1,3 +1,2 @@
-export { checkStore } from './check-store.ts'
-export { createManualClock, type ManualClock } from './manual-clock.ts'
+export { checkStore, createManualClock, type ManualClock } from '@leastwise/identity/node/internal'
 export { createTestbed, type Testbed } from './testbed.ts'

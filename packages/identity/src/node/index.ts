@@ -19,5 +19,8 @@ export { type SvidTrust, svidOf } from './extras/spiffe/svid-of.ts'
 // Ports
 export { memoryStore, type Store, systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
 
+// Tests without a disk, and without waiting
+export { checkStore, createManualClock, type ManualClock } from '@leastwise/base/node'
+
 // The other names of `parts.ts`, for programs that import them from here
 export * from './deprecated.ts'

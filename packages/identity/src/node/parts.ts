@@ -1,6 +1,16 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
-export { memoryStore, resetsApart, type Store, systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
+export {
+  checkStore,
+  createManualClock,
+  type ManualClock,
+  memoryStore,
+  resetsApart,
+  type Store,
+  systemClock,
+  systemDigest,
+  systemRandom,
+} from '@leastwise/base/node'
 export type { CaRootOptions, WebCryptoKey } from '../blocks/ca/ca-root.ts'
 export type { Ca, CaGrant, CaNode, CaOptions } from '../blocks/ca/ca-types.ts'
 export type { X509Input } from '../blocks/given-files.ts'

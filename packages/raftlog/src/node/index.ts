@@ -21,5 +21,8 @@ export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.
 export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
 export { nodeCipherSuite } from './cipher-suite.ts'
 
+// Tests without a disk, and without waiting
+export { checkStore, createManualClock, type ManualClock, memoryStore, type Store } from '@leastwise/base/node'
+
 // The other names of `parts.ts`, for programs that import them from here
 export * from './deprecated.ts'

@@ -1,6 +1,15 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
-export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
+export {
+  checkStore,
+  createManualClock,
+  generateUnlockKey,
+  type ManualClock,
+  memoryStore,
+  type Store,
+  systemClock,
+  systemRandom,
+} from '@leastwise/base/node'
 export type { ScryptCost } from '../extras/key-wrappers/passphrase-form.ts'
 export type { AesGcmParameters, SubtleWrapping, WebCryptoWrapperOptions } from '../extras/key-wrappers/web-crypto.ts'
 export { nodeCipherSuite } from './cipher-suite.ts'

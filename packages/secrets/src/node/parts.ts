@@ -1,5 +1,6 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
+export { checkStore, createManualClock, type ManualClock, memoryStore, type Store } from '@leastwise/base/node'
 export { wipeAbandonedRoots } from './abandoned-roots.ts'
 export { type CachedReader, type CachedReaderOptions, cachedReader } from './cached-reader.ts'
 export { type ChooseTmpfsOptions, chooseTmpfs, tmpfsCandidates } from './choose-tmpfs.ts'

@@ -12,5 +12,8 @@ export {
 // Unlock keys and ports
 export { generateUnlockKey, memoryStore, type Store, systemDigest, systemRandom } from '@leastwise/base/node'
 
+// Tests without a disk, and without waiting
+export { checkStore, createManualClock, type ManualClock } from '@leastwise/base/node'
+
 // The other names of `parts.ts`, for programs that import them from here
 export * from './deprecated.ts'

@@ -1,6 +1,15 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
-export { generateUnlockKey, memoryStore, type Store, systemDigest, systemRandom } from '@leastwise/base/node'
+export {
+  checkStore,
+  createManualClock,
+  generateUnlockKey,
+  type ManualClock,
+  memoryStore,
+  type Store,
+  systemDigest,
+  systemRandom,
+} from '@leastwise/base/node'
 export { MAX_SCANNED_FILE_BYTES, type ScanFilesOptions, scanFiles } from './extras/leak-scanner/leak-files.ts'
 export type {
   FileFinding,

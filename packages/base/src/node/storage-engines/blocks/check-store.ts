@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { equalBytes, isBytes } from '@leastwise/base'
-import type { Store } from '@leastwise/base/node'
+import { equalBytes } from '../../../bytes.ts'
+import { isBytes } from '../../../realms.ts'
+import type { Store } from './store.ts'
 
 /** No record of a manager or a journal is larger. */
 const LARGE_BYTES = 400_000
@@ -104,8 +105,7 @@ async function checkTrim({ stores: [store, other], name }: Subject): Promise<voi
  *
  * @example
  * ```ts
- * import { memoryStore } from 'leastwise/identity/node'
- * import { checkStore } from 'leastwise/testing'
+ * import { checkStore, memoryStore } from 'leastwise/identity/node'
  *
  * await checkStore(memoryStore())
  * ```

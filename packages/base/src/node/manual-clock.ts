@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { checkOptions, OPTION_TYPES, onAbort } from '@leastwise/base'
+import { checkOptions, OPTION_TYPES } from '../argument-checks.ts'
+import { onAbort } from '../async/signals.ts'
 
 /** A clock that stands still until a test moves it. Pass it as the option `clock` of a building block. */
 export interface ManualClock {
@@ -19,8 +20,7 @@ export interface ManualClock {
  *
  * @example
  * ```ts
- * import { memoryStore, openCa } from 'leastwise/identity/node'
- * import { createManualClock } from 'leastwise/testing'
+ * import { createManualClock, memoryStore, openCa } from 'leastwise/identity/node'
  * import { openJoinTokens } from 'leastwise/tokens/node'
  *
  * const [clock, store] = [createManualClock(), memoryStore()]
