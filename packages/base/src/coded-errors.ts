@@ -25,3 +25,14 @@ export function recognizeCopiesOf(errorClass: { readonly prototype: Error }, nam
     },
   })
 }
+
+/**
+ * Whether a host's call of its server has failed because the calling node is evicted. The server's code may be the
+ * `code` of the error, its whole message, or the `details` of gRPC.
+ */
+export function saysEvicted(error: unknown): boolean {
+  const { name, code, message, details } = Object(error) as Readonly<Record<string, unknown>>
+  // The node's own client throws `PEER_EVICTED` if the server is evicted or demoted.
+  if (name === 'IdentityError') return code === 'NODE_EVICTED'
+  return [code, message, details].some((text) => typeof text === 'string' && /^(NODE|PEER)_EVICTED\s*$/.test(text))
+}

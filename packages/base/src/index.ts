@@ -48,7 +48,7 @@ export { type ByteCursor, byteCursor, readFields } from './byte-cursor.ts'
 export { shortText, u8, u16, u32, u64 } from './byte-fields.ts'
 export { concatBytes, equalBytes } from './bytes.ts'
 export { checkClientSettings } from './client-settings.ts'
-export { asError, type ErrorClass, errorCodeOf, recognizeCopiesOf } from './coded-errors.ts'
+export { asError, type ErrorClass, errorCodeOf, recognizeCopiesOf, saysEvicted } from './coded-errors.ts'
 export { formatHex } from './hex.ts'
 export {
   diffMaps,
@@ -72,3 +72,4 @@ export { type JsonRules, type JsonSpan, parseStrictJson, type StrictJson } from 
 export { type CredentialKind, decodeText, findCredential } from './typed-text.ts'
 export { decodeUnlockKey, encodeUnlockKey } from './unlock-key-text.ts'
 export { USER_AGENT_HEADER } from './user-agent.ts'
+export { isZoneName } from './zone-name.ts'

@@ -455,6 +455,9 @@ export const IDENTITY_ERROR_CODES = [
   // The server is another node than the client asked for. Cause: The address now belongs to another machine. Remedy:
   // Check the address.
   'PEER_WRONG_NODE',
+  // The peer is not in the required zone. Cause: It has joined with a token for another zone, or for none. Remedy: Let
+  // it join with a token for this zone.
+  'PEER_WRONG_ZONE',
 ] as const
 
 /** The possible values of `code` in an {@link IdentityError}. */

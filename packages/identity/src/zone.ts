@@ -1,4 +1,4 @@
-import { checkString } from '@leastwise/base'
+import { checkString, isZoneName } from '@leastwise/base'
 import { IdentityError } from './errors.ts'
 
 declare const zone: unique symbol
@@ -9,10 +9,7 @@ declare const zone: unique symbol
  */
 export type Zone = string & { readonly [zone]: true }
 
-// A zone is one DNS label, so that every TLS library can enforce zones through name constraints.
-const ZONE = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/u
-
-export const isZone = (text: string): text is Zone => ZONE.test(text)
+export const isZone = (text: string): text is Zone => isZoneName(text)
 
 /**
  * Validates a string, and returns it as a {@link Zone}.

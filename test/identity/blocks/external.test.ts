@@ -8,7 +8,7 @@ import {
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node'
-import { localAuthority, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
+import { localAuthority, parseZone, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { listSignerId } from '../../../packages/identity/src/blocks/list-roots.ts'
 import { testCluster } from '../../support/test-authority.ts'
@@ -57,6 +57,19 @@ describe('openCa with an external CA', () => {
     await expect(ca.sign(await newCsr(), { nodeId: listSignerId(ca.clusterId), role: 'manager' })).rejects.toThrowCode(
       'NODE_EXISTS',
     )
+  })
+
+  it('puts the zone into the certificate, and refuses an answer without it or with another one', async () => {
+    const { issue, signing, options } = await externalCa()
+    const [ca, grant] = [await memoryCa(options), { ...newGrant(), zone: 'pay' }]
+    for (const other of [{}, { zone: parseZone('web') }]) {
+      issue.mockImplementationOnce(
+        async (csr, { zone: _zone, ...rest }, more) => await signing.issue(csr, { ...rest, ...other }, more),
+      )
+      await expect(ca.sign(await newCsr(), grant)).rejects.toThrowCode('ISSUED_NAMES_MISMATCH')
+    }
+    await ca.sign(await newCsr(), grant)
+    expect(await ca.node(grant.nodeId)).toMatchObject({ zone: 'pay' })
   })
 
   it('stores nothing if the settings are wrong', async () => {

@@ -9,6 +9,8 @@ import type { TlsIdentity } from '../node/tls/tls-options.ts'
 import { parseCertificateChain } from '../verifying/chain.ts'
 import { parseTrustBundle } from '../verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../verifying/verify.ts'
+import type { Zone } from '../zone.ts'
+import { certifiedZone } from './certified-zone.ts'
 import { readPem, TYPES } from './given-files.ts'
 import type { IdentityRequestOptions, RequestCertificate } from './identity/identity-types.ts'
 
@@ -18,6 +20,7 @@ import type { IdentityRequestOptions, RequestCertificate } from './identity/iden
  */
 export interface Credentials extends TlsIdentity, NodeSubject, Validity {
   readonly serial: string
+  readonly zone?: Zone
 }
 
 /** How long a download of the trust bundle, a join or a renewal may take. */
@@ -29,8 +32,10 @@ function leafOf([leaf]: readonly Certificate[]): Certificate {
 }
 
 export function credentialsOf({ privateKey, certificateChain, trustBundle }: TlsIdentity): Credentials {
-  const { subject, serial, notBefore, notAfter } = leafOf(parseCertificateChain(certificateChain))
-  return { privateKey, certificateChain, trustBundle, ...parseNodeSubject(subject), serial, notBefore, notAfter }
+  const leaf = leafOf(parseCertificateChain(certificateChain))
+  const { subject, serial, notBefore, notAfter } = leaf
+  const names = { ...parseNodeSubject(subject), ...certifiedZone(leaf) }
+  return { privateKey, certificateChain, trustBundle, ...names, serial, notBefore, notAfter }
 }
 
 /** Options of {@link requestCredentials}. */

@@ -8,6 +8,7 @@ import type { Proven } from '../node/tls/peer-gate.ts'
 import { certificateOf, presentedChain } from '../node/tls/peer-of.ts'
 import { checkLeaf } from '../verifying/leaf-rules.ts'
 import { checkTime, provenBy } from '../verifying/verify-path.ts'
+import { certifiedZone } from './certified-zone.ts'
 
 /**
  * Verifies a client whose chain TLS has verified, but Node does not show. Node 24.21 gives a server only the client's
@@ -25,7 +26,7 @@ export function verifyHiddenChain(socket: TLSSocket, clusterId: ClusterId, now: 
   const subject = parseNodeSubject(leaf.subject)
   // TLS applies the name constraints of an issuer to the DNS names, so these must repeat the subject.
   if (subject.clusterId !== clusterId || readNodeNames(leaf.dnsNames, subject) === null) return null
-  return { leaf, peer: { ...subject, ...provenBy(leaf, systemDigest) } }
+  return { leaf, peer: { ...subject, ...provenBy(leaf, systemDigest), ...certifiedZone(leaf) } }
 }
 
 /** Remembers the roots with which TLS verifies each client. A server fixes them when it accepts the connection. */

@@ -7,13 +7,14 @@ import { IdentityError } from '../errors.ts'
 import { EVICTION_LIST_LIFETIME_MS } from '../eviction/eviction-publisher.ts'
 import { DEFAULT_LIFETIME_MS } from '../issuing/lifetime.ts'
 import { EVICTION_MARGIN_MS } from '../membership/membership.ts'
+import { nodeOf } from '../membership/membership-state.ts'
 import { type NodeId, parseClusterId } from '../membership/node-identity.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../verifying/chain.ts'
 import { authorityOf, type CaEvent } from './ca/ca-events.ts'
 import { type Issuers, openIssuers, tryExternalCa } from './ca/ca-issuers.ts'
 import { linkCa } from './ca/ca-link.ts'
 import { type CaLog, openCaLog } from './ca/ca-log.ts'
-import { decideEviction, decideRole, describeNodes } from './ca/ca-nodes.ts'
+import { decideEviction, decideRole, describeNode, describeNodes } from './ca/ca-nodes.ts'
 import { createCaPublisher } from './ca/ca-publisher.ts'
 import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca/ca-root.ts'
 import { createRootWarnings } from './ca/ca-root-warnings.ts'
@@ -158,6 +159,11 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
         await log.commit((state, times) => decideRole(state, nodeId as NodeId, role, times))
       },
       nodes: async () => describeNodes(await log.sync(), log.times()),
+      node: async (nodeId) => {
+        checkNodeId('nodeId', nodeId)
+        const state = await log.sync()
+        return describeNode(state, nodeOf(state.members, nodeId), log.times())
+      },
       rotateRoot: async (given = {}) => {
         await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROOT_OPTIONS, TYPES))
         await warnOfRoots()

@@ -1,4 +1,12 @@
-import { checkOption, checkOptions, decodeText, findCredential, formatHex, OPTION_TYPES } from '@leastwise/base'
+import {
+  checkOption,
+  checkOptions,
+  decodeText,
+  findCredential,
+  formatHex,
+  isZoneName,
+  OPTION_TYPES,
+} from '@leastwise/base'
 import {
   BLOCK_OPTION_TYPES,
   type BlockMethods,
@@ -36,6 +44,8 @@ export interface JoinTokensOptions extends BlockOptions {
 /** Options of a new join token. */
 export interface JoinTokenOptions {
   readonly role: Role
+  /** The zone of the machines that join with the token. It is in each of their certificates, and never changes. */
+  readonly zone?: string | undefined
   /**
    * How long the token is valid, in ms. The default is one hour. With `Infinity`, the token is valid until it is
    * revoked or rotated.
@@ -46,7 +56,7 @@ export interface JoinTokenOptions {
 }
 
 /** A new join token. Only its hash is stored, so the token cannot be shown again. */
-export interface CreatedJoinToken extends Pick<TokenRecord, 'expiresAt' | 'id' | 'maxUses' | 'role'> {
+export interface CreatedJoinToken extends Pick<TokenRecord, 'expiresAt' | 'id' | 'maxUses' | 'role' | 'zone'> {
   readonly token: string
 }
 
@@ -61,18 +71,21 @@ export interface JoinTokens extends BlockMethods {
    * @throws TokenError `LIFETIME_OUT_OF_RANGE`, `USES_OUT_OF_RANGE`, `TOKEN_LIMIT`.
    */
   readonly create: (options: JoinTokenOptions) => Promise<CreatedJoinToken>
-  /** Creates a token, and invalidates all other tokens of the same role, at once or after `overlapMs`. */
+  /** Creates a token, and invalidates all other tokens of that role in each zone, at once or after `overlapMs`. */
   readonly rotate: (options: JoinTokenOptions & { readonly overlapMs?: number }) => Promise<CreatedJoinToken>
   /**
-   * Checks a token, and counts one use of it. Returns the token's role and a new node id, which you can pass to
-   * `ca.sign` as the grant.
+   * Checks a token, and counts one use of it. Returns the token's role and zone, and a new node id. You can pass
+   * them to `ca.sign` as the grant.
    *
    * @param options - `csr` is the certificate request that you are about to sign. The same token with the same request
    *   gives the same grant again and costs no use. So a machine can repeat a join whose answer was lost.
    * @throws TokenError `TOKEN_MALFORMED`, `TOKEN_UNKNOWN`, `TOKEN_EXPIRED`, `TOKEN_EXHAUSTED`, `TOKEN_REVOKED`, or
    *   `CA_DIGEST_MISMATCH` for a token of another CA.
    */
-  readonly redeem: (token: string | Uint8Array, options?: { readonly csr?: string | Uint8Array }) => Promise<Redemption>
+  readonly redeem: (
+    token: string | Uint8Array,
+    options?: { readonly csr?: string | Uint8Array },
+  ) => Promise<Redemption & Pick<TokenRecord, 'zone'>>
   /**
    * Revokes the token with this id. Machines that have already joined with it are not affected.
    *
@@ -105,8 +118,13 @@ function evolveTokens(before: TokenRegistry, event: StoredEvent): TokenRegistry 
 const hashOfBundle = (bundle: Uint8Array): string => formatHex(systemDigest.sha256(bundle))
 
 const HOUR_MS = 3_600_000
-const TYPES = { ...OPTION_TYPES, 'a number': (value: unknown): boolean => typeof value === 'number' }
-const TOKEN_OPTION_TYPES = { role: 'a string', lifetimeMs: 'a number?', uses: 'a number?' } as const
+const ZONE = 'a name of up to 40 characters of a-z, 0-9 and inner hyphens, a letter first'
+const TYPES = {
+  ...OPTION_TYPES,
+  'a number': (value: unknown): boolean => typeof value === 'number',
+  [ZONE]: (value: unknown): boolean => typeof value === 'string' && isZoneName(value),
+}
+const TOKEN_OPTION_TYPES = { role: 'a string', zone: `${ZONE}?`, lifetimeMs: 'a number?', uses: 'a number?' } as const
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----/g
 
 /** Returns the bundle as a CA serves it. A file may have other line ends, or text around the certificates. */
@@ -138,6 +156,8 @@ function hashOfJoin(options: { readonly csr?: string | Uint8Array }): string {
   if (csr?.length === 0) throw new TypeError('tokens.redeem: csr is empty; give the certificate request of the machine')
   return formatHex(csr === undefined ? systemRandom.bytes(32) : systemDigest.sha256(Buffer.from(csr)))
 }
+
+const zoneField = (zone: string | undefined): Pick<TokenRecord, 'zone'> => (zone === undefined ? {} : { zone })
 
 const limitOf = (value: number): number | null => (value === Infinity ? null : value)
 
@@ -203,7 +223,7 @@ export async function openJoinTokens(
     // Pruning looks at every token, so it runs once an hour at most.
     let prunedAt = -Infinity
     const mint = async (
-      { role, lifetimeMs = HOUR_MS, uses = 1 }: JoinTokenOptions,
+      { role, zone, lifetimeMs = HOUR_MS, uses = 1 }: JoinTokenOptions,
       kind: { readonly type: 'mint' } | { readonly type: 'rotate'; readonly overlapMs: number },
     ): Promise<CreatedJoinToken> => {
       const [id, now, ttlMs, maxUses] = [createId(systemRandom), clockNow(), limitOf(lifetimeMs), limitOf(uses)]
@@ -215,8 +235,9 @@ export async function openJoinTokens(
       const made = createJoinToken({ trustDigest: trustDigestOf(roots, systemDigest), random: systemRandom })
       using secret = made.secret
       const secretHash = hashTokenSecret(secret, systemDigest)
-      await run({ ...kind, id, role, secretHash, now, ttlMs, maxUses }, { bundleHash: hashOfBundle(roots) })
-      return { id, role, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs, maxUses }
+      const terms = { id, role, maxUses, ...zoneField(zone) }
+      await run({ ...kind, ...terms, secretHash, now, ttlMs }, { bundleHash: hashOfBundle(roots) })
+      return { ...terms, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs }
     }
 
     return {
@@ -231,7 +252,7 @@ export async function openJoinTokens(
         const registry = await run({ type: 'redeem', secretHash, publicKeyHash, nodeId: createId(systemRandom), now })
         const redemption = redemptionOf(registry, secretHash, publicKeyHash, now)
         if (redemption === null) throw new TypeError('the registry has accepted a token without recording its use')
-        return redemption
+        return { ...redemption, ...zoneField(get(registry.tokens, redemption.tokenId)?.zone) }
       },
       revoke: async (id) => {
         checkOption('tokens.revoke', 'id', id, 'a string', TYPES)

@@ -186,7 +186,10 @@ export const needsVersion2 = ({ type }: CaEvent): boolean =>
 
 function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
   const { nodeId, role, admittedAt } = node
-  const certificates = node.certificates.filter(({ notAfter }) => notAfter + EVICTION_MARGIN_MS >= past)
+  // The last certificate holds the node's zone, so it stays even if an earlier one lasts longer.
+  const certificates = node.certificates.filter(
+    ({ serial, notAfter }) => serial === node.serial || notAfter + EVICTION_MARGIN_MS >= past,
+  )
   if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < past) return []
   if (node.roleEpoch > 0) return [{ type: 'node-restored', node }]
   return certificates.map(({ serial, notAfter, at = admittedAt }) => ({

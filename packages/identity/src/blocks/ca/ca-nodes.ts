@@ -11,6 +11,9 @@ import { EVICTION_MARGIN_MS } from '../../membership/membership.ts'
 import { isEvicted, listNodes, nodeOf } from '../../membership/membership-state.ts'
 import type { NodeId, Role } from '../../membership/node-identity.ts'
 import { MAX_LIVE_CERTIFICATES, type NodeRecord } from '../../membership/node-record.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import type { Zone } from '../../zone.ts'
+import { certifiedZone } from '../certified-zone.ts'
 import type { CaEvent, CaState, CaTimes } from './ca-events.ts'
 import { delaysRotation, hasCurrentIssuer } from './ca-rotation.ts'
 import type { CaNode } from './ca-types.ts'
@@ -19,40 +22,57 @@ import type { CaNode } from './ca-types.ts'
 export interface WantedCertificate {
   readonly nodeId: NodeId
   readonly role: Role
+  readonly zone: Zone | undefined
   readonly request: string
+}
+
+/** The role and the zone of a node's next certificate. `repeated` is the last one, if it answers the request too. */
+interface CertificatePlan extends Pick<WantedCertificate, 'role' | 'zone'> {
+  readonly repeated: string | null
+}
+
+const zones = new WeakMap<NodeRecord, Zone | undefined>()
+
+/** Reads the zone from the node's last certificate. A field of an event would be lost in a snapshot of release 0.6. */
+function zoneOf(node: NodeRecord): Zone | undefined {
+  if (!zones.has(node)) {
+    const [leaf] = node.certificate ? parseCertificateChain(node.certificate) : []
+    zones.set(node, leaf && certifiedZone(leaf).zone)
+  }
+  return zones.get(node)
 }
 
 const isRemembered = ({ latestNotAfter }: NodeRecord, { past }: CaTimes): boolean =>
   (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= past
 
 /**
- * Returns the role of the node's next certificate. `repeated` is the last certificate, if it answers this request too.
+ * Plans the node's next certificate. A node that the CA knows keeps its zone.
  *
  * @throws IdentityError if the node may not get a certificate now.
  */
-export function planCertificate(
-  state: CaState,
-  { nodeId, role, request }: WantedCertificate,
-  times: CaTimes,
-): { readonly role: Role; readonly repeated: string | null } {
+export function planCertificate(state: CaState, wanted: WantedCertificate, times: CaTimes): CertificatePlan {
+  const { nodeId, role, request } = wanted
   const { now } = times
   if (isEvicted(state.members, nodeId)) throw evictedNode()
   const node = nodeOf(state.members, nodeId)
-  if (node === null || !isRemembered(node, times)) return { role, repeated: null }
+  if (node === null || !isRemembered(node, times)) return { role, zone: wanted.zone, repeated: null }
+  const kept = { role: node.role, zone: zoneOf(node) }
+  if (wanted.zone !== undefined && wanted.zone !== kept.zone)
+    throw new IdentityError('NODE_EXISTS', 'this node is not in that zone; let the machine join as a new node')
   if (node.roleEpoch === 0 && node.role !== role)
     throw new IdentityError('NODE_EXISTS', 'this node has another role; change it with setRole')
-  if (!hasCurrentIssuer(state, node)) return { role: node.role, repeated: null }
+  if (!hasCurrentIssuer(state, node)) return { ...kept, repeated: null }
   // A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted.
   const certificates = node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
   const { serial, at = 0, notAfter = 0 } = certificates.at(-1) ?? {}
   if (node.csr === request && serial === node.serial && now < (at + notAfter) / 2)
-    return { role: node.role, repeated: node.certificate }
+    return { ...kept, repeated: node.certificate }
   if (renewsTooOften({ certificates }, now))
     throw new IdentityError(
       'RENEWALS_TOO_MANY',
       `the node has ${MAX_LIVE_CERTIFICATES} certificates that are not half over; use the last one, or evict the node`,
     )
-  return { role: node.role, repeated: null }
+  return { ...kept, repeated: null }
 }
 
 const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
@@ -90,13 +110,18 @@ export function decideRole({ members }: CaState, nodeId: NodeId, role: Role, { n
   return node.roleEpoch > 0 ? [] : [{ type: 'node-restored', node: { ...node, roleEpoch: 1 } }]
 }
 
+export function describeNode(state: CaState, node: NodeRecord | null, times: CaTimes): CaNode | null {
+  if (node === null || !isRemembered(node, times)) return null
+  const zone = zoneOf(node)
+  return {
+    nodeId: node.nodeId,
+    role: node.role,
+    ...(zone === undefined ? {} : { zone }),
+    expiresAt: node.latestNotAfter ?? 0,
+    awaitsRole: node.status === 'rotate',
+    delaysRotation: delaysRotation(state, node, times),
+  }
+}
+
 export const describeNodes = (state: CaState, times: CaTimes): readonly CaNode[] =>
-  listNodes(state.members)
-    .filter((node) => isRemembered(node, times))
-    .map((node) => ({
-      nodeId: node.nodeId,
-      role: node.role,
-      expiresAt: node.latestNotAfter ?? 0,
-      awaitsRole: node.status === 'rotate',
-      delaysRotation: delaysRotation(state, node, times),
-    }))
+  listNodes(state.members).flatMap((node) => describeNode(state, node, times) ?? [])

@@ -1,10 +1,11 @@
 import { checkObject, checkWholeNumber, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
-import { checkNodeId, checkRole } from '../../argument-checks.ts'
+import { checkNodeId, checkRole, checkZone } from '../../argument-checks.ts'
 import { IdentityError } from '../../errors.ts'
 import { type Csr, verifyCsr } from '../../issuing/csr.ts'
 import type { NodeId } from '../../membership/node-identity.ts'
 import { systemVerifier } from '../../node/keys/signer.ts'
+import type { Zone } from '../../zone.ts'
 import { listSignerId } from '../list-roots.ts'
 import { confirmsRoot } from '../root-confirmation.ts'
 import { authorityOf, type CaEvent, type CaState, type CertificateIssued } from './ca-events.ts'
@@ -25,6 +26,7 @@ export function checkLifetime(lifetimeMs: number): void {
 const GRANT_FIELDS: ReadonlySet<string> = new Set([
   'nodeId',
   'role',
+  'zone',
   'lifetimeMs',
   'tokenId',
   'clusterId',
@@ -38,9 +40,10 @@ function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
   checkObject('grant', grant)
   checkNodeId('grant.nodeId', grant.nodeId)
   checkRole('grant.role', grant.role)
+  if (grant.zone !== undefined) checkZone('grant.zone', grant.zone)
   const other = Object.keys(grant).find((name) => !GRANT_FIELDS.has(name))
   if (other !== undefined)
-    throw new TypeError(`ca.sign: a grant has no field ${JSON.stringify(other)}; it has nodeId, role, lifetimeMs`)
+    throw new TypeError(`ca.sign: a grant has no field ${JSON.stringify(other)}; it has nodeId, role, zone, lifetimeMs`)
   if ('clusterId' in grant && grant.clusterId !== clusterId)
     throw new IdentityError('PEER_WRONG_CLUSTER', 'the grant is for a node of another CA; let that CA sign')
   if (grant.nodeId === signerId)
@@ -48,6 +51,12 @@ function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
 }
 
 const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate ?? ''
+
+/** A signed certificate that is not stored yet. */
+interface Draft {
+  readonly event: CertificateIssued
+  readonly zone: Zone | undefined
+}
 
 /** Returns `ca.sign`. */
 export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions, 'rsa'>): Ca['sign'] {
@@ -60,15 +69,17 @@ export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions
     csr: Csr,
     wanted: WantedCertificate,
     lifetimeMs: number,
-  ): Promise<CertificateIssued | null> => {
+  ): Promise<Draft | null> => {
     const times = log.times()
-    const { role, repeated } = planCertificate(state, wanted, times)
+    const { role, zone, repeated } = planCertificate(state, wanted, times)
     if (repeated !== null) return null
     const { nodeId, request } = wanted
     const issuer = await issuers.of(state, issuingRootOf(state))
-    const { leaf, chain } = await issuer.issue(csr, { nodeId, role, clusterId, lifetimeMs }, times.now)
+    const grant = { nodeId, role, clusterId, lifetimeMs, ...(zone === undefined ? {} : { zone }) }
+    const { leaf, chain } = await issuer.issue(csr, grant, times.now)
     const facts = { nodeId, role, serial: leaf.serial, notAfter: leaf.notAfter, at: times.now }
-    return { type: 'certificate-issued', ...facts, request, chain: chain + (targetOf(state)?.crossSigned ?? '') }
+    const whole = chain + (targetOf(state)?.crossSigned ?? '')
+    return { event: { type: 'certificate-issued', ...facts, request, chain: whole }, zone }
   }
 
   return async (given, grant) => {
@@ -78,7 +89,8 @@ export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions
     const csr = await readRequest(given, options)
     await verifyCsr(csr, systemVerifier)
     const nodeId = grant.nodeId as NodeId
-    const wanted = { nodeId, role, request: `${formatHex(systemDigest.sha256(csr.publicKey), 0, 16)} ${lifetimeMs}` }
+    const request = `${formatHex(systemDigest.sha256(csr.publicKey), 0, 16)} ${lifetimeMs}`
+    const wanted = { nodeId, role, zone: grant.zone as Zone | undefined, request }
     // Another manager may have changed the role, so a refusal needs the newest state.
     let before = log.state()
     try {
@@ -93,8 +105,8 @@ export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions
       // leaves this function.
       before = await log.commit((state, times): readonly CaEvent[] => {
         const plan = planCertificate(state, wanted, times)
-        const fresh =
-          plan.repeated === null && issued?.role === plan.role && issuingRootOf(state) === root ? [issued] : []
+        const fits = issued?.event.role === plan.role && issued.zone === plan.zone && issuingRootOf(state) === root
+        const fresh = plan.repeated === null && fits ? [issued.event] : []
         answer.chain = plan.repeated ?? fresh[0]?.chain ?? null
         const target = targetOf(state)
         const isConfirmed = answer.chain !== null && target !== null && confirmsRoot(csr, target.rootId)

@@ -19,6 +19,8 @@ export interface CaOptions extends BlockOptions, CaRootOptions {
 export interface CaGrant {
   readonly nodeId: string
   readonly role: Role
+  /** The zone of a new node. A node keeps its zone, so a later grant may leave it out, and must not name another. */
+  readonly zone?: string | undefined
   /** The lifetime of this certificate. The default is the CA's `lifetimeMs`. */
   readonly lifetimeMs?: number
 }
@@ -28,6 +30,8 @@ export interface CaNode {
   readonly nodeId: string
   /** The role of the node's next certificate. */
   readonly role: Role
+  /** Absent if the node has no zone. */
+  readonly zone?: string
   /** The latest expiry of the node's certificates, in epoch milliseconds. */
   readonly expiresAt: number
   /** Whether the role has changed since the node's last certificate. */
@@ -50,7 +54,7 @@ export interface Ca extends BlockMethods {
    * lifetime is over. After `setRole`, that role replaces the role of the grant.
    *
    * @throws IdentityError `CSR_MALFORMED`, `CSR_SIGNATURE_INVALID`, `NODE_EVICTED`, `RENEWALS_TOO_MANY`,
-   *   `NODE_EXISTS` if the node has another role, `PEER_WRONG_CLUSTER` for a peer of another CA, or
+   *   `NODE_EXISTS` if the node has another role or zone, `PEER_WRONG_CLUSTER` for a peer of another CA, or
    *   `TRUST_BUNDLE_ROOT_INVALID` if the root is not valid yet.
    * @throws TypeError for a field that a grant does not have.
    */
@@ -69,6 +73,8 @@ export interface Ca extends BlockMethods {
   readonly setRole: (nodeId: string, role: Role) => Promise<void>
   /** Returns the nodes that are not evicted, the oldest first. */
   readonly nodes: () => Promise<readonly CaNode[]>
+  /** Returns one of {@link Ca.nodes}, or null. */
+  readonly node: (nodeId: string) => Promise<CaNode | null>
   /**
    * Starts to replace the root, by default with a new one. The rotation ends when each node uses a certificate of the
    * new root, has expired, or is evicted. During a rotation, another call changes nothing.

@@ -1,8 +1,9 @@
-import { createDeadline } from '@leastwise/base'
+import { createDeadline, saysEvicted } from '@leastwise/base'
 import type { Block } from '@leastwise/base/node'
 import { isWithin } from '../../certificate/validity.ts'
 import { atTime } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
+import type { Eviction } from '../../eviction/eviction.ts'
 import { evictionHitting } from '../../eviction/eviction-set.ts'
 import { createRenewer, type NextKey, type Renewer } from '../../node/keys/renewer.ts'
 import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
@@ -33,6 +34,8 @@ export interface IdentityRenewal {
   readonly renewer: Renewer<Credentials>
   /** Renews at once if the CA's state asks for it. The renewer repeats a failed attempt, so each reason asks once. */
   readonly follow: () => Promise<void>
+  /** Whether a list or the last refusal of a renewal says that this node is evicted. */
+  readonly isEvicted: () => boolean
 }
 
 const expired = ({ notAfter }: Credentials, cause: unknown): IdentityError =>
@@ -48,6 +51,7 @@ export function createIdentityRenewal(parts: RenewalParts): IdentityRenewal {
   const { current, followRoots } = credentials
   const { nodeId, clusterId } = current()
   let isRenewing = false
+  let isRefusedAsEvicted = false
 
   const request = async (nextKey: NextKey, stopped: AbortSignal): Promise<void> => {
     await followRoots()
@@ -71,16 +75,18 @@ export function createIdentityRenewal(parts: RenewalParts): IdentityRenewal {
       )
     await credentials.replace(issued)
   }
-  const isNeeded = (): boolean => {
-    if (clock.now() < current().notBefore || !credentials.hasNewestRoot()) return true
+  const ownEviction = (): Eviction['kind'] | null => {
     try {
-      // A change of role withdraws the certificates of a node, and not the node.
-      return evictionHitting(evictions.held.view.set, current(), clock.now()) === 'certificate'
+      return evictionHitting(evictions.held.view.set, current(), clock.now())
     } catch {
       // The CA of this process is closed.
-      return false
+      return null
     }
   }
+  const isEvicted = (): boolean => isRefusedAsEvicted || ownEviction() === 'node'
+  // A change of role withdraws the certificates of a node, and not the node.
+  const isNeeded = (): boolean =>
+    clock.now() < current().notBefore || !credentials.hasNewestRoot() || ownEviction() === 'certificate'
   const renewer = createRenewer<Credentials>({
     current,
     savedKey: file.record().pendingKey,
@@ -92,11 +98,13 @@ export function createIdentityRenewal(parts: RenewalParts): IdentityRenewal {
       isRenewing = true
       try {
         await request(nextKey, signal)
+        isRefusedAsEvicted = false
         parts.onRenewed()
         // A list may have arrived during the request.
         setImmediate(() => void (parts.closed.aborted || follow().catch(parts.report)))
         return current()
       } catch (cause) {
+        isRefusedAsEvicted ||= saysEvicted(cause)
         const error = clock.now() > current().notAfter && !signal.aborted ? expired(current(), cause) : cause
         parts.onFailed(error)
         throw error
@@ -114,5 +122,5 @@ export function createIdentityRenewal(parts: RenewalParts): IdentityRenewal {
     void renewer.renewNow()
   }
 
-  return { renewer, follow }
+  return { renewer, follow, isEvicted }
 }

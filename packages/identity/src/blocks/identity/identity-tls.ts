@@ -9,7 +9,6 @@ import { hotTls } from '../../node/tls/hot-tls.ts'
 import type { Dialer } from '../../node/tls/hot-tls-types.ts'
 import { createGate, type GateEvictions } from '../../node/tls/peer-gate.ts'
 import { certificateOf } from '../../node/tls/peer-of.ts'
-import { allowRoles } from '../../verifying/authorizer.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
 import type { Credentials } from '../credentials.ts'
@@ -18,6 +17,7 @@ import { followingServerOptions } from './following-server-options.ts'
 import { createIdentityClients, type IdentityClients } from './identity-clients.ts'
 import { serveGrpcWith, socketOf } from './identity-servers.ts'
 import type { Identity } from './identity-types.ts'
+import { allowPeer } from './wanted-peer.ts'
 import { checksFor, type WantedServer } from './wanted-server.ts'
 
 /** The TLS options and peer checks of an {@link Identity}, for its servers and clients. */
@@ -102,11 +102,11 @@ export function createIdentityTls(first: Credentials, evictions: GateEvictions, 
       agents.set(key, agent)
       return { agent }
     },
-    peerOf: (request, role) => {
+    peerOf: (request, wanted) => {
       block.checkOpen()
       const socket = socketOf(request)
       const peer = gate.peerOf(socket)
-      if (role !== undefined) allowRoles(role)(peer)
+      if (wanted !== undefined) allowPeer(wanted)(peer)
       if (!admitted.has(socket)) gate.admit(socket)
       admitted.add(socket)
       return peer

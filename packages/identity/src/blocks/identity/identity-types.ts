@@ -57,7 +57,7 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
 /** Options of {@link openIdentity} for the process that has the CA open. */
 export interface CaIdentityOptions extends SharedIdentityOptions {
   /** A result of `openCa`. It signs the certificates, with the role `manager`. Its evictions apply at once. */
-  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'nodes' | 'rotateRoot' | 'setRole'>
+  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'node' | 'nodes' | 'rotateRoot' | 'setRole'>
 }
 
 /** Options of {@link openIdentity}. */
@@ -68,6 +68,13 @@ export interface Identity extends BlockMethods, IdentityClients {
   readonly nodeId: string
   readonly clusterId: string
   readonly role: Role
+  /** The zone in the certificate, if it has one. */
+  readonly zone?: string | undefined
+  /**
+   * True if this node is evicted: a list says so, or `renew` has failed with the code `NODE_EVICTED` or `PEER_EVICTED`
+   * of your server.
+   */
+  readonly isEvicted?: boolean
   /** The current certificate in PEM. */
   readonly certificate: string
   /** The expiry of the current certificate, in epoch milliseconds. */
@@ -101,11 +108,15 @@ export interface Identity extends BlockMethods, IdentityClients {
    * eviction of that node also closes the connection. A node whose role has changed counts as a worker until it has
    * renewed.
    *
-   * @param role - The role that the sender must have.
+   * @param wanted - The role that the sender must have, or its zone, or both.
    * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
-   *   `PEER_WRONG_ROLE`, or `EVICTIONS_STALE` without a current list of evictions.
+   *   `PEER_WRONG_ROLE`, `PEER_WRONG_ZONE`, or `EVICTIONS_STALE` without a current list of evictions.
+   * @throws TypeError if `role` or `zone` is present and `undefined`.
    */
-  readonly peerOf: (request: { readonly socket: Socket } | Socket | GrpcCall, role?: Role) => PeerIdentity
+  readonly peerOf: (
+    request: { readonly socket: Socket } | Socket | GrpcCall,
+    wanted?: Role | { readonly role: Role } | { readonly role?: Role; readonly zone: string },
+  ) => PeerIdentity
   /**
    * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes. It also
    * starts a renewal after a change of this node's role, and in a root rotation.

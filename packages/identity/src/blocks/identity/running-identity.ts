@@ -41,7 +41,7 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
   const credentials = createLiveCredentials(first, tls, file, evictions)
   const { current, followRoots } = credentials
   let isRunning = false
-  const { renewer, follow } = createIdentityRenewal({
+  const { renewer, follow, isEvicted } = createIdentityRenewal({
     credentials,
     file,
     evictions,
@@ -96,6 +96,12 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
     },
     get role() {
       return current().role
+    },
+    get zone() {
+      return current().zone
+    },
+    get isEvicted() {
+      return isEvicted()
     },
     get certificate() {
       return current().certificateChain
