@@ -91,6 +91,21 @@ describe('a hold', () => {
     expect(open(...put(t1))).toEqual({ updated: [t1], removed: ['t2'] })
   })
 
+  it('reports a repeated task as updated only if a field or a value has changed', () => {
+    const hold = createHold()
+    const poll = (one: object, value = 'a') =>
+      hold.apply(completeSet({ secrets: [secret('s1', value)], tasks: [one as AssignedTask] })).updated.length
+    const fresh = () => ({ ...task('t1', 's1'), input: Uint8Array.of(1), at: new Date(0), env: new Map([['A', 1n]]) })
+    expect([poll(fresh()), poll(fresh()), poll({ at: null, ...(fresh() as object) })]).toEqual([1, 0, 0])
+    expect([poll(fresh(), 'b'), poll(fresh(), 'b'), poll(fresh())]).toEqual([1, 0, 1])
+    for (const change of [{ input: Uint8Array.of(2) }, { at: new Date(1) }, { env: new Map([['A', '1']]) }])
+      expect([poll({ ...fresh(), ...change }), poll(fresh())]).toEqual([1, 1])
+    const reused = fresh()
+    expect([poll(reused), poll(Object.assign(reused, { at: new Date(2) }))]).toEqual([0, 1])
+    const incomparable = { ...fresh(), run: () => undefined }
+    expect([poll(incomparable), poll(incomparable)]).toEqual([1, 1])
+  })
+
   it('wipes a secret with its last task, not before', () => {
     const { hold, open, next, zeros } = watched()
     open(...put(secret('s1'), task('t1', 's1'), task('t2', 's1', 's1')))
@@ -276,7 +291,7 @@ describe('versions of a value in a hold', () => {
     open(...put(value('two', 2), t1))
     const refused = [{ secretId: 's1', valueVersion: 1 }]
     expect(next(...put(value('one', 1)))).toEqual({ updated: [], removed: [], refused })
-    expect(open(...put(value('one', 1), t1))).toEqual({ updated: [t1], removed: [], refused })
+    expect(open(...put(value('one', 1), t1))).toEqual({ updated: [], removed: [], refused })
     expect([await read('t1', 's1'), hold.ids(), zeros()]).toEqual(['two', ['s1'], [false]])
   })
 

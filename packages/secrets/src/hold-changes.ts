@@ -23,9 +23,10 @@ export function applySet<Task extends AssignedTask>(
   state: HoldState<Task>,
   set: AssignmentSet<Task>,
 ): HoldChange<Task> {
-  const { values, tasks, needs, unneeded, ended, wiped, withdrawn } = state
+  const { values, tasks, fingerprints, needs, unneeded, ended, wiped, withdrawn } = state
   const { discard, store, copyOf, enter, leave, settle } = state
   const before = new Set([...tasks.keys(), ...ended.keys()])
+  const formerFingerprints = new Map(fingerprints)
   /** The values from before a complete set. Those that the set does not list again are wiped below. */
   const former = new Map<string, HeldValue>()
   const loose = new Set<string>()
@@ -54,7 +55,7 @@ export function applySet<Task extends AssignedTask>(
     held?.value[Symbol.dispose]()
     store(id, copy)
   }
-  const updated: Task[] = []
+  const listed: Task[] = []
   const removed = new Set(set.type === 'complete' ? before : [])
   for (const change of set.changes) {
     if (change.action === 'remove') {
@@ -83,7 +84,7 @@ export function applySet<Task extends AssignedTask>(
         for (const secretId of idsOf(task)) loose.add(secretId)
       } else {
         enter(task)
-        updated.push(task)
+        listed.push(task)
       }
     }
   }
@@ -95,11 +96,14 @@ export function applySet<Task extends AssignedTask>(
   }
   for (const id of withdrawn.keys()) if (!needs.has(id)) withdrawn.delete(id)
   settle(loose)
-  const renewed = [...new Set([...changed].flatMap((id) => [...(needs.get(id) ?? [])]))]
-    .filter((id) => before.has(id))
-    .flatMap((id) => tasks.get(id) ?? [])
+  const withNewValue = new Set([...changed].flatMap((id) => [...(needs.get(id) ?? [])]))
+  const renewed = [...withNewValue].filter((id) => before.has(id)).flatMap((id) => tasks.get(id) ?? [])
+  const isSame = (id: string): boolean => {
+    const fingerprint = fingerprints.get(id)
+    return typeof fingerprint === 'string' && fingerprint === formerFingerprints.get(id) && !withNewValue.has(id)
+  }
   return {
-    updated,
+    updated: listed.filter(({ id }) => !isSame(id)),
     removed: [...removed],
     ...(renewed.length === 0 ? {} : { renewed }),
     ...(refused.length === 0 ? {} : { refused }),

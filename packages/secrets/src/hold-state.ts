@@ -1,6 +1,7 @@
 import type { AssignedSecret, AssignedTask } from './assignments.ts'
 import type { HoldOptions } from './hold-types.ts'
 import { Secret } from './secret.ts'
+import { fingerprintOf } from './task-fingerprint.ts'
 
 export interface HeldValue {
   readonly value: Secret
@@ -20,6 +21,8 @@ export const idsOf = ({ id, secretIds }: AssignedTask): readonly string[] => [
 export interface HoldState<Task extends AssignedTask> {
   readonly values: Map<string, HeldValue>
   readonly tasks: ReadonlyMap<string, Task>
+  /** The fields of each task when it was entered. The caller may have changed the object since. */
+  readonly fingerprints: ReadonlyMap<string, string | null>
   /** For each id of a value, the ids of the tasks that need the value. */
   readonly needs: ReadonlyMap<string, ReadonlySet<string>>
   /** Ids of values that no task needs yet. */
@@ -47,6 +50,7 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
   const allocate = options?.allocate ?? ((sizeBytes: number) => new Uint8Array(sizeBytes))
   const values = new Map<string, HeldValue>()
   const tasks = new Map<string, Task>()
+  const fingerprints = new Map<string, string | null>()
   const needs = new Map<string, Set<string>>()
   const unneeded = new Set<string>()
   const ended = new Map<string, readonly string[]>()
@@ -72,6 +76,7 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
   }
   const enter = (task: Task): void => {
     tasks.set(task.id, task)
+    fingerprints.set(task.id, fingerprintOf(task))
     for (const id of idsOf(task)) {
       const tasksOfId = needs.get(id) ?? new Set()
       needs.set(id, tasksOfId.add(task.id))
@@ -82,6 +87,7 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
     const task = tasks.get(taskId)
     if (task === undefined) return []
     tasks.delete(taskId)
+    fingerprints.delete(taskId)
     const ids = idsOf(task)
     for (const id of ids) {
       const tasksOfId = needs.get(id)
@@ -99,12 +105,13 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
   }
   const clear = (): void => {
     for (const id of [...values.keys()]) discard(id)
-    for (const known of [tasks, needs, ended, wiped, withdrawn]) known.clear()
+    for (const known of [tasks, fingerprints, needs, ended, wiped, withdrawn]) known.clear()
   }
 
   return {
     values,
     tasks,
+    fingerprints,
     needs,
     unneeded,
     ended,

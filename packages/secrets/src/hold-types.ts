@@ -4,7 +4,10 @@ import type { SecretReader } from './ports.ts'
 
 /** The result of {@link Hold.apply}: how an assignment set has changed the tasks of the worker. */
 export interface HoldChange<Task extends AssignedTask> {
-  /** The tasks that the set has added or changed, in the order of the set. */
+  /**
+   * The tasks of the set that are new, have a changed field, or have a new value of a secret, in the order of the set.
+   * A task that the set only repeats is not listed.
+   */
   readonly updated: readonly Task[]
   /** The ids of the tasks that are no longer assigned, including those that were already released on this worker. */
   readonly removed: readonly string[]

@@ -55,6 +55,22 @@ export function checkReach(reach: Reach): Reach {
   return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
 }
 
+const lettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '').split('').sort().join('')
+
+/**
+ * Refuses a field that is meant as a limit and would be ignored, such as `zone` or `Services`. Other fields pass.
+ *
+ * @throws TypeError
+ */
+export function checkReachSpelling(command: Reach): void {
+  for (const [field, value] of Object.entries<unknown>({ ...command })) {
+    if (value === undefined || value === null) continue
+    for (const limit of ['zones', 'services'] as const)
+      if (command[limit] === undefined && field.length <= limit.length && lettersOf(field) === lettersOf(limit))
+        throw new TypeError(`a secret has no field ${JSON.stringify(field)}; give ${limit} with a list of names`)
+  }
+}
+
 /** Copies only the fields `zones` and `services` of an object. The result is empty for an unrestricted secret. */
 export const reachOf = ({ zones, services }: Reach): Reach => ({
   ...(zones === undefined ? {} : { zones }),

@@ -214,7 +214,10 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       }
     })()
     for (const taskId of change.removed) remove(taskId)
-    for (const { task } of change.updated) take(task, setNumber)
+    // An unchanged task is taken again too, because the manager may have missed its last status.
+    const current = new Set(hold.tasks())
+    for (const { action, item } of held.changes)
+      if (action === 'update' && item.kind === 'task' && current.has(item.task)) take(item.task.task, setNumber)
     for (const { id } of change.renewed ?? []) runs.renew(id)
     reportRefusedSecrets({ hold, reporter, announce }, set, change.refused ?? [])
     announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })

@@ -1,7 +1,7 @@
 import { toBytes } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkId, checkLabels, checkValueSize } from '../limits.ts'
-import { checkPlace, checkReach } from '../reach.ts'
+import { checkPlace, checkReach, checkReachSpelling } from '../reach.ts'
 import { checkOwnership, checkTarget, MAX_REFERENCES } from '../reference.ts'
 import { nameKey, parseSecretName } from '../secret-name.ts'
 import type { GrantReference, SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue-events.ts'
@@ -20,6 +20,7 @@ function existing(parts: CatalogueParts, id: string): CataloguedSecret {
 }
 
 function create(parts: CatalogueParts, command: CommandOf<'create'>): readonly SecretCatalogueEvent[] {
+  checkReachSpelling(command)
   checkId(command.id, 'secret')
   const name = parseSecretName(command.name)
   checkValueSize(command.value.length)
@@ -34,6 +35,15 @@ function create(parts: CatalogueParts, command: CommandOf<'create'>): readonly S
   }
   const { id, value, now: at } = command
   return [{ type: 'secret-created', id, name, value: new Uint8Array(value), labels, at, ...checkReach(command) }]
+}
+
+/** An update cannot limit a secret. It may repeat the secret's limits, as a command that is copied from `create` does. */
+function checkSameReach(secret: CataloguedSecret, command: Readonly<Record<string, unknown>>): void {
+  for (const limit of ['zones', 'services'] as const) {
+    const wanted = [command[limit] ?? command[limit.slice(0, -1)] ?? []].flat()
+    if (wanted.length > 0 && secret[limit]?.every((name) => wanted.includes(name)) !== true)
+      throw new TypeError(`an update cannot change the ${limit} of a secret; remove the secret, and create it again`)
+  }
 }
 
 function updateLabels(parts: CatalogueParts, command: CommandOf<'update-labels'>): readonly SecretCatalogueEvent[] {
@@ -149,6 +159,7 @@ export function decide(state: SecretCatalogueState, command: SecretCatalogueComm
     case 'update-labels':
       return updateLabels(parts, command)
     case 'update':
+      checkSameReach(existing(parts, command.id), command)
       return update(parts, existing(parts, command.id), { ...command, value: toBytes('value', command.value) })
     case 'rollback':
       return rollback(parts, existing(parts, command.id), command)
