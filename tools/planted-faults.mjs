@@ -64,7 +64,7 @@ export const PLANTED_FAULTS = {
   },
   'read-only-for-good': {
     shape: 0,
-    edits: [['manager', 'attempt ??= tryToRecover(disk)', 'if (!PLANTED) $&']],
+    edits: [['raftlog', 'attempt ??= tryToRecover(disk)', 'if (!PLANTED) $&']],
   },
   'certificate-from-future': {
     shape: 0,

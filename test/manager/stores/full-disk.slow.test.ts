@@ -1,28 +1,14 @@
-import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { memoryAnchor, RaftLogError, type RollbackAnchor } from '@leastwise/raftlog/parts'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
 const listen = '127.0.0.1:0'
-
-/** Mounts a small tmpfs. Returns null if this user may not. */
-function mountSmallDisk() {
-  const path = join(tempDir(), 'disk')
-  mkdirSync(path)
-  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=4m,mode=0700', 'tmpfs', path]).status !== 0) return null
-  onTestFinished(() => void spawnSync('umount', ['-l', path]))
-  const ballast = join(path, 'ballast')
-  return {
-    directory: join(path, 'manager'),
-    fill: () => expect(() => writeFileSync(ballast, Buffer.alloc(5 << 20))).toThrow('ENOSPC'),
-    free: () => rmSync(ballast),
-  }
-}
 
 const conditionsOf = async (manager: Manager): Promise<readonly string[]> =>
   ((await manager.status()).conditions ?? [])

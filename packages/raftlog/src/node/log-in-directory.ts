@@ -8,10 +8,13 @@ import {
 } from '@leastwise/base/node'
 import { RaftLogError, type RaftLogErrorCode } from '../errors.ts'
 import { clearWrapper } from '../keys/key-wrapper.ts'
+import type { Clock, KeyStore } from '../ports.ts'
 import type { SealedLog } from '../sealed-log.ts'
 import { fileKeyStore } from './file-key-store.ts'
+import { isListening, listenIn } from './holder-socket.ts'
 import { createLog, type LogOptions, openLog } from './open-log.ts'
-import { createUnlockKeys } from './unlock-keys.ts'
+import { openReopenableLog, type ReopenableLog } from './reopenable-log.ts'
+import { createUnlockKeys, type UnlockKeys } from './unlock-keys.ts'
 
 /** The kind of log in a directory. It is also the log's id, so a log of one kind never opens as the other kind. */
 type LogKind = 'journal' | 'raft-storage'
@@ -21,6 +24,7 @@ export interface LogDirectoryOptions {
   readonly directory: string
   readonly unlockKey?: string | readonly string[] | undefined
   readonly waitForDirectoryMs?: number | undefined
+  readonly clock?: Clock | undefined
 }
 
 const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
@@ -47,15 +51,9 @@ const CREATION_MARKER_FILE = 'creating'
  * Opens the log, or creates it if the directory never held one. A log that has lost files is refused, so that it does
  * not reopen empty.
  */
-async function openOrCreateLog(kind: LogKind, directory: string, wrapper: LogOptions['wrapper']): Promise<SealedLog> {
-  const [folder, keys, mark] = [join(directory, 'log'), join(directory, 'keys'), join(directory, CREATION_MARKER_FILE)]
-  const options = {
-    directory: folder,
-    clusterId: kind,
-    logId: kind,
-    keys: fileKeyStore(keys),
-    wrapper,
-  }
+async function openOrCreateLog(directory: string, options: LogOptions): Promise<SealedLog> {
+  const { directory: folder, logId: kind } = options
+  const [keys, mark] = [join(directory, 'keys'), join(directory, CREATION_MARKER_FILE)]
   const log = await openLog(options).catch(async (error: unknown) => {
     if (hasLogErrorCode(error, 'KEYS_WRONG')) await refuseUnlockKeyIfNotLocked(options)
     if (!hasLogErrorCode(error, 'LOG_MISSING')) throw error
@@ -81,28 +79,100 @@ async function openOrCreateLog(kind: LogKind, directory: string, wrapper: LogOpt
   }
 }
 
+/** A log that is open only for reading has no lock file. Its process listens on this socket instead. */
+const READER_SOCKET = 'reader.sock'
+
+/** A log in a directory, which can be opened again until `release` is called. */
+export interface DirectoryLog extends ReopenableLog {
+  /** Call it after the log was closed. */
+  readonly release: () => Promise<void>
+}
+
+async function openWithKeys(
+  kind: LogKind,
+  directory: string,
+  given: UnlockKeys | null,
+  clock: Clock | undefined,
+): Promise<DirectoryLog> {
+  if (existsSync(join(directory, READER_SOCKET)) && (await isListening(directory, READER_SOCKET)))
+    throw new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
+  const file = fileKeyStore(join(directory, 'keys'))
+  let [unlocking, wrapper] = [given, given?.opener ?? clearWrapper]
+  const keys: KeyStore = {
+    load: file.load,
+    save: async (ring, next) => {
+      await file.save(ring, next)
+      wrapper = next
+    },
+  }
+  const place = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
+  let stopListening: (() => Promise<void>) | null = null
+  const listen = async (): Promise<void> => {
+    if (stopListening !== null) return
+    rmSync(join(directory, READER_SOCKET), { force: true })
+    stopListening = await listenIn(directory, READER_SOCKET)
+  }
+  const unlisten = async (): Promise<void> => {
+    const stop = stopListening
+    stopListening = null
+    await stop?.()
+  }
+  const opened = await openReopenableLog({
+    options: () => ({ ...place, wrapper }),
+    openForWriting: async (isFirst) => {
+      const log = await (isFirst ? openOrCreateLog(directory, { ...place, wrapper }) : openLog({ ...place, wrapper }))
+      await unlocking?.lockWithNext(log).catch(async (error: unknown) => {
+        await log.close().catch(() => undefined)
+        throw error
+      })
+      unlocking?.forget()
+      unlocking = null
+      await unlisten()
+      return log
+    },
+    // A Raft node that cannot write must not take part. A new journal has nothing to read.
+    mayOpenForReading:
+      kind === 'journal' && existsSync(join(directory, 'keys')) && !existsSync(join(directory, CREATION_MARKER_FILE)),
+  })
+  if (opened.startFailure !== null) {
+    // The caller of a change of the key relies on it that the former key opens the log no more.
+    if (given?.isLockedWithFormer() === true) {
+      await opened.log.close().catch(() => undefined)
+      throw opened.startFailure
+    }
+    await listen()
+  }
+  return {
+    ...opened,
+    reopen: async () => {
+      await listen()
+      await opened.reopen()
+    },
+    release: async () => {
+      unlocking?.forget()
+      await unlisten()
+    },
+  }
+}
+
 /**
  * Opens the log in a directory that also holds its key file. With an unlock key, a new log is locked from the start.
  * With `[next, former]`, a log that is locked with `former` is locked with `next` before this function resolves.
  */
-export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOptions): Promise<SealedLog> {
-  const { directory: path, unlockKey, waitForDirectoryMs } = options
+export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOptions): Promise<DirectoryLog> {
+  const { directory: path, unlockKey, waitForDirectoryMs, clock } = options
   if (unlockKey === undefined && 'unlockKey' in options)
     process.emitWarning(`unlockKey is undefined, so a new ${kind} in ${path} is not locked`)
   const given = unlockKey === undefined ? null : createUnlockKeys(unlockKey)
   try {
     const directory = resolveDataDirectory(path)
     prepareDataDirectory(directory, 'journal', RaftLogError)
-    const log = await retryUntilDirectoryFree(
+    return await retryUntilDirectoryFree(
       { waitForDirectoryMs },
-      async () => await openOrCreateLog(kind, directory, given?.opener ?? clearWrapper),
+      async () => await openWithKeys(kind, directory, given, clock),
     )
-    await given?.lockWithNext(log).catch(async (error: unknown) => {
-      await log.close()
-      throw error
-    })
-    return log
-  } finally {
+  } catch (error) {
     given?.forget()
+    throw error
   }
 }

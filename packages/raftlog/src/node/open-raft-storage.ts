@@ -45,7 +45,7 @@ const STORAGE_OPTION_TYPES = {
  */
 export async function openRaftStorage(options: RaftStorageOptions): Promise<RaftStorage> {
   checkOptions('openRaftStorage', options, STORAGE_OPTION_TYPES, OPTION_TYPES)
-  const log = await openLogInDirectory('raft-storage', options)
+  const { log } = await openLogInDirectory('raft-storage', options)
   return await createRaftStorage(log).catch(async (error: unknown) => {
     await log.close()
     throw error

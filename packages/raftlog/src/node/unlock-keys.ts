@@ -22,6 +22,8 @@ export function createUnlockKeyWrapper(unlockKey: string): DerivedKeyWrapper {
 export interface UnlockKeys {
   /** Unwraps with either key, and wraps with `next`. */
   readonly opener: KeyWrapper
+  /** Whether `opener` has needed the key `former`. */
+  readonly isLockedWithFormer: () => boolean
   /** Makes `next` the only key of a log that `opener` has opened. */
   readonly lockWithNext: (log: SealedLog) => Promise<void>
   /** Wipes both unlock keys from memory. */
@@ -59,11 +61,13 @@ export function createUnlockKeys(unlockKey: string | readonly string[]): UnlockK
         return await former.unwrap(wrapped)
       },
     },
+    isLockedWithFormer: () => isLockedWithFormer,
     lockWithNext: async (log) => {
       // `lock` replaces the data key. Otherwise `former` and an older copy of the key file would open all later writes.
       // A log in files needs no snapshot for that: without options, it encrypts all its entries again.
       const lockWhole = log.lock as (wrapper: KeyWrapper) => Promise<void>
       await (isLockedWithFormer ? lockWhole(next) : log.rewrap(next))
+      isLockedWithFormer = false
     },
     forget,
   }

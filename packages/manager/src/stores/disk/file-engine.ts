@@ -1,28 +1,26 @@
 import { createSerialQueue } from '@leastwise/base'
-import { isDiskFullError, systemClock } from '@leastwise/base/node'
+import { systemClock } from '@leastwise/base/node'
 import { createJob, errorCodeOf, type Job } from '@leastwise/contract'
 import { clearWrapper, type SealedLog } from '@leastwise/raftlog/internal'
+import { createLogRecovery, type ReopenableLog } from '@leastwise/raftlog/node/internal'
 import { listNodeIdsAwaitingSigning } from '../../ca/issuing/awaiting-signing.ts'
 import type { ManagerKeys } from '../../keys/manager-keys.ts'
 import type { LeaderJobDependencies, LogEngine } from '../../ports/engine.ts'
+import { managerDiskFullError } from '../../state/log/log-store.ts'
 import { openStore } from '../../state/store.ts'
-import type { DiskLog } from './disk-log.ts'
-import { createLogRecovery } from './log-recovery.ts'
 
 const RETRY_MS = 1000
 
-/** Asks the log without writing to it. An append checks the log before it looks at its signal. */
-const hasLogStopped = async (log: SealedLog): Promise<boolean> =>
-  errorCodeOf(await log.append([], { signal: AbortSignal.abort() }).catch((error: unknown) => error)) === 'LOG_FAILED'
-
 /** The store of a log on disk. Each write first tries to open a failed log again. */
-function createRecoveringWrites(log: SealedLog, disk: DiskLog | undefined) {
+function createRecoveringWrites(log: SealedLog, disk: ReopenableLog | undefined) {
   let opened: {
     readonly resume: () => Promise<void>
     readonly onBroken?: ((error: Error) => void) | undefined
   } | null = null
   const recovery = createLogRecovery({
+    log,
     disk,
+    diskFullError: managerDiskFullError,
     resume: async () => await opened?.resume(),
     onFailed: (error) => opened?.onBroken?.(error),
   })
@@ -38,17 +36,7 @@ function createRecoveringWrites(log: SealedLog, disk: DiskLog | undefined) {
       },
     }
   }
-  /** Runs a change of the log's keys, which does not go through the store. */
-  const changeKeys = async (change: () => Promise<void>): Promise<void> => {
-    await recovery.recover()
-    try {
-      await change()
-    } catch (error) {
-      if (await hasLogStopped(log)) recovery.fail(error)
-      throw error
-    }
-  }
-  return { recovery, open, changeKeys }
+  return { recovery, open }
 }
 
 /**
@@ -56,8 +44,9 @@ function createRecoveringWrites(log: SealedLog, disk: DiskLog | undefined) {
  *
  * @param disk - Opens the log again after a failed write.
  */
-export function createFileEngine(log: SealedLog, keys: ManagerKeys, disk?: DiskLog): LogEngine {
-  const { recovery, open, changeKeys } = createRecoveringWrites(log, disk)
+export function createFileEngine(log: SealedLog, keys: ManagerKeys, disk?: ReopenableLog): LogEngine {
+  const { recovery, open } = createRecoveringWrites(log, disk)
+  const { changeKeys } = recovery
   // True if a crash or a full disk interrupted a change of the data key, in this run or an earlier one.
   let isUnfinished = log.rotating
   const take = createSerialQueue()
@@ -124,12 +113,6 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys, disk?: DiskL
       const finishing = finish(work, createJob('data-key', work, signal))
       await Promise.all([finishing, work.issuing.issueAll(listNodeIdsAwaitingSigning(work.store))])
     },
-    close: async () => {
-      await recovery.stop()
-      // A full disk has no room for the mark at the end of the log. No entry depends on it.
-      await log.close().catch((error: unknown) => {
-        if (!isDiskFullError(error)) throw error
-      })
-    },
+    close: recovery.close,
   }
 }

@@ -6,6 +6,7 @@ import {
   openBlockState,
   type StateHistory,
   type Store,
+  systemClock,
 } from '@leastwise/base/node'
 import { MAX_ENTRY_BYTES } from '../../entry.ts'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
@@ -109,7 +110,7 @@ function createCommitQueue(
 
 /** Opens the history of a journal in a store that other processes may write too. */
 export async function openJournalInStore(
-  options: Pick<StoreJournalOptions<unknown, unknown>, 'name' | 'store' | 'unlockKey'>,
+  options: Pick<StoreJournalOptions<unknown, unknown>, 'clock' | 'name' | 'store' | 'unlockKey'>,
   { initial, encode, replay, snapshotOf, restore }: JournalFormat,
 ): Promise<JournalStorage> {
   if (options.name !== undefined && !/^[a-z0-9][a-z0-9-]{0,63}$/.test(options.name))
@@ -125,36 +126,43 @@ export async function openJournalInStore(
     return event.snapshot === undefined ? history : restore(Buffer.from(event.snapshot, 'base64'))
   }
   const key = 'unlockKey' in options ? { unlockKey: options.unlockKey } : {}
-  return await openBlock('journal', { ...key, store: renamed(options.store, name) }, JournalError, async (block) => {
-    const state = await openBlockState<StateHistory, StoredEvent>(block, {
-      initial,
-      evolve,
-      snapshot: (history) => [{ name, snapshot: toBase64(snapshotOf(history)) }],
-      create: () => [{ name }],
-      adaptStore: storeInParts,
-    })
-    const [commits, methods] = [createCommitQueue(state, encode), block.methods(state.rewrap)]
-    let isClosing = false
-    return {
-      state: state.state,
-      commit: async (plan) => {
-        if (isClosing) throw new RaftLogError('LOG_CLOSED', 'the journal was closed; open it again')
-        return await commits.commit(plan)
-      },
-      lock: async (unlockKey) => {
-        // The calls before this one are stored first, so that the snapshot has no value that they remove.
-        await commits.commit(() => [])
-        await methods.lock({ unlockKey })
-      },
-      unlock: () =>
-        Promise.reject(
-          new TypeError('journal.unlock: a journal in a store cannot lose its lock; use lock to change the key'),
-        ),
-      close: async () => {
-        isClosing = true
-        await commits.idle()
-        await methods.close()
-      },
-    }
-  })
+  const { clock = systemClock } = options
+  return await openBlock(
+    'journal',
+    { ...key, clock, store: renamed(options.store, name) },
+    JournalError,
+    async (block) => {
+      const state = await openBlockState<StateHistory, StoredEvent>(block, {
+        initial,
+        evolve,
+        snapshot: (history) => [{ name, snapshot: toBase64(snapshotOf(history)) }],
+        create: () => [{ name }],
+        adaptStore: storeInParts,
+      })
+      const [commits, methods] = [createCommitQueue(state, encode), block.methods(state.rewrap)]
+      let isClosing = false
+      return {
+        state: state.state,
+        decidesLater: () => true,
+        commit: async (plan) => {
+          if (isClosing) throw new RaftLogError('LOG_CLOSED', 'the journal was closed; open it again')
+          return await commits.commit(plan)
+        },
+        lock: async (unlockKey) => {
+          // The calls before this one are stored first, so that the snapshot has no value that they remove.
+          await commits.commit(() => [])
+          await methods.lock({ unlockKey })
+        },
+        unlock: () =>
+          Promise.reject(
+            new TypeError('journal.unlock: a journal in a store cannot lose its lock; use lock to change the key'),
+          ),
+        close: async () => {
+          isClosing = true
+          await commits.idle()
+          await methods.close()
+        },
+      }
+    },
+  )
 }

@@ -1,4 +1,5 @@
 import type { AppStateRecord, StateHistory, Store, Versioned } from '@leastwise/base/node'
+import type { Clock } from '../../ports.ts'
 
 /** The options of {@link openJournal} that do not depend on its storage. */
 interface JournalRules<State, Event, Command> extends Versioned<NoInfer<State>, NoInfer<Event>> {
@@ -18,6 +19,8 @@ interface JournalRules<State, Event, Command> extends Versioned<NoInfer<State>, 
    * locked with `next` only.
    */
   readonly unlockKey?: string | readonly string[]
+  /** A clock for tests, as the other blocks take it. The default is the system's clock. */
+  readonly clock?: Clock
 }
 
 /** Options of {@link openJournal}. */
@@ -50,6 +53,8 @@ export interface JournalFormat {
 export interface JournalStorage {
   /** Returns the durable history. */
   readonly state: () => StateHistory
+  /** Whether `commit` would call `plan` in a later turn. */
+  readonly decidesLater: () => boolean
   /** Stores the records that `plan` returns for the newest history. In a store, `plan` may be called again. */
   readonly commit: (plan: (history: StateHistory) => readonly AppStateRecord[]) => Promise<unknown>
   readonly lock: (unlockKey: string) => Promise<void>

@@ -5,6 +5,7 @@ import {
   checkEntrySize,
   copyPlainData,
   decodeState,
+  isDiskFullError,
   MAX_STATE_BYTES,
   parseVersionedDeciders,
   StateHistory,
@@ -28,6 +29,7 @@ type AnyOptions<State, Event, Command> = JournalOptions<State, Event, Command> &
 
 const JOURNAL_OPTION_TYPES = {
   directory: 'the path of a directory',
+  clock: 'an object?',
   decide: 'a function?',
   evolve: 'a function',
   initial: 'anything',
@@ -139,7 +141,7 @@ export async function openJournal<State, Command, Event>(
           throw new TypeError(
             'journal.append: undefined cannot be kept; give strings, numbers, lists and plain objects',
           )
-        const copy = isShared ? copyIfPlain(event) : event
+        const copy = store.decidesLater() ? copyIfPlain(event) : event
         await write('journal.append', () => [copy])
       },
       commit: async (command) => {
@@ -157,7 +159,12 @@ export async function openJournal<State, Command, Event>(
         return (await write('journal.commit', eventsAt)) as State
       },
       sync: async () => {
-        await store.commit(() => [])
+        await store
+          .commit(() => [])
+          .catch((error: unknown) => {
+            // A full disk hides no stored event.
+            if (isShared || !isDiskFullError(error)) throw error
+          })
       },
       lock: async (next) => {
         await store.lock(checkOptions('journal.lock', next, { unlockKey: 'a string or bytes' }, OPTION_TYPES).unlockKey)
