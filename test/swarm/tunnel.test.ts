@@ -184,6 +184,27 @@ describe('an application that shares its HTTP server with the tunnel', () => {
     expect(second.attach(server)).toBe(true)
     expect(await failureAt(url)).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
+
+  it("after the close, a tunnel gets 503 and never reaches the application's WebSocket server", async () => {
+    const { server, url, tunnels } = await startApplication()
+    const own = new WebSocketServer({ server }).on('connection', (socket) => socket.send('hello'))
+    await tunnels.close({ graceMs: 0 })
+    expect(await failureAt(url)).toMatchObject({
+      code: 'MANAGER_UNREACHABLE',
+      message: expect.stringContaining('503') as unknown,
+    })
+    expect(own.clients.size).toBe(0)
+    const client = new WebSocket(url).on('error', () => undefined)
+    expect(String((await once(client, 'message'))[0])).toBe('hello')
+
+    const [next, inner] = [await createTunnelServer({ url }), createTlsServer().removeAllListeners('connection')]
+    onTestFinished(async () => await next.close({ graceMs: 0 }))
+    next.serve('nodes', inner)
+    next.attach(server)
+    const near = openTunnel(url, 'nodes').end('through')
+    onTestFinished(() => void near.destroy())
+    expect(await text(((await once(inner, 'connection')) as [Duplex])[0])).toBe('through')
+  })
 })
 
 describe('errors when opening a tunnel', () => {

@@ -9,6 +9,11 @@ export interface PathClaim {
   readonly matches: (request: IncomingMessage) => boolean
   readonly onUpgrade: (request: IncomingMessage, socket: Duplex, head: Buffer) => void
   readonly onRequest: (response: ServerResponse) => void
+  /**
+   * Gets each upgrade that matches after the release of the path, until the path is claimed again. Returns false to
+   * leave the upgrade to the server's listeners.
+   */
+  readonly onLateUpgrade: (request: IncomingMessage, socket: Duplex) => boolean
 }
 
 /**
@@ -18,6 +23,12 @@ export interface PathClaim {
 type HttpServer = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
 const claimsByServer = new WeakMap<Server, Set<PathClaim>>()
+
+/** The key is global, so that a claim by another copy of this module also replaces a released claim. */
+const RELEASED = Symbol.for('leastwise.releasedPathClaims')
+
+const releasedClaimsOf = (server: Server & { [RELEASED]?: Set<PathClaim> }): Set<PathClaim> =>
+  (server[RELEASED] ??= new Set())
 
 /** An empty listener. Node emits `upgrade` only if the event has a listener. */
 const emptyUpgradeListener = (): void => undefined
@@ -61,8 +72,14 @@ function interceptServerEvents(server: HttpServer): Set<PathClaim> {
     else socket.destroy()
     return true
   }
+  const takeLate = (values: readonly unknown[]): boolean => {
+    const [request, socket] = values as [IncomingMessage, Duplex]
+    return [...releasedClaimsOf(server)].some((claim) => claim.matches(request) && claim.onLateUpgrade(request, socket))
+  }
   server.emit = (event: string | symbol, ...values: unknown[]): boolean =>
-    (claims.size > 0 && (event === 'request' || event === 'upgrade') && take(event, values)) || emit(event, ...values)
+    (claims.size > 0 && (event === 'request' || event === 'upgrade') && take(event, values)) ||
+    (event === 'upgrade' && takeLate(values)) ||
+    emit(event, ...values)
 
   if (shouldUpgrade !== undefined)
     server.shouldUpgradeCallback = (request) => {
@@ -83,11 +100,15 @@ function interceptServerEvents(server: HttpServer): Set<PathClaim> {
 /** Claims a path on a server. Returns a function that releases the path, or null if the path is already claimed. */
 export function claimPath(server: Server, claim: PathClaim): (() => void) | null {
   const claims = claimsByServer.get(server) ?? interceptServerEvents(server)
-  if ([...claims].some(({ paths }) => paths.some((path) => claim.paths.includes(path)))) return null
+  const released = releasedClaimsOf(server)
+  const overlaps = ({ paths }: PathClaim): boolean => paths.some((path) => claim.paths.includes(path))
+  if ([...claims].some(overlaps)) return null
+  for (const former of released) if (overlaps(former)) released.delete(former)
   if (claims.size === 0) server.on('upgrade', emptyUpgradeListener)
   claims.add(claim)
   return () => {
     claims.delete(claim)
+    released.add(claim)
     if (claims.size === 0) server.off('upgrade', emptyUpgradeListener)
   }
 }

@@ -25,7 +25,10 @@ export interface TunnelServer {
    * @returns False if another tunnel server already handles this path on that server.
    */
   readonly attach: (server: Server, options?: { readonly allowPublicAddress?: boolean }) => boolean
-  /** Stops handling the path on each server. Closes the tunnels that are still open after `graceMs` milliseconds. */
+  /**
+   * Stops handling the path on each server. A new tunnel is refused, and reaches no WebSocket server of the application.
+   * Closes the tunnels that are still open after `graceMs` milliseconds.
+   */
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
 
@@ -38,6 +41,16 @@ function refuseUpgrade(socket: Duplex, status: number, headers = ''): void {
 }
 
 const readSubprotocol = ({ headers }: IncomingMessage): string => headers['sec-websocket-protocol'] ?? ''
+
+/**
+ * Nodes dial again as soon as their manager closes. A WebSocket library of the application may keep such a socket open,
+ * and its server then never stops.
+ */
+function refuseLateTunnel(request: IncomingMessage, socket: Duplex): boolean {
+  const isTunnel = readSubprotocol(request).startsWith('leastwise.')
+  if (isTunnel) refuseUpgrade(socket, 503)
+  return isTunnel
+}
 
 /**
  * Creates the manager's side of {@link openTunnel}. A connection that arrives on a public address of this machine is
@@ -75,6 +88,7 @@ export async function createTunnelServer(options: {
       response.writeHead(426, { 'cache-control': 'no-store', 'content-type': 'text/plain', ...upgrade })
       response.end(UPGRADE_MISSING_MESSAGE)
     },
+    onLateUpgrade: refuseLateTunnel,
     onUpgrade: (request, socket, head) => {
       const subprotocol = readSubprotocol(request)
       const server = services.get(subprotocol)
