@@ -3,7 +3,7 @@ import { LRUCache } from '../bounded-cache.ts'
 import { MAX_PROOF_TICKETS, type TicketDate } from './proof-format.ts'
 import { MAX_CLOCK_AHEAD_MS, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
 import { PROOF_LIFETIME_MS } from './replay-guard.ts'
-import { issuerOfTicket, parseToldTime, TIME_HEADER } from './time-tickets.ts'
+import { issuerOfTicket, parseToldTime, TIME_HEADER, uptimeOfTicket } from './time-tickets.ts'
 
 /** A time ticket, and when it has arrived by the signer's monotonic clock. */
 export interface HeldTicket {
@@ -48,14 +48,19 @@ export interface ProofDating {
   readonly learn: (origin: string, response: Response) => boolean
   /**
    * Call it if `learn` has returned true. Returns the same instant by better clocks, if the proof was refused because of
-   * its time. Otherwise it returns null, and the request must not be repeated.
+   * its time. Otherwise it returns null, and the request must not be repeated. A request that only reads gets the
+   * present instant, if it is older than the verifier.
    */
   readonly redate: (origin: string, sent: SentProof, response: Response) => Promise<ProofDate | null>
+  /** Whether the response refuses a proof of this instant, and comes from a verifier that has started later. */
+  readonly isOlderThanVerifier: (instant: number, response: Response) => boolean
 }
 
 /** What is known about a proof that was answered. */
 export interface SentProof extends ProofDate {
   readonly isUpload: boolean
+  /** The instant of the first proof, if the request only reads. Otherwise it is null. */
+  readonly readSince: number | null
   /** The verifiers that have refused the request so far. An empty text stands for one that does not tell its time. */
   readonly refusedBy: string[]
 }
@@ -105,7 +110,22 @@ export function createProofDating(clock: SignerClock): ProofDating {
     return { instant, now, tickets }
   }
 
+  const isOlderThanVerifier: ProofDating['isOlderThanVerifier'] = (instant, response) => {
+    const told = parseToldTime(readHeader(response, TIME_HEADER))
+    return told?.isRefusal === true && readMonotonic(clock) - instant > uptimeOfTicket(told.ticket)
+  }
+  /**
+   * The process before a restart may have served the request, and a proxy can forge the refusal. So only a request that
+   * changes nothing gets a later instant, and only while its first proof is valid.
+   */
+  const chooseInstant = ({ instant, readSince }: SentProof, response: Response): number => {
+    const present = readMonotonic(clock)
+    const mayBeNew = readSince !== null && present - readSince <= PROOF_LIFETIME_MS
+    return mayBeNew && isOlderThanVerifier(instant, response) ? present : instant
+  }
+
   return {
+    isOlderThanVerifier,
     date: (origin, isBlind) => {
       const isRecent = ({ heardAt }: ServerClock): boolean => Math.abs(clock.now() - heardAt) < MAX_BLIND_READING_AGE_MS
       const read = servers.get(origin) ?? []
@@ -126,7 +146,7 @@ export function createProofDating(clock: SignerClock): ProofDating {
       const verifier = issuerOfTicket(told?.ticket ?? '')
       if (told === null && sent.refusedBy.length > 0) return null
       if (sent.refusedBy.includes(verifier) || sent.refusedBy.push(verifier) > MAX_REPEATS) return null
-      if (told !== null) return dateAt(sent.instant, servers.get(origin) ?? [])
+      if (told !== null) return dateAt(chooseInstant(sent, response), servers.get(origin) ?? [])
       // The server does not tell its time. Its header `Date` is only a hint, because a proxy may have written it. The
       // manager's time decides.
       const hinted = Date.parse(readHeader(response, 'date') ?? '') - (readMonotonic(clock) - sent.instant)

@@ -28,6 +28,13 @@ export interface DatedProof extends ProofUse {
   readonly dateByTicket?: () => number | null
 }
 
+/**
+ * Whether the request may have waited for the start of the verifier. An earlier process may have accepted its proof, so
+ * the proof is refused. But a new proof would be accepted, and so the signer must not take the refusal for a removal.
+ */
+export const hasWaitedForStart = ({ madeAt, maxAgeMs, startedAt }: DatedProof, now: number): boolean =>
+  madeAt < startedAt && madeAt >= now - MAX_UPLOAD_AGE_MS && startedAt >= now - maxAgeMs
+
 /** Accepts each proof only while it is new, and only once. */
 export interface FreshnessGuard {
   /**

@@ -69,7 +69,8 @@ export interface RequestVerifier {
    * - **Time.** A proof is valid for a minute by the manager's clock, and for 15 minutes if the request has a body. If
    *   it is dated up to 5 seconds ahead, the call waits until that time.
    * - **Not now.** A node's proof cannot be checked during a shutdown, for example. For a request of `node:http` or
-   *   `node:http2`, the result is then `null`, and the application's answer gets the status 503.
+   *   `node:http2`, the result is then `null`, and the application's answer gets the status 503. So does the answer
+   *   to a request that has waited for the start of this verifier. For that request, `peerOf` never throws.
    *
    * @throws ClusterError `PROOF_CHECK_UNAVAILABLE` if a node has signed a `Request` of `fetch`, but the proof cannot be
    * checked now. Answer with HTTP 503. The error has `statusCode: 503`.
@@ -107,6 +108,8 @@ export interface NodeHttp extends RequestVerifier {
    * It uses `HTTPS_PROXY` and `NO_PROXY`, unless `init` has a `dispatcher`.
    *
    * If the server refuses the proof only because of its time, the request is repeated once, dated by the server's clock.
+   * If the request has waited while the server restarted, only `GET`, `HEAD` and `OPTIONS` get a new proof. Any other
+   * request ends with the status 503.
    *
    * By default a redirect is returned and not followed, because a proxy could otherwise get a proof for any path. With
    * `redirect: 'follow'` in `init`, redirects within the origin are followed, each with a new proof.

@@ -29,11 +29,17 @@ export interface SigningHttpClientOptions {
 // Limit (Proofs of requests): redirects that `http.fetch` follows | $ | `TypeError`, as in `fetch`
 const MAX_REDIRECTS = 20
 
-function markRedirected(response: Response): Response {
+/** By RFC 9110, these methods change nothing at the server. */
+const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
+const REDIRECTED = { redirected: { value: true } }
+const UNAVAILABLE = { status: { value: 503 }, statusText: { value: 'Service Unavailable' } }
+
+/** Sets properties of a response and of its clones. A new `Response` would lose the URL. */
+function mark(response: Response, properties: PropertyDescriptorMap): Response {
   const clone = response.clone.bind(response)
   return Object.defineProperties(response, {
-    redirected: { value: true },
-    clone: { value: () => markRedirected(clone()), writable: true, configurable: true },
+    ...properties,
+    clone: { value: () => mark(clone(), properties), writable: true, configurable: true },
   })
 }
 
@@ -70,12 +76,16 @@ export function createSigningHttpClient(options: SigningHttpClientOptions): Pick
     const digest = body?.digest ?? EMPTY_CONTENT_DIGEST
     const { origin, prove } = await unlessAborted(prepare('http.fetch', method, url, digest), signal)
     let date = dating.date(origin, false)
+    const readSince = SAFE_METHODS.has(method) ? date.instant : null
     let response = await sendWithProof(request, prove(date))
-    // Each further proof has the id and the instant of the first, so no verifier accepts two of them.
+    // Each further proof has the id of the first, so no verifier accepts two of them. With the instant of the first, that
+    // also holds over a restart.
     for (const refusedBy: string[] = []; dating.learn(origin, response); ) {
-      const sent: SentProof = { ...date, isUpload: digest !== EMPTY_CONTENT_DIGEST, refusedBy }
+      const sent: SentProof = { ...date, isUpload: digest !== EMPTY_CONTENT_DIGEST, readSince, refusedBy }
       const again = await unlessAborted(dating.redate(origin, sent, response), signal)
-      if (again === null) break
+      // With a `Request` of `fetch`, the verifier cannot replace the status 401, which a caller may take for a removal.
+      if (again === null)
+        return dating.isOlderThanVerifier(date.instant, response) ? mark(response, UNAVAILABLE) : response
       await response.body?.cancel().catch(() => undefined)
       date = again
       response = await sendWithProof(request, prove(date))
@@ -103,7 +113,7 @@ export function createSigningHttpClient(options: SigningHttpClientOptions): Pick
         const next = init?.redirect === 'follow' ? toRedirectedRequest(request, response) : null
         if (next === null) {
           if (request.integrity !== '') await checkIntegrity(response, request.integrity)
-          return redirects === 0 ? response : markRedirected(response)
+          return redirects === 0 ? response : mark(response, REDIRECTED)
         }
         await response.body?.cancel().catch(() => undefined)
         if (redirects === MAX_REDIRECTS)

@@ -14,7 +14,14 @@ import { toPublicPeer } from '../tls/service-connections.ts'
 import { answerUnavailable } from './answer-unavailable.ts'
 import { type IncomingRequest, toIncomingRequest } from './incoming-request.ts'
 import type { LastUseRecord } from './last-use-file.ts'
-import { createFreshnessGuard, type DatedProof, isUploadProof, MAX_UPLOAD_AGE_MS } from './proof-freshness.ts'
+import {
+  createFreshnessGuard,
+  type DatedProof,
+  type FreshnessGuard,
+  hasWaitedForStart,
+  isUploadProof,
+  MAX_UPLOAD_AGE_MS,
+} from './proof-freshness.ts'
 import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.ts'
 import { parseOrigins } from './proof-url.ts'
 import { createVerifiedSignerCache, type ProofSignerAcceptanceRules } from './proven-signers.ts'
@@ -106,6 +113,27 @@ function validatePeerOfOptions(options: PeerOfOptions): PeerOfOptions {
   return options
 }
 
+/** The result runs a check of a proof's time. If it fails for a proof that may be unused, the signer is told the time. */
+const createTimeTeller =
+  (freshness: FreshnessGuard) =>
+  <Result>(proof: DatedProof, tell: (isRefusal: boolean) => void, check: (proof: DatedProof) => Result): Result => {
+    try {
+      return check(proof)
+    } catch (error) {
+      if (!freshness.wasUsed(proof)) tell(true)
+      throw error
+    }
+  }
+
+/** Runs a check of a signer, and ignores each refusal but that of an evicted node. */
+function refuseIfEvicted(check: () => void): void {
+  try {
+    check()
+  } catch (error) {
+    if (errorCodeOf(error) === 'PEER_EVICTED') throw error
+  }
+}
+
 export function createRequestVerifier(options: RequestVerifierOptions): InternalRequestVerifier {
   const { clock, catchUp, lastUse, announce } = options
   const over = createSharedAbortController()
@@ -119,20 +147,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
   const seen = new WeakMap<object, KnownRequestDetails>()
 
   const tickets = createTicketIssuer(clock)
-
-  /** Runs a check of a proof's time. If it fails for a proof that may be unused, the signer is told the time. */
-  const tellingTime = <Result>(
-    proof: DatedProof,
-    tell: (isRefusal: boolean) => void,
-    check: (proof: DatedProof) => Result,
-  ) => {
-    try {
-      return check(proof)
-    } catch (error) {
-      if (!freshness.wasUsed(proof)) tell(true)
-      throw error
-    }
-  }
+  const tellingTime = createTimeTeller(freshness)
 
   const accept = async (
     request: IncomingRequest,
@@ -168,6 +183,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
     }
     const tell = (isRefusal: boolean): void =>
       setHeader?.(TIME_HEADER, formatToldTime({ isRefusal, saidAt: clock.now(), ticket: tickets.issue() }))
+    found.hasWaited = hasWaitedForStart(proof, clock.now())
+    if (found.hasWaited) refuseIfEvicted(() => judge(signer, null))
     const datedAt = tellingTime(proof, tell, freshness.checkTime)
     try {
       judge(signer, datedAt)
@@ -199,7 +216,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
     const request = toIncomingRequest(given)
     if (origins.length === 0)
       throw new TypeError("http.peerOf needs the option origin, such as 'https://app.example', or url of a manager")
-    const found = seen.get(given) ?? { peer: null, isAnnounced: false, accepting: null }
+    const found = seen.get(given) ?? { peer: null, isAnnounced: false, hasWaited: false, accepting: null }
     seen.set(given, found)
     try {
       // A failure is not kept, because a later call may have other options.
@@ -225,6 +242,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
       found.isAnnounced = true
       if (UNAVAILABLE_CODES.has(code) && !answerUnavailable(given))
         throw Object.assign(checkUnavailableError(error), { peer })
+      // A caller can cause this case, so it never throws.
+      if (found.hasWaited && code === 'PROOF_EXPIRED') answerUnavailable(given)
       if (onRefused !== undefined) callListener(onRefused, { peer, address, code, reason: asError(error).message })
       return null
     }
@@ -250,6 +269,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
 interface KnownRequestDetails {
   peer: PeerIdentity | null
   isAnnounced: boolean
+  /** Whether the request may have waited for the start of the verifier. */
+  hasWaited: boolean
   accepting: Promise<AcceptedRequest> | null
 }
 

@@ -26,6 +26,9 @@ export const isTimeTicket = (text: string): boolean => TICKET_PATTERN.test(text)
 /** Returns the part of a ticket that is the same in each ticket of one verifier. */
 export const issuerOfTicket = (ticket: string): string => ticket.slice(0, 8)
 
+/** Returns for how many milliseconds a verifier had run when it issued this ticket. */
+export const uptimeOfTicket = (ticket: string): number => Number(TICKET_PATTERN.exec(ticket)?.[2])
+
 export const formatToldTime = ({ isRefusal, saidAt, ticket }: ToldTime): string =>
   `${isRefusal ? 'refused' : 'accepted'} ${Math.floor(saidAt)} ${ticket}`
 
