@@ -41,7 +41,13 @@ async function createClusterInDatabase(
     ...(authority === null ? {} : { authority }),
   })
   const state = decideCluster(emptyCluster, orders).reduce(evolveCluster, emptyCluster)
-  await storeClusterIfDatabaseHasNone(client, { ...cluster, state, index: 1n }, key, signal)
+  try {
+    await storeClusterIfDatabaseHasNone(client, { ...cluster, state, index: 1n }, key, signal)
+  } catch (error) {
+    // The outcome is unknown after a lost answer, or if the winner has already deleted the record of the race.
+    if (errorCodeOf(error) !== 'ETCD_UNREACHABLE' || !hasClusterClaim(await readClusterClaim(client, signal)))
+      throw error
+  }
 }
 
 /** The error codes which show that the log does not continue from the position in the rollback anchor. */

@@ -79,11 +79,13 @@ export async function findSchema(select: SelectJson, ownKeys: readonly string[])
         'ETCD_REFUSED',
         `the role may not use the schema ${name}, which has the tables; grant its use, or ${NAME_THE_SCHEMA}`,
       )
-    if (!isSetByProgram && (await hasRows(schema, ownKeys)))
-      throw new ClusterError(
-        'CLUSTER_EXISTS',
-        `the cluster of this unlock key is in the schema ${name}, which is not in the search path; ${NAME_THE_SCHEMA}`,
-      )
+    if (isSetByProgram || !(await hasRows(schema, ownKeys))) continue
+    // Another replica has founded the cluster since the first search.
+    if (path.includes(schema)) return schema
+    throw new ClusterError(
+      'CLUSTER_EXISTS',
+      `the cluster of this unlock key is in the schema ${name}, which is not in the search path; ${NAME_THE_SCHEMA}`,
+    )
   }
   if (first !== undefined) return first
   throw new EtcdLogError('ETCD_REFUSED', 'the role can use no schema of its search path; create one, or grant its use')
