@@ -6,6 +6,7 @@ import type { Targets } from './target.ts'
 import { certificateTargets } from './targets/certificates.ts'
 import { evictionTargets } from './targets/evictions.ts'
 import { recordTargets } from './targets/records.ts'
+import { returnTargets } from './targets/returns.ts'
 import { rowTargets } from './targets/rows.ts'
 import { storageTargets } from './targets/storage.ts'
 import { textTargets } from './targets/texts.ts'
@@ -23,6 +24,7 @@ const TARGETS: Targets = {
   ...storageTargets,
   ...evictionTargets,
   ...recordTargets,
+  ...returnTargets,
   ...rowTargets,
 }
 

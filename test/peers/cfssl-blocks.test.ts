@@ -1,9 +1,14 @@
 import { execSync, spawn } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { memoryStore, openCa } from '@leastwise/identity/node'
+import { createCsr } from '@leastwise/identity'
+import { createNodeKey, memoryStore, openCa } from '@leastwise/identity/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { ask, followUntil, memoryCa, renewingManager, serve } from '../identity/blocks/support.ts'
+import { createReturnRequest } from '../../packages/identity/src/blocks/return-request.ts'
+import { addKeyLink } from '../../packages/identity/src/extras/recovery/key-links.ts'
+import { noPeer } from '../identity/blocks/return-support.ts'
+import { ask, followUntil, memoryCa, newGrant, renewingManager, serve } from '../identity/blocks/support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { freePort } from './support/free-port.ts'
@@ -82,6 +87,23 @@ describePeer('openCa with cfssl', needs('cfssl', 'openssl'), () => {
     await ca.evict(client.nodeId)
     await service.updateEvictions(await ca.evictions())
     expect(await ask(url, client.clientOptions()).catch(() => 'PEER_EVICTED')).toBe('PEER_EVICTED')
+  })
+
+  it('keeps the zone of a worker that returns after its expiry, with the longest request', async () => {
+    const { root, external } = await startCompanyCa()
+    const [ca, grant] = [await memoryCa({ root, external }), newGrant()]
+    let former = createNodeKey()
+    await ca.sign(await createCsr(former), { ...grant, zone: 'pay' })
+    let keyLinks = new Uint8Array()
+    for (let count = 0; count < 16; count += 1) {
+      const next = createNodeKey()
+      keyLinks = await addKeyLink(keyLinks, { ...grant, clusterId: ca.clusterId, former, nextKey: next.publicKey })
+      former = next
+    }
+    const request = await createReturnRequest(former, { ...grant, at: Date.now(), keyLinks })
+    const { subject, subjectAltName } = new X509Certificate(await ca.renew(request, noPeer))
+    expect(subject).toContain(`CN=${grant.nodeId}`)
+    expect(subjectAltName).toContain(`${grant.nodeId}.pay.${ca.clusterId}`)
   })
 
   it('rotates from a stored root to a cfssl server with an intermediate', async () => {

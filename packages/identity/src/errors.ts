@@ -285,8 +285,9 @@ export const IDENTITY_ERROR_CODES = [
   // The issued certificate does not chain to a root of the cluster. Cause: The server signs with another key, or an
   // intermediate is missing. Remedy: Use the CA that holds the key of the root.
   'ISSUED_ISSUER_UNTRUSTED',
-  // The challenge of a recovery is older than a minute, or comes from another manager. Cause: The connection is slow,
-  // or the manager was restarted. Remedy: Ask for a new challenge. The agent does this automatically.
+  // The challenge of a recovery is older than a minute, or comes from another manager. For `ca.renew`, the time in the
+  // request is over an hour off. Cause: The connection is slow, the manager was restarted, or a clock is wrong. Remedy:
+  // Check the clocks. The node asks again automatically.
   'RECOVERY_CHALLENGE_EXPIRED',
   // A recovery is not signed by the key of the node's last certificate. Cause: The key file is that of another node.
   // Remedy: Start the node with its own key file, or let it join again with a token.
@@ -445,8 +446,9 @@ export const IDENTITY_ERROR_CODES = [
   // The join token was made for another trust bundle. Cause: The address belongs to another CA, or another server
   // answers in its place. Remedy: Check the address. If it is right, suspect the network.
   'CA_DIGEST_MISMATCH',
-  // The machine's certificate has expired, and the renewal has failed. Cause: The machine was off for too long, or its
-  // clock is wrong. Remedy: Check the clock. Otherwise open the identity with a new token.
+  // The machine's certificate has expired, and the renewal has failed. Cause: The server is down, the machine was off
+  // for too long, or its clock is wrong. Remedy: Check the clock. A worker returns if the server answers with `ca.renew`.
+  // Otherwise open the identity with a new token.
   'IDENTITY_EXPIRED',
   // The identity in the directory was issued by another CA than the one that the token or the trust bundle names.
   // Cause: The CA was created anew. Remedy: If the former CA has lost its state, restore it. Otherwise remove the

@@ -29,7 +29,7 @@ export async function openHost(options: Parameters<typeof memoryCa>[0] = {}) {
   const url = await serve(manager, async (incoming: IncomingMessage) => {
     const { csr, token } = (await json(incoming)) as Record<'csr' | 'token', string>
     if (incoming.url === '/join') return await ca.sign(csr, await tokens.redeem(token, { csr }))
-    if (incoming.url === '/renew') return await ca.sign(csr, manager.peerOf(incoming))
+    if (incoming.url === '/renew') return await ca.renew(csr, () => manager.peerOf(incoming))
     return manager.peerOf(incoming, { role: 'worker', zone: 'pay' }).zone ?? ''
   })
   const call = async (path: string, via: RequestOptions, body: object = {}): Promise<string> =>

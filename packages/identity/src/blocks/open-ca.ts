@@ -16,6 +16,8 @@ import { linkCa } from './ca/ca-link.ts'
 import { type CaLog, openCaLog } from './ca/ca-log.ts'
 import { decideEviction, decideRole, describeNode, describeNodes } from './ca/ca-nodes.ts'
 import { createCaPublisher } from './ca/ca-publisher.ts'
+import { createRenew, graceOf } from './ca/ca-renew.ts'
+import { createRestoreWarning } from './ca/ca-restore-warning.ts'
 import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca/ca-root.ts'
 import { createRootWarnings } from './ca/ca-root-warnings.ts'
 import { decideManualEnd, decideRotationStart, targetOf } from './ca/ca-rotation.ts'
@@ -28,6 +30,7 @@ const OPTIONS = {
   ...BLOCK_OPTION_TYPES,
   ...ROOT_OPTIONS,
   lifetimeMs: 'a whole number?',
+  graceMs: 'a whole number?',
   nextKey: 'anything?',
   external: 'an object?',
   crypto: 'an object?',
@@ -117,6 +120,7 @@ async function rotateRoot(log: CaLog, issuers: Issuers, opened: CaRootOptions, g
 export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
   const { lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa', options, OPTIONS, TYPES)
   checkLifetime(lifetimeMs)
+  const graceMs = graceOf(options)
 
   return await openBlock('ca', options, IdentityError, async (block) => {
     let isNew = false
@@ -126,7 +130,9 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
     })
     const issuers = await openIssuers(options, log.state(), lifetimeMs)
     const publisher = createCaPublisher(log, issuers)
-    const sign = createSign(log, issuers, options)
+    const restored = createRestoreWarning(log)
+    const sign = createSign(log, issuers, restored, options)
+    const renew = createRenew(log, sign, restored, { ...options, graceMs, lifetimeMs })
     const warnOfRoots = createRootWarnings(log, issuers)
     await warnOfRoots()
 
@@ -142,6 +148,11 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
         block.checkOpen()
         void warnOfRoots()
         return await sign(csr, grant)
+      },
+      renew: async (csr, peerOf) => {
+        block.checkOpen()
+        void warnOfRoots()
+        return await renew(csr, peerOf)
       },
       evict: async (nodeId) => {
         checkNodeId('nodeId', nodeId)
@@ -184,7 +195,7 @@ export async function openCa(options: WithStorage<CaOptions>): Promise<Ca> {
       },
       ...block.methods(log.rewrap),
     }
-    linkCa(ca, block, log, isNew)
+    linkCa(ca, block, log, { isNew, notice: restored.notice })
     return ca
   })
 }

@@ -44,11 +44,20 @@ async function openWithCa(block: Block, file: IdentityFile, ca: Ca, listeners: L
       `the CA has evicted this identity; remove ${what} in ${block.place} to get a new one`,
     )
   }
+  const { notice } = linkOf(ca)
+  if (stored !== null) await notice(stored)
   const sign = async (csr: string): Promise<string> =>
     await ca.sign(csr, { nodeId, role: file.record().credentials?.role ?? 'manager' })
   const first =
     stored ?? (await joinAndSave({ trustBundle: ca.trustBundle, join: sign, renew: sign }, file, block.clock))
-  return await runIdentity(first, { ...listeners, block, file, evictions, renew: sign })
+  return await runIdentity(first, {
+    ...listeners,
+    block,
+    file,
+    evictions,
+    renew: sign,
+    onPeer: (peer) => void notice(peer),
+  })
 }
 
 /** The id follows from the stored key. So a start that is killed leaves no second node, which would delay a rotation. */
@@ -58,7 +67,7 @@ async function firstNodeId(file: IdentityFile): Promise<string> {
   return encodeRandomId(systemDigest.sha256(pendingKey.publicKey).subarray(0, ID_RANDOM_BYTES))
 }
 
-/** Opens the identity of a machine that joins. If its certificate has expired, a token lets it join again. */
+/** Opens the identity of a machine that joins. If it has expired and cannot return, a token lets it join again. */
 async function openByJoin(
   block: Block,
   file: IdentityFile,

@@ -59,6 +59,8 @@ export interface RenewalOptions<Identity extends Validity> {
   readonly wake?: (options: { readonly signal: AbortSignal }) => Promise<void>
   /** The longest time between two readings of the clock. The default is {@link MAX_SLEEP_MS}. */
   readonly maxSleepMs?: number
+  /** Waits for {@link MIN_RENEWAL_SPACING_MS} before a requested attempt. The default is `clock`. */
+  readonly spacingClock?: Clock
   /** Called after each sleep. If it returns true, the renewal starts before its scheduled time. */
   readonly isNeeded?: () => boolean
 }
@@ -127,7 +129,7 @@ export async function* renewals<Identity extends Validity>(
       if (wasExpired && clock.now() < identity.notAfter) left = Math.min(left, RENEWAL_BASE_MS)
     }
     const spacing = Math.min(requestedFrom + MIN_RENEWAL_SPACING_MS - clock.now(), MIN_RENEWAL_SPACING_MS)
-    if (spacing > 0) await sleepOrWake(spacing, { clock, signal })
+    if (spacing > 0) await sleepOrWake(spacing, { clock: options.spacingClock ?? clock, signal })
   }
 
   let renewedAt: number | null = null

@@ -4,6 +4,7 @@ import { viewOf } from '../../eviction/eviction-view.ts'
 import type { GateEvictions } from '../../node/tls/peer-gate.ts'
 import { authorityOf } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
+import type { RestoreWarning } from './ca-restore-warning.ts'
 import type { Ca } from './ca-types.ts'
 
 /** The live state of a CA, for an identity in the same process. */
@@ -11,6 +12,7 @@ export interface CaLink {
   readonly evictions: GateEvictions
   /** Whether this call of `openCa` has created the CA. */
   readonly isNew: boolean
+  readonly notice: RestoreWarning['notice']
 }
 
 const links = new WeakMap<Ca, CaLink>()
@@ -21,7 +23,7 @@ export function linkOf(ca: Ca): CaLink {
   return link
 }
 
-export function linkCa(ca: Ca, block: Block, log: CaLog, isNew: boolean): void {
+export function linkCa(ca: Ca, block: Block, log: CaLog, more: Omit<CaLink, 'evictions'>): void {
   // A CA that cannot read its store may miss an eviction, like a machine without a new list.
   const validUntil = (): number => log.currentUntil() + EVICTION_LIST_LIFETIME_MS
   const version = (): string => `${log.state().listNumber} ${block.clock.now() > validUntil()}`
@@ -41,5 +43,5 @@ export function linkCa(ca: Ca, block: Block, log: CaLog, isNew: boolean): void {
       })[Symbol.dispose]
     },
   }
-  links.set(ca, { evictions, isNew })
+  links.set(ca, { evictions, ...more })
 }

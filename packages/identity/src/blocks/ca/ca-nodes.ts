@@ -24,6 +24,8 @@ export interface WantedCertificate {
   readonly role: Role
   readonly zone: Zone | undefined
   readonly request: string
+  /** Throws if this state does not admit the request. */
+  readonly check?: ((state: CaState, times: CaTimes) => void) | undefined
 }
 
 /** The role and the zone of a node's next certificate. `repeated` is the last one, if it answers the request too. */
@@ -54,6 +56,7 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   const { nodeId, role, request } = wanted
   const { now } = times
   if (isEvicted(state.members, nodeId)) throw evictedNode()
+  wanted.check?.(state, times)
   const node = nodeOf(state.members, nodeId)
   if (node === null || !isRemembered(node, times)) return { role, zone: wanted.zone, repeated: null }
   const kept = { role: node.role, zone: zoneOf(node) }

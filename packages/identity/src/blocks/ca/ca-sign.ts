@@ -4,16 +4,19 @@ import { checkNodeId, checkRole, checkZone } from '../../argument-checks.ts'
 import { IdentityError } from '../../errors.ts'
 import { type Csr, verifyCsr } from '../../issuing/csr.ts'
 import type { NodeId } from '../../membership/node-identity.ts'
+import type { NodeRecord } from '../../membership/node-record.ts'
 import { systemVerifier } from '../../node/keys/signer.ts'
 import type { Zone } from '../../zone.ts'
+import type { X509Input } from '../given-files.ts'
 import { listSignerId } from '../list-roots.ts'
 import { confirmsRoot } from '../root-confirmation.ts'
 import { authorityOf, type CaEvent, type CaState, type CertificateIssued } from './ca-events.ts'
 import { type Issuers, MIN_CA_LIFETIME_MS } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { planCertificate, type WantedCertificate } from './ca-nodes.ts'
+import type { RestoreWarning, ShownToCa } from './ca-restore-warning.ts'
 import { decideConfirmation, targetOf } from './ca-rotation.ts'
-import type { Ca, CaGrant, CaOptions } from './ca-types.ts'
+import type { CaGrant, CaOptions } from './ca-types.ts'
 import { readRequest } from './read-request.ts'
 
 export function checkLifetime(lifetimeMs: number): void {
@@ -50,6 +53,9 @@ function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
     throw new IdentityError('NODE_EXISTS', 'the CA signs its lists with this id; choose another one')
 }
 
+const isPeer = (grant: CaGrant): grant is CaGrant & ShownToCa =>
+  ['serial', 'notBefore', 'notAfter'].every((name) => name in grant)
+
 const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate ?? ''
 
 /** A signed certificate that is not stored yet. */
@@ -58,8 +64,18 @@ interface Draft {
   readonly zone: Zone | undefined
 }
 
-/** Returns `ca.sign`. */
-export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions, 'rsa'>): Ca['sign'] {
+/** Returns the lifetime that the host has granted for a node's last certificate. */
+export const grantedLifetimeOf = ({ csr: request }: NodeRecord): number => Number(request.split(' ')[1])
+
+/** `ca.sign`, with a further check that must pass until the certificate is stored. */
+export type Sign = (csr: X509Input | Csr, grant: CaGrant, check?: WantedCertificate['check']) => Promise<string>
+
+export function createSign(
+  log: CaLog,
+  issuers: Issuers,
+  restored: RestoreWarning,
+  options: Pick<CaOptions, 'rsa'>,
+): Sign {
   const { clusterId } = authorityOf(log.state())
   const signerId = listSignerId(clusterId)
 
@@ -82,7 +98,7 @@ export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions
     return { event: { type: 'certificate-issued', ...facts, request, chain: whole }, zone }
   }
 
-  return async (given, grant) => {
+  return async (given, grant, check) => {
     checkGrant(grant, clusterId, signerId)
     const { role, lifetimeMs = issuers.lifetimeMs } = grant
     checkLifetime(lifetimeMs)
@@ -90,7 +106,8 @@ export function createSign(log: CaLog, issuers: Issuers, options: Pick<CaOptions
     await verifyCsr(csr, systemVerifier)
     const nodeId = grant.nodeId as NodeId
     const request = `${formatHex(systemDigest.sha256(csr.publicKey), 0, 16)} ${lifetimeMs}`
-    const wanted = { nodeId, role, zone: grant.zone as Zone | undefined, request }
+    const wanted = { nodeId, role, zone: grant.zone as Zone | undefined, request, check }
+    if (isPeer(grant)) await restored.notice(grant)
     // Another manager may have changed the role, so a refusal needs the newest state.
     let before = log.state()
     try {

@@ -8,6 +8,8 @@ import type { CaRootOptions } from './ca-root.ts'
 export interface CaOptions extends BlockOptions, CaRootOptions {
   /** The lifetime of the certificates, from 10 seconds up. The default is 90 days. */
   readonly lifetimeMs?: number
+  /** How long after its expiry a worker may still return through `renew`. The default and the limit is a week. */
+  readonly graceMs?: number
   /** If true, `sign` also accepts requests with an RSA key of 2,048 to 8,192 bits. The default is false. */
   readonly rsa?: boolean
 }
@@ -59,6 +61,16 @@ export interface Ca extends BlockMethods {
    * @throws TypeError for a field that a grant does not have.
    */
   readonly sign: (csr: X509Input | Csr, grant: CaGrant) => Promise<string>
+  /**
+   * Answers the `renew` function of a machine, also after an outage. A worker whose certificate has expired proves in
+   * the request that it has its last key. For any other request, `peerOf` gives the grant.
+   *
+   * @param peerOf - `() => identity.peerOf(request)`
+   * @throws IdentityError with the codes of `sign` and `peerOf`. For an expired node also `NODE_UNKNOWN`,
+   *   `RECOVERY_KEY_SUPERSEDED`, `RECOVERY_CHALLENGE_EXPIRED`, or `IDENTITY_EXPIRED` for a manager and after the grace
+   *   period.
+   */
+  readonly renew: (csr: X509Input | Csr, peerOf: () => CaGrant | Promise<CaGrant>) => Promise<string>
   /**
    * Evicts a node. The CA never signs for its id again. An id that the CA does not know is evicted too.
    *

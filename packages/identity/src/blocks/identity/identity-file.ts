@@ -21,6 +21,8 @@ export interface IdentityRecord {
   readonly previous: Credentials | null
   /** The roots that rotations have replaced, in PEM. A program may still pass a token or a bundle with one of them. */
   readonly formerRoots: readonly string[]
+  /** The result of `addKeyLink`. It leads from former keys of the node to the key of `credentials`. */
+  readonly keyLinks: Uint8Array
 }
 
 /** The storage of an identity: two files in a directory, or records in a store. */
@@ -40,9 +42,12 @@ interface StoredRecord {
   readonly pendingKey: { readonly privateKey: string; readonly csr: string } | null
   readonly previous: StoredCredentials | null
   readonly formerRoots: readonly string[]
+  /** In base64. Release 0.6 neither writes nor reads it. */
+  readonly keyLinks?: string
 }
 
-const EMPTY = { credentials: null, pendingKey: null, previous: null, formerRoots: [] } as const
+const NOTHING_STORED = { credentials: null, pendingKey: null, previous: null, formerRoots: [] } as const
+const EMPTY = { ...NOTHING_STORED, keyLinks: new Uint8Array() }
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
 function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): PendingKey {
@@ -50,7 +55,7 @@ function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): Pen
   return { privateKey, publicKey, csr: Buffer.from(pem) }
 }
 
-function encode({ credentials, pendingKey, previous, formerRoots }: IdentityRecord): StoredRecord {
+function encode({ credentials, pendingKey, previous, formerRoots, keyLinks }: IdentityRecord): StoredRecord {
   const text = (given: Credentials | null): StoredCredentials | null =>
     given && {
       privateKey: base64(given.privateKey),
@@ -61,14 +66,26 @@ function encode({ credentials, pendingKey, previous, formerRoots }: IdentityReco
     privateKey: base64(pendingKey.privateKey),
     csr: Buffer.from(pendingKey.csr).toString(),
   }
-  return { credentials: text(credentials), pendingKey: pending, previous: text(previous), formerRoots }
+  return {
+    credentials: text(credentials),
+    pendingKey: pending,
+    previous: text(previous),
+    formerRoots,
+    keyLinks: base64(keyLinks),
+  }
 }
 
-function decode({ credentials, pendingKey, previous, formerRoots }: StoredRecord): IdentityRecord {
+function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '' }: StoredRecord): IdentityRecord {
   const parse = (given: StoredCredentials | null): Credentials | null =>
     given && credentialsOf({ ...given, privateKey: Buffer.from(given.privateKey, 'base64') })
   const pending = pendingKey && pendingKeyOf(Buffer.from(pendingKey.privateKey, 'base64'), pendingKey.csr)
-  return { credentials: parse(credentials), pendingKey: pending, previous: parse(previous), formerRoots }
+  return {
+    credentials: parse(credentials),
+    pendingKey: pending,
+    previous: parse(previous),
+    formerRoots,
+    keyLinks: Buffer.from(keyLinks, 'base64'),
+  }
 }
 
 /**
@@ -134,7 +151,7 @@ const STORE_UNCHANGED_LIST_MS = 3_600_000
 
 async function openInStore(block: Block): Promise<IdentityFile> {
   const stored = await openBlockState<StoredState, Partial<StoredState>>(block, {
-    initial: EMPTY,
+    initial: NOTHING_STORED,
     evolve: (state, change) => ({ ...state, ...change }),
     snapshot: (state) => [state],
     create: () => [],

@@ -1,17 +1,22 @@
-import { createDeadline, saysEvicted } from '@leastwise/base'
-import type { Block } from '@leastwise/base/node'
+import { asError, createDeadline, saysEvicted } from '@leastwise/base'
+import { type Block, systemClock } from '@leastwise/base/node'
 import { isWithin } from '../../certificate/validity.ts'
 import { atTime } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import type { Eviction } from '../../eviction/eviction.ts'
 import { evictionHitting } from '../../eviction/eviction-set.ts'
+import { addKeyLink } from '../../extras/recovery/key-links.ts'
+import { MAX_RECOVERY_GRACE_MS } from '../../extras/recovery/recoveries.ts'
 import { createRenewer, type NextKey, type Renewer } from '../../node/keys/renewer.ts'
+import { openSigner } from '../../node/keys/signer.ts'
 import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
+import { createReturnRequest } from '../return-request.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import type { IdentityTls } from './identity-tls.ts'
+import type { JoiningIdentityOptions } from './identity-types.ts'
 import type { LiveCredentials } from './live-credentials.ts'
-import type { withClients } from './request-clients.ts'
+import { type withClients, withoutCertificate } from './request-clients.ts'
 
 /** The parts of an open identity that its renewal uses. */
 export interface RenewalParts {
@@ -21,6 +26,8 @@ export interface RenewalParts {
   readonly tls: IdentityTls
   readonly clock: Block['clock']
   readonly send: ReturnType<typeof withClients>
+  /** The host's function behind `send`. */
+  readonly renew: JoiningIdentityOptions['renew']
   /** Aborts when the identity closes. */
   readonly closed: AbortSignal
   readonly onRenewed: () => void
@@ -38,43 +45,60 @@ export interface IdentityRenewal {
   readonly isEvicted: () => boolean
 }
 
+/** An expired node asks again after one to two times this pause, while it may still return. */
+// Limit (Certificates): shortest pause between the attempts of an expired `openIdentity` | $ |
+const RETURN_PAUSE_MS = 10_000
+
+/** The clock of a test may stand still. A requested renewal then follows the last one after this real time. */
+const TEST_SPACING_MS = 20
+const testSpacing: Block['clock'] = {
+  ...systemClock,
+  sleep: async (_ms, given) => await systemClock.sleep(TEST_SPACING_MS, given),
+}
+
 const expired = ({ notAfter }: Credentials, cause: unknown): IdentityError =>
   new IdentityError(
     'IDENTITY_EXPIRED',
-    `the certificate ended at ${atTime(notAfter)}, and renew has failed; check the clock, or open the identity with a new join token`,
+    `the certificate ended at ${atTime(notAfter)}, and renew has failed (${asError(cause).message}); a worker returns when your server answers with ca.renew, and otherwise check the clock, or open the identity with a new join token`,
     { cause },
   )
 
+/** Gets and stores the next certificate. An expired node proves itself by key links, and not by TLS. */
+async function request(parts: RenewalParts, nextKey: NextKey, stopped: AbortSignal): Promise<void> {
+  const { credentials, file, evictions, tls, clock, send } = parts
+  await credentials.followRoots()
+  const stored = file.record()
+  // No server accepts a certificate from a time at which the clocks were ahead. The previous one may still be valid.
+  const previous = clock.now() < credentials.current().notBefore ? stored.previous : null
+  if (previous !== null && isWithin(previous, clock.now())) credentials.fallBackTo(previous)
+  const key = await nextKey.take()
+  const { nodeId, clusterId, trustBundle, notAfter } = credentials.current()
+  const former = openSigner((stored.credentials ?? credentials.current()).privateKey)
+  const keyLinks = await addKeyLink(stored.keyLinks, { clusterId, nodeId, former, nextKey: key.publicKey })
+  const at = clock.now()
+  const returning =
+    at > notAfter ? await createReturnRequest(openSigner(key.privateKey), { nodeId, at, keyLinks }) : null
+  stopped.throwIfAborted()
+  using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
+  using route = returning && withoutCertificate(parts.renew, trustBundle, { clusterId, evictions: evictions.held })
+  const terms = { name: 'renew', trustBundle, signal: deadline.signal, now: () => clock.now() } as const
+  const asked = returning === null ? key : { ...key, csr: Buffer.from(returning.pem) }
+  const issued = await requestCredentials(asked, { ...terms, ...(route ?? { send, ...tls.clientOptions() }) })
+  if (issued.nodeId !== nodeId || issued.clusterId !== clusterId)
+    throw new IdentityError(
+      'ISSUED_SUBJECT_MISMATCH',
+      'renew returned a certificate of another node; grant the same id',
+    )
+  await credentials.replace(issued, keyLinks)
+}
+
 /** Decides when an identity needs a new certificate, and requests it. */
 export function createIdentityRenewal(parts: RenewalParts): IdentityRenewal {
-  const { credentials, file, evictions, tls, clock, send } = parts
+  const { credentials, file, evictions, clock } = parts
   const { current, followRoots } = credentials
-  const { nodeId, clusterId } = current()
   let isRenewing = false
   let isRefusedAsEvicted = false
 
-  const request = async (nextKey: NextKey, stopped: AbortSignal): Promise<void> => {
-    await followRoots()
-    // No server accepts a certificate from a time at which the clocks were ahead. The previous one may still be valid.
-    const previous = clock.now() < current().notBefore ? file.record().previous : null
-    if (previous !== null && isWithin(previous, clock.now())) credentials.fallBackTo(previous)
-    const key = await nextKey.take()
-    stopped.throwIfAborted()
-    using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
-    const terms = {
-      name: 'renew',
-      send,
-      trustBundle: current().trustBundle,
-      now: () => clock.now(),
-    } as const
-    const issued = await requestCredentials(key, { ...terms, ...tls.clientOptions(), signal: deadline.signal })
-    if (issued.nodeId !== nodeId || issued.clusterId !== clusterId)
-      throw new IdentityError(
-        'ISSUED_SUBJECT_MISMATCH',
-        'renew returned a certificate of another node; grant the same id',
-      )
-    await credentials.replace(issued)
-  }
   const ownEviction = (): Eviction['kind'] | null => {
     try {
       return evictionHitting(evictions.held.view.set, current(), clock.now())
@@ -94,10 +118,16 @@ export function createIdentityRenewal(parts: RenewalParts): IdentityRenewal {
     clock,
     jitter: Math.random,
     isNeeded,
+    spacingClock: clock === systemClock ? clock : testSpacing,
+    shortPauseMs: () => {
+      const expiredForMs = clock.now() - current().notAfter
+      const mayReturn = expiredForMs > 0 && expiredForMs < MAX_RECOVERY_GRACE_MS && !isEvicted()
+      return mayReturn ? RETURN_PAUSE_MS * (1 + Math.random()) : null
+    },
     renew: async (nextKey, signal) => {
       isRenewing = true
       try {
-        await request(nextKey, signal)
+        await request(parts, nextKey, signal)
         isRefusedAsEvicted = false
         parts.onRenewed()
         // A list may have arrived during the request.

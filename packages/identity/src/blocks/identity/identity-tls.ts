@@ -11,6 +11,7 @@ import { createGate, type GateEvictions } from '../../node/tls/peer-gate.ts'
 import { certificateOf } from '../../node/tls/peer-of.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
+import type { PeerIdentity } from '../../verifying/verify.ts'
 import type { Credentials } from '../credentials.ts'
 import { createHandshakeRoots, verifyHiddenChain } from '../hidden-chain.ts'
 import { followingServerOptions } from './following-server-options.ts'
@@ -30,7 +31,13 @@ export interface IdentityTls extends Pick<Identity, 'clientOptions' | 'peerOf' |
   readonly grpcAndFetch: IdentityClients & Pick<Identity, 'serveGrpc'>
 }
 
-export function createIdentityTls(first: Credentials, evictions: GateEvictions, block: Block): IdentityTls {
+/** @param onPeer - Gets the verified client of each new connection. */
+export function createIdentityTls(
+  first: Credentials,
+  evictions: GateEvictions,
+  block: Block,
+  onPeer?: (peer: PeerIdentity) => void,
+): IdentityTls {
   let current = first
   let { roots } = parseTrustBundle(first.trustBundle)
   const handshakeRoots = createHandshakeRoots(() => roots)
@@ -64,7 +71,7 @@ export function createIdentityTls(first: Credentials, evictions: GateEvictions, 
       if (Date.now() > current.notAfter)
         throw new IdentityError(
           'IDENTITY_EXPIRED',
-          `the certificate ended at ${atTime(current.notAfter)}; check the clock, or open the identity with a new join token`,
+          `the certificate ended at ${atTime(current.notAfter)}; wait for its renewal, check the clock, or open the identity with a new join token`,
         )
       if (certificateOf(socket)?.subject.OU === roleName('manager')) managerGate.admit(socket)
       else gate.admit(socket)
@@ -106,6 +113,7 @@ export function createIdentityTls(first: Credentials, evictions: GateEvictions, 
       block.checkOpen()
       const socket = socketOf(request)
       const peer = gate.peerOf(socket)
+      if (!admitted.has(socket)) onPeer?.(peer)
       if (wanted !== undefined) allowPeer(wanted)(peer)
       if (!admitted.has(socket)) gate.admit(socket)
       admitted.add(socket)

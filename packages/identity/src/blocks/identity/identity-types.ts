@@ -15,7 +15,7 @@ import type { IdentityClients } from './identity-clients.ts'
 export interface IdentityRequestOptions {
   /**
    * An HTTPS agent that accepts only a server with a manager's certificate from the CA. For a renewal, it also presents
-   * the machine's current certificate.
+   * the machine's current certificate, unless that has expired.
    */
   readonly agent: Agent
   /** Aborts after a minute, and when the identity is closed. */
@@ -57,7 +57,7 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
 /** Options of {@link openIdentity} for the process that has the CA open. */
 export interface CaIdentityOptions extends SharedIdentityOptions {
   /** A result of `openCa`. It signs the certificates, with the role `manager`. Its evictions apply at once. */
-  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'node' | 'nodes' | 'rotateRoot' | 'setRole'>
+  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'node' | 'nodes' | 'renew' | 'rotateRoot' | 'setRole'>
 }
 
 /** Options of {@link openIdentity}. */

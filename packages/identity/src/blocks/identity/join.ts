@@ -1,10 +1,7 @@
-import { Agent } from 'node:https'
 import { createDeadline } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import { createPendingKey } from '../../node/keys/next-key.ts'
 import { systemVerifier } from '../../node/keys/signer.ts'
-import { createAnonymousDialer } from '../../node/tls/anonymous-dialer.ts'
-import { anonymousContextOptions } from '../../node/tls/tls-options.ts'
 import type { Clock } from '../../ports.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../../verifying/trust-bundle.ts'
 import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
@@ -12,7 +9,7 @@ import { readPem } from '../given-files.ts'
 import type { IdentityFile } from './identity-file.ts'
 import { rootsOf } from './identity-roots.ts'
 import type { JoiningIdentityOptions } from './identity-types.ts'
-import { withClients } from './request-clients.ts'
+import { withoutCertificate } from './request-clients.ts'
 import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
 
 /** The options of `openIdentity` that reach the CA. */
@@ -34,18 +31,13 @@ export async function joinAndSave(
   // server can repeat its answer without another use of the token.
   const key = file.record().pendingKey ?? (await createPendingKey())
   await file.update(() => ({ pendingKey: key }))
-  const agent = new Agent(anonymousContextOptions(trustBundle, 'swarm-manager', {}, ['http/1.1']))
-  try {
-    const send = withClients(join, createAnonymousDialer(trustBundle))
-    const request = { name: 'join', send, trustBundle, agent, signal, now: () => clock.now() } as const
-    const credentials = await requestCredentials(key, request)
-    const { clusterId } = file.record().credentials ?? credentials
-    if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
-    await file.update(() => ({ credentials, pendingKey: null, previous: null }))
-    return credentials
-  } finally {
-    agent.destroy()
-  }
+  using route = withoutCertificate(join, trustBundle)
+  const request = { name: 'join', ...route, trustBundle, signal, now: () => clock.now() } as const
+  const credentials = await requestCredentials(key, request)
+  const { clusterId } = file.record().credentials ?? credentials
+  if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
+  await file.update(() => ({ credentials, pendingKey: null, previous: null, keyLinks: new Uint8Array() }))
+  return credentials
 }
 
 /** Returns false for a malformed token. A machine that has joined needs no token, so it may pass a placeholder. */

@@ -22,7 +22,7 @@ export interface LiveCredentials {
   /** Goes back to an earlier certificate, with the current roots. Nothing is stored. */
   readonly fallBackTo: (previous: Credentials) => void
   /** Stores a new certificate with the current roots, and then uses it. */
-  readonly replace: (issued: Credentials) => Promise<void>
+  readonly replace: (issued: Credentials, keyLinks: Uint8Array) => Promise<void>
 }
 
 export function createLiveCredentials(
@@ -72,10 +72,10 @@ export function createLiveCredentials(
     rootChanged,
     followRoots,
     fallBackTo: (previous) => use({ ...previous, trustBundle: current.trustBundle }, nextRoot),
-    replace: (issued) =>
+    replace: (issued, keyLinks) =>
       inTurn(async () => {
         const credentials = { ...issued, trustBundle: current.trustBundle }
-        await file.update(() => ({ credentials, pendingKey: null, previous: current }))
+        await file.update(() => ({ credentials, pendingKey: null, previous: current, keyLinks }))
         use(credentials, nextRoot)
       }),
   }

@@ -1,8 +1,12 @@
+import { Agent } from 'node:https'
 import type { TLSSocket } from 'node:tls'
 import { awaitUnlessAborted } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
+import { createAnonymousDialer } from '../../node/tls/anonymous-dialer.ts'
 import type { GrpcChannel } from '../../node/tls/hot-grpc.ts'
 import type { Dialer } from '../../node/tls/hot-tls-types.ts'
+import type { ManagerTrust } from '../../node/tls/manager-check.ts'
+import { anonymousContextOptions } from '../../node/tls/tls-options.ts'
 import { createIdentityClients, type IdentityClients } from './identity-clients.ts'
 import type { JoiningIdentityOptions, RequestCertificate } from './identity-types.ts'
 
@@ -55,3 +59,14 @@ export const withClients =
     )
     return await awaitUnlessAborted(Promise.resolve(send(csr, options)), signal)
   }
+
+/** Prepares one call of a machine without a valid certificate. Only a manager of these roots gets it. */
+export function withoutCertificate(
+  send: JoiningIdentityOptions['renew'],
+  trustBundle: string,
+  trust: ManagerTrust = {},
+): { readonly send: RequestCertificate; readonly agent: Agent } & Disposable {
+  const agent = new Agent(anonymousContextOptions(trustBundle, 'swarm-manager', trust, ['http/1.1']))
+  const dialer = createAnonymousDialer(trustBundle, trust)
+  return { send: withClients(send, dialer), agent, [Symbol.dispose]: () => agent.destroy() }
+}

@@ -1,6 +1,7 @@
-import { asError, createDeadline } from '@leastwise/base'
+import { asError, createDeadline, errorCodeOf } from '@leastwise/base'
 import type { Block } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
+import type { PeerIdentity } from '../../verifying/verify.ts'
 import { type Credentials, REQUEST_TIMEOUT_MS } from '../credentials.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
@@ -17,6 +18,8 @@ export interface IdentityParts extends Pick<IdentityOptions, 'onRenewalFailed' |
   readonly file: IdentityFile
   readonly evictions: IdentityEvictions
   readonly renew: JoiningIdentityOptions['renew']
+  /** Gets the verified client of each new connection. */
+  readonly onPeer?: (peer: PeerIdentity) => void
 }
 
 /** Calls a listener of the host. A listener that throws or rejects must not stop the renewals. */
@@ -26,15 +29,26 @@ function tell<Value>(listener: ((value: Value) => unknown) | undefined, value: V
     .catch((error: unknown) => process.emitWarning(asError(error)))
 }
 
-const warn = (error: Error): void =>
-  process.emitWarning(`the certificate was not renewed, and will be tried again: ${error.message}`)
+/** An expired node tries several times a minute. So the same warning is repeated only after this time. */
+const REPEAT_WARNING_MS = 3_600_000
+
+function createWarning(clock: Block['clock']): (error: Error) => void {
+  let last = { message: '', at: 0 }
+  return (error) => {
+    const { message } = error
+    const isRepeated = message === last.message && Math.abs(clock.now() - last.at) < REPEAT_WARNING_MS
+    if (isRepeated && errorCodeOf(error) === 'IDENTITY_EXPIRED') return
+    last = { message, at: clock.now() }
+    process.emitWarning(`the certificate was not renewed, and will be tried again: ${message}`)
+  }
+}
 
 /** Keeps the certificate and the roots of an identity current, until the identity is closed. */
 export async function runIdentity(first: Credentials, parts: IdentityParts): Promise<Identity> {
-  const { block, file, evictions, onRenewed, onRenewalFailed = warn } = parts
+  const { block, file, evictions, onRenewed, onRenewalFailed = createWarning(block.clock) } = parts
   const { clock } = block
   const { nodeId, clusterId } = first
-  const tls = createIdentityTls(first, evictions.held, block)
+  const tls = createIdentityTls(first, evictions.held, block, parts.onPeer)
   const send = withClients(parts.renew, tls.dialer)
   const control = new AbortController()
   const report = (error: unknown): void => tell(control.signal.aborted ? undefined : onRenewalFailed, asError(error))
@@ -48,6 +62,7 @@ export async function runIdentity(first: Credentials, parts: IdentityParts): Pro
     tls,
     clock,
     send,
+    renew: parts.renew,
     report,
     closed: control.signal,
     onRenewed: () => {

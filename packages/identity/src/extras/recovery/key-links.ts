@@ -70,6 +70,12 @@ export async function addKeyLink(
 export const hasKeyLink = (links: Uint8Array, formerKey: Uint8Array): boolean =>
   readKeyLinks(links).some((link) => equalBytes(link.formerKey, formerKey))
 
+/** Whether key links name this public key before the key that has signed the last link. No signature is verified. */
+export const hasOlderKeyLink = (links: Uint8Array, formerKey: Uint8Array): boolean =>
+  readKeyLinks(links)
+    .slice(0, -1)
+    .some((link) => equalBytes(link.formerKey, formerKey))
+
 /** Whether the key `to` is the key `from`, or valid links lead from `from` to it. All keys have the type of `from`. */
 export async function isLinked(
   links: Uint8Array,

@@ -27,8 +27,12 @@ export interface PlanRecoveryOptions {
   readonly now: number
 }
 
-const withinGrace = ({ role, notAfter }: NodeRecord, { graceMs }: Recoveries, now: number): boolean =>
-  role === 'worker' && notAfter !== null && now <= notAfter + graceMs
+/** Whether the node may return without an approval. */
+export const withinGrace = (
+  { role, notAfter }: NodeRecord,
+  { graceMs }: Pick<Recoveries, 'graceMs'>,
+  now: number,
+): boolean => role === 'worker' && notAfter !== null && now <= notAfter + graceMs
 
 function isApproved(node: NodeRecord, state: Recoveries, now: number): boolean {
   const claim = recoveryClaimOf(state, node.nodeId)

@@ -60,7 +60,7 @@ export interface ProveRecoveryOptions {
   readonly evictions?: EvictionBook
 }
 
-const superseded = (): IdentityError =>
+export const superseded = (): IdentityError =>
   new IdentityError(
     'RECOVERY_KEY_SUPERSEDED',
     'a newer certificate was issued to this node than the one whose key asks; join again as a new node, with a token',
@@ -97,7 +97,7 @@ export function recoverableNode(membership: Membership, nodeId: string): NodeRec
  * evicted.
  */
 export function lastCertificateOf(node: NodeRecord, serial: string, evictions: EvictionBook | undefined): Certificate {
-  const leaf = node.certificate === null ? undefined : parseCertificateChain(node.certificate)[0]
+  const leaf = node.certificate ? parseCertificateChain(node.certificate)[0] : undefined
   if (leaf === undefined || node.serial !== serial || leaf.serial !== serial) throw superseded()
   if (evictions !== undefined && isRefused(evictions, serial))
     throw new IdentityError('NODE_EVICTED', 'the last certificate of this node was evicted; join again as a new node')

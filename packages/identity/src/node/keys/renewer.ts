@@ -9,7 +9,7 @@ export type NextKey = Pick<PendingKeyStore, 'hold' | 'take' | 'wasAsked'>
 
 /** Options of {@link createRenewer}. */
 export interface RenewerOptions<Held extends Validity>
-  extends Pick<RenewalOptions<Held>, 'clock' | 'isNeeded' | 'issuerClock' | 'jitter' | 'onState'> {
+  extends Pick<RenewalOptions<Held>, 'clock' | 'isNeeded' | 'issuerClock' | 'jitter' | 'onState' | 'spacingClock'> {
   /** Returns the credentials in use. */
   readonly current: () => Held & { readonly certificateChain: string }
   /** The key that an earlier run has saved with `saveKey`. */

@@ -1,6 +1,7 @@
 import { connect, createSecureContext } from 'node:tls'
 import { HANDSHAKE_TIMEOUT_MS } from './hot-tls.ts'
 import type { Dialer } from './hot-tls-types.ts'
+import type { ManagerTrust } from './manager-check.ts'
 import { secureWithin } from './secure-within.ts'
 import { contextSettingsOf, withSettings } from './stock-settings.ts'
 import { anonymousContextOptions, clientChecks } from './tls-options.ts'
@@ -9,8 +10,8 @@ import { anonymousContextOptions, clientChecks } from './tls-options.ts'
  * Creates the {@link Dialer} of a client that has no certificate yet. It verifies each server against the trust bundle.
  * Its settings never change, so it drains no connection.
  */
-export function createAnonymousDialer(trustBundle: string): Dialer {
-  const options = anonymousContextOptions(trustBundle)
+export function createAnonymousDialer(trustBundle: string, trust: ManagerTrust = {}): Dialer {
+  const options = anonymousContextOptions(trustBundle, 'swarm-ca', trust)
   return {
     dial: ({ servername, protocols, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS, ...where }) => {
       const socket = connect({
