@@ -38,7 +38,10 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
       if (isShort) return
       // The simulated database has no backup.
       const missing = Object.keys(FAULTS).filter((name) => !faults.has(name))
-      expect(missing).toEqual(shape.managers > 1 ? ['restoreManager'] : [])
+      expect(missing).toEqual([
+        ...(shape.managers > 1 ? ['restoreManager'] : []),
+        ...(shape.kind === 'cluster' ? ['outage'] : []),
+      ])
       if (shape.kind === 'blocks' || shape.managers > 1) return
       // The worker has renewed since the backup, and returns by itself. Only the agent that has joined needs an approval.
       expect(remediesAfterRestore(history)).toEqual([expect.stringContaining('approves')])

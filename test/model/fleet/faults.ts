@@ -28,7 +28,7 @@ const TCP_PATIENCE_MS = 15 * MINUTE_MS
 
 const inWords = (ms: number): string => `${ms / 1000} s`
 
-/** Returns how long a fault lasts. A node of the blocks has to join again if its certificate expires meanwhile. */
+/** Returns how long a fault lasts. An expired node of the blocks needs a token if it restarts or misses a rotation. */
 function lasting(fleet: Fleet, machine: Machine, fault: string, plan: Plan, choices = DURATIONS_MS): number {
   const ms = plan.ms ?? fleet.world.pick(choices)
   fleet.world.note(machine.name, `${fault}, for ${inWords(ms)}`)
@@ -236,6 +236,19 @@ export const FAULTS = {
   },
 
   rotateRoot: async (fleet) => await fleet.rotateRoot(),
+
+  /** All managers of the blocks are off for longer than a certificate lasts. No node may lose its identity. */
+  outage: async (fleet) => {
+    if (fleet.shape.kind !== 'blocks') return false
+    const ms = HOUR_MS + 2 * MINUTE_MS
+    for (const { machine } of fleet.managers) {
+      fleet.world.kill(machine)
+      fleet.world.note(machine.name, `is off, for ${inWords(ms)}`)
+    }
+    await fleet.world.sleep(ms)
+    for (const manager of fleet.managers) restart(fleet, manager)
+    return true
+  },
 
   /** The host of all machines sleeps. */
   suspendAll: async (fleet, plan) => {

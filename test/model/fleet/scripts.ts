@@ -69,6 +69,7 @@ export function scriptOf({ kind, managers }: Shape): Round[] {
     round('restoreNode', 'last'),
     round('theftAndEviction', 'last', { ms: 2000 }),
     ...ifSingle(restartWithoutManager),
+    ...(kind === 'blocks' ? [round('outage', 'manager')] : []),
     ...(kind === 'blocks' ? ifSingle(restoreAfterLaterList, round('theftAndEviction', 'first', { ms: 2000 })) : []),
     round('bootWithWrongClock', 'manager', { clockErrorMs: 30 * DAY_MS }),
     ...ifSingle(round('restoreManager', 'manager'), round('theftAndEviction', 'second', { ms: 2000 })),

@@ -24,14 +24,15 @@ async function keepCalling(fleet: Fleet, isOver: () => boolean): Promise<void> {
   }
 }
 
-const OVERLAPPING = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== 'suspendAll')
+const OVERLAPPING = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== 'suspendAll' && name !== 'outage')
 
 /** Up to three faults overlap. */
 export const randomRound: Round = async (fleet) => {
   const { world } = fleet
   fleet.isThorough = true
-  if (world.below(12) === 0) {
-    await cause(fleet, 'suspendAll')
+  const draw = world.below(12)
+  if (draw === 0 || (draw === 1 && fleet.shape.kind === 'blocks')) {
+    await cause(fleet, draw === 0 ? 'suspendAll' : 'outage')
     return
   }
   const faults = Array.from({ length: 1 + world.below(3) }, async () => {

@@ -18,11 +18,15 @@ function serve(me, routes) {
 }
 
 /** The program ends with these codes, as the manual advises. */
-const ENDS = ['IDENTITY_EXPIRED', 'PEER_EVICTED', 'NODE_EVICTED', 'PEER_UNTRUSTED']
+const ENDS = ['PEER_EVICTED', 'NODE_EVICTED', 'PEER_UNTRUSTED']
+/** After these causes of a failed renewal, an expired node needs a token. The errors of TLS mean another root. */
+const NO_RETURN =
+  /^(NODE_(EVICTED|UNKNOWN)|RECOVERY_KEY_SUPERSEDED|IDENTITY_EXPIRED|PEER_UNTRUSTED|SELF_SIGNED_|UNABLE_TO_)/
 
 function onFailure(during, error) {
   reportFailure(during, error)
-  if (ENDS.includes(error.code)) report('ended', failureOf(error))
+  const isLost = error.code === 'IDENTITY_EXPIRED' && NO_RETURN.test(error.cause?.code)
+  if (isLost || ENDS.includes(error.code)) report('ended', failureOf(error))
 }
 
 export async function manager({ directory, database, unlockKey, lifetimeMs }) {
@@ -36,7 +40,7 @@ export async function manager({ directory, database, unlockKey, lifetimeMs }) {
       const { csr, token } = JSON.parse(await text(request))
       return await ca.sign(csr, await tokens.redeem(token, { csr }))
     },
-    '/renew': async (request) => await ca.sign(await text(request), me.peerOf(request)),
+    '/renew': async (request) => await ca.renew(await text(request), () => me.peerOf(request)),
     '/list': async (request) => me.peerOf(request) && (await ca.evictions()),
   })
   report('opened', { nodeId: me.nodeId })
