@@ -51,6 +51,24 @@ describe('masking of the values that a node holds beside those of a task', () =>
     )
   })
 
+  it("the name of its secret decides whether another task's value is a setting", async () => {
+    const { bed, manager, join } = await openAgentBed()
+    const agent = await join('agent', { zone: 'api' })
+    await manager.secrets.import('DB_PASSWORD=Meadow-Spring\nBUCKET=shop-invoice-files\nREGION=eu-west-2')
+    agent.run('wait', async (_task, { signal }) => {
+      await once(signal, 'abort')
+    })
+    agent.run('throw', () => {
+      throw new Error('Meadow-Spring shop-invoice-files eu-west-2')
+    })
+    await bed.advance(1000)
+    const secrets = { a: 'DB_PASSWORD', b: 'BUCKET', c: 'REGION' }
+    await manager.tasks.create({ handler: 'wait', secrets })
+    await bed.advance(1000)
+    const { id } = await manager.tasks.create({ handler: 'throw' })
+    expect((await manager.tasks.ended(id)).message).toBe('the handler failed: *** shop-invoice-files eu-west-2')
+  })
+
   it.each([
     ...['true', 'production\n', 'PRODUCTION', 'Düsseldorf', 'postgresql', '3000', '123456789012', '1.12.3', '30000ms'],
     ...['eu-central-1', 'us-east-1a', 'shop_production', 'db1.k8s.example', '192.168.100.200:5432', 'redis:6379'],
@@ -65,6 +83,7 @@ describe('masking of the values that a node holds beside those of a task', () =>
 
   it.each([
     ...['hunter22', 'h3Ron!7x', 'qHxLwPzRkV', 'xkqwrtpzmfda', 'correcthorsebatterystaple', 'plum-and-pepper'],
+    ...['meadow-spring-2040', 'walnut_9920'],
     ...['correct horse', '4111111111111111', '4111-1111-1111-1111', 'admin:swordfish', 'redis://:otter@cache.example'],
     ...['9f86d081884c7d65', '550e8400-e29b-41d4-a716-446655440000', 'sk_live_4eC39HqLyjWD', 'AKIA2E0A8F3B244C9986'],
     ...['https://hooks.example/T024/a8Kd93jXq', 'https://api.example/?key=otter', 'https://otter@git.example'],

@@ -1,10 +1,10 @@
+import { looksLikeSetting } from '@leastwise/contract'
 import type { Secret } from '@leastwise/secrets/internal'
-import { looksLikeSetting } from './setting-values.ts'
 
-/** A value that a node holds. The name of its secret is known only for a granted value. */
+/** A value that a node holds, with the name of its secret. The files of an identity have none. */
 export interface NamedValue {
   readonly value: Secret
-  readonly name?: string
+  readonly name?: string | undefined
 }
 
 /** The values that a node holds for its own program and for all its tasks. */

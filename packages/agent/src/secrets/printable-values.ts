@@ -1,6 +1,6 @@
 import { type Placeholder, renderTemplate, type Secret, type Template } from '@leastwise/secrets/internal'
 import { isIdentityFileId } from '../identities/identity-files.ts'
-import type { SecretValuePool } from './shared-values.ts'
+import { formIdOf, type SecretValuePool } from './shared-values.ts'
 import { withoutTrailingLineBreaks } from './task-environment.ts'
 
 /** The current and former values of a task's secrets. They are masked in the task's output. */
@@ -91,7 +91,7 @@ export function createMaskedValueStore({
       ...renderEscapedForms(inVariables, names, short),
     ]) {
       if (form.sizeBytes === 0 || forms.some((one) => one.equals(form))) form[Symbol.dispose]()
-      else forms.push(shared.share(`${secretId} form`, form))
+      else forms.push(shared.share(formIdOf(secretId), form))
     }
     return forms
   }

@@ -20,7 +20,7 @@ import { createTaskOutputForwarder, type TaskOutputForwarder } from '../output/t
 import type { DeliveryMount } from '../secrets/delivery-place.ts'
 import type { RestoreFiles } from '../secrets/restore-files.ts'
 import type { SecretReporter } from '../secrets/secret-reports.ts'
-import { secretValuePoolOf } from '../secrets/shared-values.ts'
+import { namingPoolOf, secretValuePoolOf } from '../secrets/shared-values.ts'
 import { openTaskSecrets } from '../secrets/task-secrets.ts'
 import type { AdmittedTask } from '../trust/admission.ts'
 import { agentStartsNoProgramError } from './functions-only.ts'
@@ -110,7 +110,7 @@ function refuseUnsupportedFields({ container }: Task): void {
 
 function* listValuesOfNode({ grantedValues, mount }: LaunchOptions): Generator<NamedValue> {
   yield* grantedValues?.() ?? []
-  for (const value of secretValuePoolOf(mount).list()) yield { value }
+  yield* secretValuePoolOf(mount).list()
 }
 
 const selectValuesOfNode = (options: LaunchOptions, own: readonly Secret[], isFunction: boolean) =>
@@ -140,7 +140,7 @@ export async function deliverAndStart(
     throw new ClusterError('TASK_INVALID', 'this worker runs commands; a task with a spec needs a node with a handler')
   const opened = await openTaskSecrets({
     mount,
-    shared: secretValuePoolOf(options.mount),
+    shared: namingPoolOf(options.mount, task),
     plan: files,
     // Signed templates stay strict. A value that `dotenv` misreads could set further variables, which nobody has signed.
     templates:

@@ -8,6 +8,7 @@ export { type CopyFacts, copyFactsOf } from './copy-facts.ts'
 export { formatImageMessage, parseImageMessage, type ResolvedImage } from './image-message.ts'
 export type { NewTask, PinnedSecret, SecretFile } from './new-task.ts'
 export { parseSignal } from './secret-signal.ts'
+export { looksLikeSetting } from './setting-values.ts'
 export { DEFAULT_STOP_GRACE_MS, MAX_STOP_GRACE_MS, stopGracefully } from './stop-grace.ts'
 export {
   type AssignedTaskIdentity,

@@ -8,8 +8,8 @@ function openIndex() {
   const apply = (command: Parameters<typeof secretCatalogue.decide>[1]): void => {
     state = secretCatalogue.decide(state, command).reduce(secretCatalogue.evolve, state)
   }
-  const create = (id: string, value: string | Buffer): void =>
-    apply({ type: 'create', id, name: id, value: Buffer.from(value), labels: {}, now: 0 })
+  const create = (id: string, value: string | Buffer, name = `${id}-password`): void =>
+    apply({ type: 'create', id, name, value: Buffer.from(value), labels: {}, now: 0 })
   return { apply, create, mask: (text: string, isChosen = (_id: string) => true) => index(state)(text, isChosen) }
 }
 
@@ -69,6 +69,22 @@ describe('the mask of known values', () => {
     expect(mask('8080 quince-4472 quince-4471 walnut-9920', (id) => id === 'db')).toBe(
       '8080 quince-4472 *** walnut-9920',
     )
+  })
+
+  it.each([
+    ['NODE_ENV', 'production', 'production'],
+    ['REGION', 'eu-central-1', 'eu-central-1'],
+    ['ENDPOINT', 'https://queue.example/v2', 'https://queue.example/v2'],
+    ['BUCKET', 'shop-invoice-files', 'shop-invoice-files'],
+    ['DB', 'shop-invoice-files', '***'],
+    ['BUCKET', 'backups-2030', 'backups-2030'],
+    ['DB', 'Meadow-Spring-2040', '***'],
+    ['DB_PASSWORD', 'production', '***'],
+    ['DB', 'q7Hx2LwPz9RkVb3m', '***'],
+  ])('decides as a node does whether %s=%s is a setting', (name, value, shown) => {
+    const { create, mask } = openIndex()
+    create('id', value, name)
+    expect(mask(`<${value}>`)).toBe(`<${shown}>`)
   })
 
   it('follows updates and removals, and hides a former value while it is kept', () => {

@@ -1,5 +1,7 @@
 import { randomInt } from 'node:crypto'
+import { looksLikeSetting } from '@leastwise/contract'
 import {
+  inspectSecret,
   type SecretCatalogueState,
   secretCatalogue,
   secretVersions,
@@ -14,7 +16,7 @@ export const MIN_MASKED_CHARS = 8
 const SAMPLED_CHARS = 64
 /** A text that needs more comparisons is masked whole. Values with the same start could otherwise stall the manager. */
 const MAX_COMPARISONS_PER_TEXT = 100_000
-const MASK = '***'
+export const MASK = '***'
 const SEED = randomInt(2 ** 31)
 
 /** Replaces the values of the chosen secrets in a text. */
@@ -85,7 +87,7 @@ function listSpellings(value: Uint8Array): ReadonlySet<string> {
   return spellings
 }
 
-/** Creates an index of all stored values. An update takes time only for the secrets that have changed. */
+/** Creates an index of all stored values but settings. An update takes time only for the secrets that have changed. */
 export function createValueIndex(): (secrets: SecretCatalogueState) => MaskText {
   const bySecret = new Map<string, { readonly versions: string; readonly forms: readonly Form[] }>()
   const byStart = new Map<number, Map<number, Set<Form>>>()
@@ -107,9 +109,10 @@ export function createValueIndex(): (secrets: SecretCatalogueState) => MaskText 
     const [before, versions] = [bySecret.get(secretId), kept.join()]
     if (before?.versions === versions) return
     before?.forms.forEach(drop)
+    const name = inspectSecret(secrets, secretId)?.name
     const forms = kept
       .flatMap((version) => validValuesOf(secrets, secretId, version))
-      .flatMap(({ value }) => [...value.expose(listSpellings)])
+      .flatMap(({ value }) => (looksLikeSetting(value, name) ? [] : [...value.expose(listSpellings)]))
       .map((text) => ({
         secretId,
         start: hashStart(text, 0),

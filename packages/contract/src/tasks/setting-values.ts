@@ -1,6 +1,6 @@
 import type { Secret } from '@leastwise/secrets/internal'
 
-/** `phrase` is several words, which may be a passphrase or a name. */
+/** `phrase` is several words, or words and a year. It may be a passphrase or a name. */
 type ValueForm = 'other' | 'phrase' | 'setting'
 
 const MAX_SETTING_BYTES = 255
@@ -41,6 +41,7 @@ function findForm(pattern: string): ValueForm {
   // A word that ends in digits is a common form of a password.
   if (parts.length === 1 && !rest.startsWith('9')) return 'other'
   if (!parts.every(isPartOfName) || rest.replace(/[^9]/g, '').length > MAX_DIGITS) return 'other'
+  if (/^(?:[cv]+[._-])+9{4,}$/i.test(rest)) return 'phrase'
   return / |(?:^|\/)[cv]+(?:[_-][cv]+){2,}(?:$|\/)/i.test(rest) ? 'phrase' : 'setting'
 }
 
@@ -48,7 +49,8 @@ const forms = new WeakMap<Secret, ValueForm>()
 
 /**
  * Whether a value looks like a setting: a word, a number, a host name, a path, or a URL without a login. An imported
- * `.env` file has such values beside its passwords, and they occur by chance in the output of other tasks.
+ * `.env` file has such values beside its passwords, and they occur by chance in output, inputs and labels. So neither
+ * a node nor a manager masks them.
  *
  * @param name - The name of the secret, if it is known. It can mark a word as a password, and a phrase as a name.
  */
