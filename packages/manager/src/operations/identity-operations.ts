@@ -26,6 +26,7 @@ import {
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerUnpagedList } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
+import { restoreMaskedValues } from './rights/returned-masks.ts'
 
 // Limit (Secrets and tasks): audiences of a granted identity | $ | `USAGE`
 const MAX_AUDIENCES = 16
@@ -66,7 +67,8 @@ export function createIdentityHandlers(context: OperationContext): readonly Oper
   const { store, now } = context
   return [
     defineHandler(grantIdentity, async (given) => {
-      const parsed = parseGrant(store.state(), given)
+      const findStored = () => findIdentityGrant(store.state().identityGrants, parseGrantName(given))
+      const parsed = parseGrant(store.state(), restoreMaskedValues(store, given, findStored))
       // Only the first keys are created here. Withdrawn keys are replaced by a background job.
       if (store.state().taskKeys.sequence === 0) await ensureTaskKeys(context)
       const grant = { ...parsed, createdAt: now() }

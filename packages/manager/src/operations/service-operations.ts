@@ -36,6 +36,7 @@ import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
+import { unmaskService } from './rights/returned-masks.ts'
 import { toServiceAnswer, toServiceDetails } from './service-answer.ts'
 
 const SERVICE_STATES: readonly ServiceAnswer['state'][] = [
@@ -95,11 +96,11 @@ export function createServiceHandlers(context: OperationContext): readonly Opera
   }
   return [
     defineHandler(applyService, async (request) => {
-      const wanted = await parse(request)
+      const wanted = await parse(unmaskService(store, request))
       return await change(wanted.name, (state) => buildServiceDefinitionCommands(state, wanted, now()))
     }),
     defineHandler(createService, async (request) => {
-      const wanted = await parse(request)
+      const wanted = await parse(unmaskService(store, request))
       return await change(wanted.name, (state) => {
         const service = findService(state.services, wanted.name)
         if (service !== null && !isSameService(service, wanted))
@@ -116,7 +117,7 @@ export function createServiceHandlers(context: OperationContext): readonly Opera
       // time of the commit, the loop repeats these steps.
       for (;;) {
         const before = requireService(store.state(), name)
-        const wanted = await parse(mergeServiceRequest(before, changes))
+        const wanted = await parse(unmaskService(store, mergeServiceRequest(before, changes)))
         const outcome = { isCurrent: false }
         const answer = await change(name, (state) => {
           outcome.isCurrent = requireService(state, name).request === before.request

@@ -33,6 +33,7 @@ import { waitForTaskEnd } from '../tasks/wait-for-end.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest, timeSortKey } from './lists.ts'
 import type { OperationContext } from './operation-context.ts'
+import { refuseMaskedCopy } from './rights/returned-masks.ts'
 import { toListedTask, toTaskAnswer, toTaskWithNodeState } from './task-answer.ts'
 
 /** Returns a function that picks a task's node: the named node, a node of a zone, or any ready node. */
@@ -66,7 +67,7 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
   const awaited = (task: TaskRecord): TaskWithNodeState => toTaskWithNodeState(context, task)
   const listed = (task: TaskRecord): ListedTask => toListedTask(context, task)
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
-    const parsed = await parseTask(request)
+    const parsed = await parseTask(refuseMaskedCopy(store, request))
     const key = parseTaskIdempotencyKey(request, parsed)
     const earlier = findTaskOfRepeatedRequest(store.state().tasks, key)
     if (earlier !== null) return awaited(earlier)
