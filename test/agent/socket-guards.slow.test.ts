@@ -3,6 +3,7 @@ import type { RequestPeer } from '@leastwise/cluster/agent'
 import type { Socket } from 'socket.io'
 import { io } from 'socket.io-client'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { type CheckedSocket, onOwnEvent } from '../../packages/peer/src/sockets/event-socket.ts'
 import { startMachine, startManager, startSocketServer } from './support/dialed-machine.ts'
 
 const PATIENT = { timeout: 30_000 }
@@ -40,6 +41,34 @@ describe('the middleware of socket.io', { timeout: 60_000 }, () => {
     expect(await dialed.managerOf((await dial(manager)).socket)).not.toBeNull()
     expect(verdicts).toEqual([null])
     expect(warn.mock.calls).toEqual([[expect.stringContaining('io.use'), { code: 'LEASTWISE_SOCKET' }]])
+  })
+})
+
+describe('an application that removes its own listeners from a socket', { timeout: 60_000 }, () => {
+  it.each(['offAny', 'removeAllListeners'] as const)('with %s cuts neither end off', async (method) => {
+    const [manager, { enrol, dialed }] = await Promise.all([startManager(), startMachine()])
+    const { agent, client, socket } = await enrol(manager)
+    expect((await manager.nodeOf(client))?.nodeId).toBe(agent.id)
+    for (const end of [client, socket]) end[method]()
+    guard(socket)
+    await manager.secrets.import('db=heron', { grant: { nodeId: agent.id } })
+    expect(String(await agent.secrets.get('db'))).toBe('heron')
+    expect((await dialed.managerOf(socket))?.nodeId).toBe(manager.id)
+  })
+
+  it('during an event of Leastwise does not make that event arrive twice', async () => {
+    const { client, socket } = await (await startMachine()).dial()
+    for (const [from, to] of [
+      [client, socket],
+      [socket, client],
+    ] as unknown as [CheckedSocket, Socket][]) {
+      const got: unknown[] = []
+      onOwnEvent(to, 'own', (value) => got.push(value))
+      to.onAny(() => to.offAny())
+      for (const value of [1, 2, 3]) from.emit('own', value)
+      await expect.poll(() => got.at(-1), PATIENT).toBe(3)
+      expect(got).toEqual([1, 2, 3])
+    }
   })
 })
 

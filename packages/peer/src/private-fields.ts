@@ -79,11 +79,16 @@ export function checkEachRequest(agent: Agent, check: (request: ClientRequest) =
   }
 }
 
-/** Keeps an event from the functions of `socket.use`. Their refusal is an error, at which many servers disconnect. */
-export function hideFromMiddleware(socket: object, event: string): void {
+/**
+ * Takes an event before the functions of `socket.use`, which then do not see it. Their refusal is an error, at which
+ * many servers disconnect. Returns false if the socket has no such functions.
+ */
+export function takeBeforeMiddleware(socket: object, event: string, listener: (...values: unknown[]) => void): boolean {
   const middleware: unknown = Reflect.get(socket, 'fns')
-  if (!Array.isArray(middleware)) return
-  middleware.unshift(([name]: readonly unknown[], next: () => void) => {
-    if (name !== event) next()
+  if (!Array.isArray(middleware)) return false
+  middleware.unshift(([name, ...values]: readonly unknown[], next: () => void) => {
+    if (name === event) listener(...values)
+    else next()
   })
+  return true
 }

@@ -1,4 +1,4 @@
-import { hideFromMiddleware } from '../private-fields.ts'
+import { takeBeforeMiddleware } from '../private-fields.ts'
 
 /** The part of a socket of socket.io that Leastwise uses. Its events begin with `leastwise:`. */
 export interface EventSocket {
@@ -31,16 +31,21 @@ export function checkSocket(call: string, given: EventSocket): CheckedSocket {
 
 /**
  * Receives an event of Leastwise past the application's guards in `socket.use`. A login needs these events, so a guard
- * that waits for the login would block it.
+ * that waits for the login would block it. The application may call `offAny()` or `removeAllListeners()` for its own
+ * listeners. So each event has two ways to the listener, and only the first one counts.
  */
 export function onOwnEvent(socket: CheckedSocket, event: string, listener: (...values: unknown[]) => void): void {
-  if (typeof socket.onAny !== 'function') socket.on(event, listener)
-  else {
-    socket.onAny((name, ...values) => {
-      if (name === event) listener(...values)
-    })
-    hideFromMiddleware(socket, event)
+  let takenEarly = 0
+  socket.onAny?.((name, ...values) => {
+    if (name !== event) return
+    takenEarly += 1
+    listener(...values)
+  })
+  const takeLate = (...values: unknown[]): void => {
+    if (takenEarly > 0) takenEarly -= 1
+    else listener(...values)
   }
+  if (!takeBeforeMiddleware(socket, event, takeLate)) socket.on(event, takeLate)
 }
 
 /** A manager sends this event without arguments. The agent then connects through this socket, with its certificate. */
