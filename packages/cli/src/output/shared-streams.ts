@@ -1,21 +1,27 @@
 // An import of `node:fs` would also load its promises.
-const { createWriteStream, fstatSync, writeFileSync } = process.getBuiltinModule('node:fs')
+const { fstatSync, write } = process.getBuiltinModule('node:fs')
 const { Writable } = process.getBuiltinModule('node:stream')
 
-const openOutput = (): NodeJS.WritableStream =>
-  new Writable({
-    write: (chunk: Buffer, _encoding, done) => {
-      try {
-        writeFileSync(1, chunk)
-        done()
-      } catch (error) {
-        done(error as Error)
-      }
-    },
-  })
+const FULL_PIPE_PAUSE_MS = 50
 
-/** A slow reader of the errors must not delay the updates of files, so a thread writes them. */
-const openErrors = (): NodeJS.WritableStream => createWriteStream('', { fd: 2, autoClose: false })
+/**
+ * Writes in a thread, because a slow reader must not delay the updates of files. Another process, such as a program of
+ * Node, may have made the shared pipe non-blocking. A write then fails while the pipe is full, and is repeated.
+ */
+function writeAll(fd: number, chunk: Buffer, done: (error: Error | null) => void): void {
+  write(fd, chunk, (error, count) => {
+    if (error?.code === 'EAGAIN') setTimeout(writeAll, FULL_PIPE_PAUSE_MS, fd, chunk, done)
+    else if (error === null && count < chunk.length) writeAll(fd, chunk.subarray(count), done)
+    else done(error)
+  })
+}
+
+const openOutput = (): NodeJS.WritableStream =>
+  new Writable({ write: (chunk: Buffer, _encoding, done) => writeAll(1, chunk, done) })
+
+/** An error loses only one line, and does not end the stream. A named pipe can get a new reader. */
+const openErrors = (): NodeJS.WritableStream =>
+  new Writable({ write: (chunk: Buffer, _encoding, done) => writeAll(2, chunk, () => done()) })
 
 function replaceIfShared(name: 'stderr' | 'stdout', fd: number, open: () => NodeJS.WritableStream): void {
   const kind = fstatSync(fd)
