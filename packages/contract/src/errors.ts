@@ -261,9 +261,9 @@ export const CLUSTER_ERROR_CODES = [
   // zone, or with `--secret` in place of `--sealed`. Remedy: Check and run the command line in the message, or run
   // `leastwise trust renew`. See [content trust](../guides/content-trust.md).
   'TASK_UNTRUSTED',
-  // The managers will never accept the identity of this node again, and the node could not join anew. Cause: The node's
-  // disk or the cluster was restored from an older copy, or a copy of the node has renewed the certificate. Remedy:
-  // Start the node with a new join token. It then gets a new id.
+  // The managers do not accept the identity of this node, and the node could not join anew. Cause: The node's disk or
+  // the cluster was restored from an older copy, or a copy of the node has renewed the certificate. Remedy: Approve the
+  // node if `leastwise node waiting` lists it. Otherwise start it with a new join token. It then gets a new id.
   'IDENTITY_LOST',
   // The node has not joined yet, and has no join token. Cause: The node starts for the first time. Remedy: Pass a token
   // with `--token-file FILE`.

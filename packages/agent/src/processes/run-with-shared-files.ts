@@ -9,6 +9,7 @@ import { runMultiProcessNode } from './run-shared-node.ts'
 import { createFileClient, createFileServer, type FileClient } from './shared-files.ts'
 
 export { readStoredManagers } from '../directory/node-directory.ts'
+export { isLostAt } from '../joining/lost-identity.ts'
 
 /** Waits until the node has these granted secrets, and returns them in the form that files are made from. */
 export type OpenGrantedFiles = FileClient['open']

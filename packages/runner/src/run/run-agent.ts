@@ -1,5 +1,5 @@
 import { evictedError, type JoinedNode, type NodeSettings } from '@leastwise/agent'
-import { type OpenGrantedFiles, runNodeWithSharedFiles } from '@leastwise/agent/shared-files'
+import { isLostAt, type OpenGrantedFiles, runNodeWithSharedFiles } from '@leastwise/agent/shared-files'
 import { joinSignals } from '@leastwise/base'
 import { ClusterError, type NodeAnnouncement } from '@leastwise/contract'
 import { SwarmError } from '@leastwise/swarm'
@@ -31,6 +31,33 @@ const notApprovedError = (): SwarmError =>
     'this node waits for an approval; on a manager, run leastwise node waiting, and then node approve',
   )
 
+const notKnownError = (): ClusterError =>
+  new ClusterError(
+    'IDENTITY_LOST',
+    'the manager does not know the identity of this node, as after a restore; on a manager, run leastwise node waiting, and then node approve, or start again with a new join token',
+  )
+
+/** What the start of a node has shown. */
+interface Observations {
+  node?: JoinedNode
+  isConnected?: true
+  isLost?: boolean
+  waits?: true
+  /** The address of the last manager that has answered with a refusal. */
+  refusedBy?: string
+}
+
+/** A refusal has several causes. So the manager is asked whether it knows the node. */
+async function explainFailedStart(
+  { node, refusedBy, waits }: Observations,
+  code: string,
+  settings: Parameters<typeof isLostAt>[2],
+): Promise<Error> {
+  if (node !== undefined && refusedBy !== undefined && (await isLostAt(refusedBy, node.credentials, settings)))
+    return notKnownError()
+  return waits === true ? notApprovedError() : noManagerError(code)
+}
+
 /** Returns a function that takes each failed attempt at an address, and tells whether the start has to fail. */
 function createPatience(waitMs = 0): (address: string) => boolean {
   const patientUntil = performance.now() + waitMs
@@ -47,25 +74,28 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
   const [stop, kill] = [new AbortController(), new AbortController()]
   const starting = joinSignals(stop.signal)
   const isOver = createPatience(settings.waitForManagerMs)
-  const seen: { identities?: JoinedNode['identities']; isConnected?: true; isLost?: boolean; waits?: true } = {}
+  const seen: Observations = {}
   let resolveConnected = (_node: Awaited<RunAgent['connected']>): void => undefined
   const connected: RunAgent['connected'] = new Promise((resolve) => {
     resolveConnected = resolve
   })
   const announce = (event: NodeAnnouncement): void => {
-    const { identities, isConnected = false } = seen
+    const { node, isConnected = false } = seen
     if (!isConnected && event.event === 'disconnected' && DELAY_CODES.includes(event.code)) return
     settings.announce(event)
     if (event.event === 'identity-lost' || event.event === 'joined') seen.isLost = event.event === 'identity-lost'
     if (event.event === 'recovery-waits') seen.waits = true
-    if (isConnected || identities === undefined) return
+    if (isConnected || node === undefined) return
     if (event.event === 'session') {
       seen.isConnected = true
       starting.abort(null)
-      resolveConnected({ openFiles, identities })
+      resolveConnected({ openFiles, identities: node.identities })
     } else if (event.event === 'disconnected' || event.event === 'join-failed') {
-      if (!DELAY_CODES.includes(event.code) && isOver(event.address))
-        fail(seen.waits === true ? notApprovedError() : noManagerError(event.code))
+      if (event.event === 'disconnected' && event.code !== 'MANAGER_UNREACHABLE') seen.refusedBy = event.address
+      if (DELAY_CODES.includes(event.code) || !isOver(event.address)) return
+      void explainFailedStart(seen, event.code, { ...settings, signal: starting.signal }).then((error) => {
+        if (!starting.signal.aborted) fail(error)
+      })
     }
   }
   const leaves = (): boolean => settings.leaves?.() === true
@@ -73,7 +103,7 @@ export function startRunAgent(settings: RunAgentSettings, fail: (error: unknown)
     {
       ...settings,
       announce,
-      joined: ({ identities }) => void (seen.identities = identities),
+      joined: (node) => void (seen.node = node),
       leaves: () => stop.signal.aborted && leaves(),
       signal: stop.signal,
       kill: kill.signal,
