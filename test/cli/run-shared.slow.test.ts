@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -66,6 +66,28 @@ describe('several processes of leastwise run with one directory', { timeout: 90_
     for (const { ended } of others)
       expect(await ended).toMatchObject({ code: 125, stderr: expect.stringContaining('NODE_EVICTED') as string })
     expect(directories.filter((path) => existsSync(path))).toEqual([])
+  })
+
+  it('warn while another one runs the same program with the same arguments, and leave no socket behind', async () => {
+    const { run, root } = await openRunCluster()
+    const start = async (word = 'ready') => {
+      const job = run(...sh(`echo ${word}; read -r line`))
+      await job.printed(new RegExp(word))
+      return job
+    }
+    const errorsOf = async ({ child, ended }: Awaited<ReturnType<typeof start>>): Promise<string> => {
+      child.stdin.end('\n')
+      return (await ended).stderr
+    }
+    const warning = /^leastwise: warning: the same program .* --wait-for-directory 1s\n$/
+    const [other, first, second] = [await start('other'), await start(), await start()]
+    expect(await errorsOf(first)).toBe('')
+    // The second one still runs.
+    expect(await errorsOf(await start())).toMatch(warning)
+    second.child.kill('SIGKILL')
+    expect((await second.ended).stderr).toMatch(warning)
+    expect([await errorsOf(await start()), await errorsOf(other)]).toEqual(['', ''])
+    expect(readdirSync(join(root, 'node')).filter((name) => name.endsWith('.sock'))).toEqual([])
   })
 
   it('take turns with --wait-for-directory, and are refused beside one that leaves at its end', async () => {

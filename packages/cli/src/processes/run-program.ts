@@ -87,7 +87,8 @@ export async function runProgramCommand(
       },
     }
     const isSealed = settings.readerKey !== undefined
-    return await runProgram({ ...work, service, directory, bundle, isSealed, standIns }, settings, printError)
+    const reporter = { warn: (message: string) => print(`warning: ${message}`), onLateError: printError }
+    return await runProgram({ ...work, service, directory, bundle, isSealed, standIns }, settings, reporter)
   } catch (error) {
     const { code } = toPublicError(error)
     if (code === 'USAGE' || code === 'INTERNAL') throw error

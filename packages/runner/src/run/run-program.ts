@@ -7,12 +7,23 @@ import { openRunDirectory } from './run-directory.ts'
 import { openRunFiles } from './run-files.ts'
 import { planRun, type RunRequest } from './run-plan.ts'
 import { onForwardedSignals, prepareExitBy, type SignalStandIns, STOP_SIGNALS } from './run-signals.ts'
+import { markProgram } from './same-programs.ts'
 
 export type { SignalStandIns }
 
 const REMEDIES: Readonly<Record<string, string>> = {
   E2BIG: 'give a large secret as a file, not in a variable',
   ENOENT: 'check its path; a script also needs its interpreter, and a first line without CRLF',
+}
+
+const TWIN_WARNING =
+  'the same program with the same arguments still runs on this --data; if the two must not overlap, give each --wait-for-directory 1s'
+
+/** Receives what does not stop the program. */
+interface RunReporter {
+  readonly warn: (message: string) => void
+  /** Gets an error that follows the program's own end, such as a failure to leave the cluster. */
+  readonly onLateError: (error: unknown) => void
 }
 
 function refuseProgram(cause: unknown): never {
@@ -25,14 +36,13 @@ function refuseProgram(cause: unknown): never {
  * Runs one program with the secrets and the identity that are granted to this node. Without a program, it keeps the
  * files until a signal arrives. It takes over the signals of this process, so only the command may call it.
  *
- * @param onLateError - Gets an error that follows the program's own end, such as a failure to leave the cluster.
  * @returns the exit code of the program.
  * @throws the reason why the program was not started, or was stopped.
  */
 export async function runProgram(
   request: RunRequest & { readonly standIns: SignalStandIns },
   settings: RunAgentSettings,
-  onLateError: (error: unknown) => void,
+  { warn, onLateError }: RunReporter,
 ): Promise<number> {
   const plan = await planRun(request)
   const { command, graceMs } = plan
@@ -56,6 +66,8 @@ export async function runProgram(
     const { announce } = settings
     await using files = await openRunFiles(plan, { ...node, directory, announce, onRevoked: fail, signal })
     if (command.length === 0) await whenAborted(signal)
+    using mark = signal.aborted ? null : await markProgram(settings.directory, command)
+    if (mark?.hasTwin === true) warn(TWIN_WARNING)
     signal.throwIfAborted()
     const running = await startProgram(command, { env: { ...process.env, ...files.env }, graceMs }).catch(refuseProgram)
     program = running
