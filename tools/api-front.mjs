@@ -9,6 +9,8 @@ const GUIDES = {
   openJoinTokens: 'blocks/join-tokens.md',
   openJournal: 'blocks/journal.md',
   openRaftStorage: 'blocks/raft.md',
+  openSecrets: 'blocks/secrets.md',
+  receiveSecrets: 'blocks/secrets.md',
   placeSecrets: 'blocks/place-secrets.md',
   createLog: 'guides/own-log.md',
 }

@@ -17,6 +17,7 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/blocks/place-secrets.md',
     'docs/blocks/raft.md',
     'docs/blocks/root-rotation.md',
+    'docs/blocks/secrets.md',
     'docs/blocks/stores.md',
     'docs/concepts/join-tokens.md',
     'docs/concepts/node-kinds.md',

@@ -8,6 +8,7 @@ import { evictionTargets } from './targets/evictions.ts'
 import { recordTargets } from './targets/records.ts'
 import { returnTargets } from './targets/returns.ts'
 import { rowTargets } from './targets/rows.ts'
+import { secretTargets } from './targets/secrets.ts'
 import { storageTargets } from './targets/storage.ts'
 import { textTargets } from './targets/texts.ts'
 import { trustTargets } from './targets/trust.ts'
@@ -21,6 +22,7 @@ const TARGETS: Targets = {
   ...wireTargets,
   ...trustTargets,
   ...textTargets,
+  ...secretTargets,
   ...storageTargets,
   ...evictionTargets,
   ...recordTargets,

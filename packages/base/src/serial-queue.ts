@@ -10,3 +10,14 @@ export function createSerialQueue(): SerialQueue {
     return await result
   }
 }
+
+/** Lets calls at the same time share one read. They never share a read that has begun, which may miss a change. */
+export function shareReads<Result>(read: () => Promise<Result>): () => Promise<Result> {
+  const inTurn = createSerialQueue()
+  let waiting: Promise<Result> | null = null
+  return async () =>
+    await (waiting ??= inTurn(async () => {
+      waiting = null
+      return await read()
+    }))
+}

@@ -104,6 +104,57 @@ export const SECRETS_ERROR_CODES = [
   // This machine does not allow the requested isolation level or user. Cause: The worker is not root, user namespaces
   // are disabled, or a program is missing. Remedy: Request a weaker level, or change the machine's configuration.
   'ISOLATION_UNAVAILABLE',
+  // The CA has no such node. Cause: The node was evicted, has been expired for a week, or is missing in a restored CA.
+  // Remedy: Choose a node of `ca.nodes()`.
+  'NODE_UNKNOWN',
+  // The values of `openSecrets` would exceed their total size. Cause: Many large secrets are stored. Remedy: Remove
+  // some, or keep only keys as secrets.
+  'STATE_TOO_LARGE',
+  // The text is not an unlock key. Cause: A part of the key is missing, or the key was mistyped. Remedy: Copy the whole
+  // key as it was printed.
+  'UNLOCK_KEY_MALFORMED',
+  // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
+  'UNLOCK_KEY_UNSUPPORTED_VERSION',
+  // The secrets are locked, and no unlock key was given. Cause: `unlockKey` is missing. Remedy: Give the unlock key.
+  'KEY_FILE_LOCKED',
+  // The unlock key does not open the secrets. Cause: It is an older unlock key, or the file was replaced. Remedy: Use
+  // the unlock key that was set last.
+  'KEY_FILE_WRONG_KEY',
+  // Other users have access to the state file. Cause: It was restored with another mode. Remedy: Run `chmod 600` on it.
+  'KEY_FILE_UNSAFE',
+  // The directory is open in this or another process. Cause: The program was started twice. Remedy: Close the other
+  // instance, or set `waitForDirectoryMs`.
+  'ALREADY_RUNNING',
+  // The object was closed. Cause: It was used after `close`. Remedy: Open it again.
+  'ALREADY_CLOSED',
+  // The stored secrets are not locked. Cause: `openSecrets` always locks them, so their file was replaced. Remedy:
+  // Restore the file from a backup.
+  'NOT_LOCKED',
+  // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Remedy: Restore the
+  // file from a backup.
+  'STATE_FILE_DAMAGED',
+  // A call of the host's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
+  // has a fault. Remedy: Read `cause`, and try again. The change may have been stored.
+  'STORE_FAILED',
+  // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
+  // answered. Remedy: Open the block again, and repeat the lost changes.
+  'STORE_ROLLED_BACK',
+  // A later release wrote the state file. Cause: The program was downgraded to an older release. Remedy: Use the later
+  // release.
+  'STATE_FILE_UNSUPPORTED_VERSION',
+  // The directory or a file in it belongs to another user. Cause: The program ran as another user before. Remedy: Run
+  // it as that user, or choose another directory.
+  'DATA_DIRECTORY_FOREIGN',
+  // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
+  // Remedy: Create or restore the directory.
+  'DATA_DIRECTORY_MISSING',
+  // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
+  // `chmod 700` on it.
+  'DATA_DIRECTORY_OPEN',
+  // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
+  'DATA_DIRECTORY_UNWRITABLE',
+  // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
+  'DISK_FULL',
 ] as const
 
 /** Every code that a {@link SecretsError} can carry. */

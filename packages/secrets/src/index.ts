@@ -1,4 +1,4 @@
-// Which node gets which secret, without disk, clock or network. `placeSecrets` is in `node/index.ts`.
+// Which node gets which secret, without disk, clock or network. The blocks are in `node/index.ts`.
 
 // On a manager: the catalogue
 export { secretCatalogue } from './catalogue/catalogue.ts'

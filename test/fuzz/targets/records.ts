@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 import { createBlockWrapper } from '../../../packages/base/src/node/storage-engines/blocks/aes-box.ts'
 import type { BlockStore } from '../../../packages/base/src/node/storage-engines/blocks/call-store.ts'
 import type { Block } from '../../../packages/base/src/node/storage-engines/blocks/open-block.ts'
+import { storeInParts } from '../../../packages/base/src/node/storage-engines/blocks/record-parts.ts'
 import { type OpenRecord, openRecord } from '../../../packages/base/src/node/storage-engines/blocks/store-records.ts'
 import { StateHistory } from '../../../packages/base/src/node/storage-engines/own-state/history.ts'
 import { RecordFollower } from '../../../packages/manager/src/stores/host/record-follower.ts'
@@ -11,7 +12,6 @@ import { decodeRecord, encodeRecord, type Step } from '../../../packages/manager
 import type { StoreCalls } from '../../../packages/manager/src/stores/host/store-calls.ts'
 import { RaftLogError } from '../../../packages/raftlog/src/errors.ts'
 import * as journal from '../../../packages/raftlog/src/node/journal/journal-records.ts'
-import { storeInParts } from '../../../packages/raftlog/src/node/journal/record-parts.ts'
 import { anyFormat, type Format, getsChecksum, isSame, readVector, type Targets } from '../target.ts'
 
 /** Separates the records of one input. */
@@ -62,9 +62,12 @@ async function journalInStore(): Promise<Format> {
   const locks = { wrapper: () => wrapper, formerWrapper: () => null, checkLocked: () => undefined }
   const block = { name: 'journal', store: {}, Refusal: RaftLogError, ...locks } as unknown as Block
   const read = async (input: Buffer): Promise<unknown[]> => {
-    const store = storeInParts({
-      read: async (from: number) => splitRecords(input).slice(from),
-    } as unknown as BlockStore)
+    const store = storeInParts(
+      {
+        read: async (from: number) => splitRecords(input).slice(from),
+      } as unknown as BlockStore,
+      () => new RaftLogError('LOG_GAP', 'the parts are damaged'),
+    )
     const opened: OpenRecord[] = []
     for (const stored of await store.read(0))
       opened.push(await openRecord(block, opened.at(-1)?.position ?? null, stored))
@@ -103,7 +106,7 @@ const STEPS: readonly (readonly Step[])[] = [
 export const recordTargets: Targets = {
   journal: async () => ({
     files:
-      /journal\/(journal-records|record-parts)|own-state\/(plain-data|state-text|history)|blocks\/(store-records|state-file-codec)/,
+      /journal\/journal-records|own-state\/(plain-data|state-text|history)|blocks\/(record-parts|store-records|state-file-codec)/,
     words: [NEXT],
     inputs: 8000,
     ...anyFormat(...JOURNAL_CONTENT, await journalInStore()),

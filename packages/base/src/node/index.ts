@@ -29,6 +29,7 @@ export { acquireSocketLock, listenExclusively } from './socket-lock.ts'
 export { openBlockState } from './storage-engines/blocks/block-state.ts'
 export type { BlockStore } from './storage-engines/blocks/call-store.ts'
 export { checkStore } from './storage-engines/blocks/check-store.ts'
+export { LIST_WATCH, type ListWatch } from './storage-engines/blocks/list-watch.ts'
 export {
   BLOCK_OPTION_TYPES,
   type Block,
@@ -37,6 +38,7 @@ export {
   openBlock,
   type WithStorage,
 } from './storage-engines/blocks/open-block.ts'
+export { storeInParts } from './storage-engines/blocks/record-parts.ts'
 export type { BlockState } from './storage-engines/blocks/state-types.ts'
 export { memoryStore, type Store, type StoredRecord } from './storage-engines/blocks/store.ts'
 export {

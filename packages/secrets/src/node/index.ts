@@ -1,5 +1,9 @@
-// The block: secrets as files in memory.
+// The blocks: a manager keeps secrets, and a worker gets them as files in memory.
 
+export { openSecrets } from './blocks/open-secrets.ts'
+export type { Secrets, SecretsOptions, StoredSecret } from './blocks/secrets-types.ts'
+export { type ReceiveSecretsOptions, receiveSecrets } from './blocks/receive-secrets.ts'
+export type { ReceivedTask } from './blocks/task-runs.ts'
 export { type PlacedSecrets, type PlaceSecretsOptions, placeSecrets, type SecretsByName } from './place-secrets.ts'
 
 // Tests without a disk, and without waiting

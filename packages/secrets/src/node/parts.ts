@@ -2,6 +2,10 @@
 
 export { checkStore, createManualClock, type ManualClock, memoryStore, type Store } from '@leastwise/base/node'
 export { wipeAbandonedRoots } from './abandoned-roots.ts'
+export { openSecrets } from './blocks/open-secrets.ts'
+export { type ReceiveSecretsOptions, receiveSecrets } from './blocks/receive-secrets.ts'
+export type { Secrets, SecretsOptions, StoredSecret } from './blocks/secrets-types.ts'
+export type { ReceivedTask } from './blocks/task-runs.ts'
 export { type CachedReader, type CachedReaderOptions, cachedReader } from './cached-reader.ts'
 export { type ChooseTmpfsOptions, chooseTmpfs, tmpfsCandidates } from './choose-tmpfs.ts'
 export { type ProbeIsolationOptions, probeIsolation } from './extras/processes/probe-isolation.ts'

@@ -53,7 +53,8 @@ export interface PlacedSecrets extends AsyncDisposable {
 
 const PLACE_OPTION_TYPES = { owner: 'an object?', tmpfs: 'the path of a directory?' } as const
 
-function copyValue(value: unknown): Secret {
+/** Copies the value of a secret. A string becomes UTF-8. */
+export function copyValue(value: unknown): Secret {
   if (isSecret(value)) return value.clone()
   if (isBytes(value)) return Secret.copyOf(value)
   if (typeof value !== 'string')

@@ -54,7 +54,7 @@ const namesOf = (files: readonly SecretFile[]): ReadonlySet<string> => new Set(f
  *
  * @throws {@link SecretsError} `REFERENCE_INVALID` if one has.
  */
-export function checkSetNames(files: readonly SecretFile[]): void {
+export function checkSetNames(files: readonly Pick<SecretFile, 'name'>[]): void {
   if (files.some(({ name }) => RESERVED.test(name)))
     throw new SecretsError(
       'REFERENCE_INVALID',

@@ -30,7 +30,7 @@ export type DirectoryOwnerKind = 'block' | 'journal' | 'manager' | 'node'
  * The file names that each kind of program creates in its directory. Other files in the directory are never changed.
  */
 const DATA_FILE_PATTERNS_BY_OWNER: Readonly<Record<DirectoryOwnerKind, RegExp>> = {
-  block: /^\.?(ca|identity|tokens)\.(state|key|evictions|sock)(\..+)?$/,
+  block: /^\.?(ca|identity|secrets|tokens)\.(state|key|evictions|sock)(\..+)?$/,
   journal: /^(log|keys|keys\.tmp|creating)$/,
   manager: /^(state|founding|operator\.sock)$/,
   node: /^(\.?((node|joining|recovery)\.key|evictions|(managers|trust)\.json|tasks\.jsonl|trust-begun|last-proof)(\..+)?|tasks|(worker|run-[\da-f-]+)\.sock)$/,

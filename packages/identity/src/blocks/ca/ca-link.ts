@@ -1,4 +1,4 @@
-import type { Block } from '@leastwise/base/node'
+import { type Block, LIST_WATCH, type ListWatch } from '@leastwise/base/node'
 import { EVICTION_LIST_LIFETIME_MS } from '../../eviction/eviction-publisher.ts'
 import { viewOf } from '../../eviction/eviction-view.ts'
 import type { GateEvictions } from '../../node/tls/peer-gate.ts'
@@ -44,4 +44,6 @@ export function linkCa(ca: Ca, block: Block, log: CaLog, more: Omit<CaLink, 'evi
     },
   }
   links.set(ca, { evictions, ...more })
+  const watch: ListWatch = { number: () => log.state().listNumber, follow: (recheck) => evictions.follow({ recheck }) }
+  Object.defineProperty(ca, LIST_WATCH, { value: watch })
 }

@@ -1,4 +1,4 @@
-import { errorCodeOf } from '@leastwise/base'
+import { errorCodeOf, shareReads } from '@leastwise/base'
 import { type Block, type BlockState, openBlockState } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import { evictionBook } from '../../eviction/eviction-book.ts'
@@ -72,20 +72,16 @@ export async function openCaLog(block: Block, found: () => Promise<CaEvent>): Pr
       return [...chores, ...events, ...(isRotating ? decideRotationEnd(events.reduce(evolveCa, state), at) : [])]
     })
 
-  /** The read that has not begun yet. A read that has begun may miss a change that the caller knows. */
-  let waiting: Promise<CaState> | null = null
-  let running: Promise<unknown> = Promise.resolve()
-  const read = async (): Promise<CaState> => {
-    waiting = null
-    return await commit(() => []).catch((error: unknown) => {
-      if (errorCodeOf(error) !== 'DISK_FULL') throw error
-      return file.state()
-    })
-  }
+  const read = shareReads(
+    async () =>
+      await commit(() => []).catch((error: unknown) => {
+        if (errorCodeOf(error) !== 'DISK_FULL') throw error
+        return file.state()
+      }),
+  )
   const sync = async (): Promise<CaState> => {
     block.checkOpen()
-    running = waiting ??= running.then(read, read)
-    return await waiting
+    return await read()
   }
   return { ...file, commit, sync, times }
 }

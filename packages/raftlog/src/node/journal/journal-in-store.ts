@@ -6,12 +6,12 @@ import {
   openBlockState,
   type StateHistory,
   type Store,
+  storeInParts,
   systemClock,
 } from '@leastwise/base/node'
 import { MAX_ENTRY_BYTES } from '../../entry.ts'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import type { JournalFormat, JournalStorage, StoreJournalOptions } from './journal-types.ts'
-import { storeInParts } from './record-parts.ts'
 
 /** The codes of a block, as a journal in a directory gives them. */
 const CODES: Readonly<Record<string, RaftLogErrorCode>> = {
@@ -38,6 +38,11 @@ interface Waiting {
   readonly resolve: (value: null) => void
   readonly reject: (error: unknown) => void
 }
+
+const refuseParts = (fault: 'damage' | 'gap'): Error =>
+  fault === 'gap'
+    ? new RaftLogError('LOG_GAP', 'the store lacks the first records of the journal; restore a backup')
+    : new RaftLogError('RECORD_NOT_AUTHENTIC', 'a record of the journal in the store is damaged; restore a backup')
 
 const toBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
@@ -137,7 +142,7 @@ export async function openJournalInStore(
         evolve,
         snapshot: (history) => [{ name, snapshot: toBase64(snapshotOf(history)) }],
         create: () => [{ name }],
-        adaptStore: storeInParts,
+        adaptStore: (store) => storeInParts(store, refuseParts),
       })
       const [commits, methods] = [createCommitQueue(state, encode), block.methods(state.rewrap)]
       let isClosing = false

@@ -69,7 +69,7 @@ export type BlockErrorClass = DirectoryErrorClass &
     | 'UNLOCK_KEY_UNSUPPORTED_VERSION'
   >
 
-export type BlockName = 'ca' | 'identity' | 'journal' | 'tokens'
+export type BlockName = 'ca' | 'identity' | 'journal' | 'secrets' | 'tokens'
 
 /**
  * The open directory or store of a block (`openCa`, `openJoinTokens` or `openIdentity`). No other process can open the
@@ -155,7 +155,13 @@ async function holdDirectory(directory: string, name: BlockName, Refusal: BlockE
   }
 }
 
-const CALLS = { ca: 'openCa', identity: 'openIdentity', journal: 'openJournal', tokens: 'openJoinTokens' } as const
+const CALLS = {
+  ca: 'openCa',
+  identity: 'openIdentity',
+  journal: 'openJournal',
+  secrets: 'openSecrets',
+  tokens: 'openJoinTokens',
+} as const
 
 /** Creates the directory if it is missing, and locks it. A store needs neither. */
 async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, Refusal: BlockErrorClass) {

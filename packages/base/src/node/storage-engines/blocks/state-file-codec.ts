@@ -4,19 +4,19 @@ import { BOX_KEY_BYTES, openBox, sealBox } from './aes-box.ts'
 import type { Block } from './open-block.ts'
 
 // Table (state file of a block):
-// - first line | `leastwise-ca` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
+// - first line | `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
 //   separated by spaces
 // - version | `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA.
 //   A file that is replaced has `1` again if it holds none of these
 // - file key | 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
 //   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
-//   `leastwise block ca v1` or `leastwise block tokens v1`
+//   `leastwise block NAME v1`, with `ca`, `secrets` or `tokens` as `NAME`
 // - each further line | a JSON list of events in a box under the file key, in base64. The associated data is the first
 //   line, a space, and the number of the record from 0. Record 0 holds the whole state
 // - box | a random nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
 // - line end | LF. An incomplete last line is an interrupted write, and is ignored
 
-const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, tokens: 1 } as const
+const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, secrets: 1, tokens: 1 } as const
 const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
 const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
 

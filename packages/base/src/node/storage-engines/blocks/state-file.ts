@@ -8,7 +8,7 @@ import { DURABLE_WRITES_FLAG, hasModeBits } from '../../platform.ts'
 import { replaceAtomically } from '../../replace-atomically.ts'
 import type { Block } from './open-block.ts'
 import { createHeader, decodeStateFile, encodeRecord, type FileHeader } from './state-file-codec.ts'
-import { type BlockState, MIN_GROWTH_BYTES, type StateRules } from './state-types.ts'
+import { type BlockState, MIN_GROWTH_BYTES, type StateRules, snapshotAfter } from './state-types.ts'
 
 /** The end of the file, where the next record goes. */
 interface FileEnd {
@@ -117,6 +117,14 @@ export async function openStateFile<State, Event>(
         return state
       })
     },
+    rewrite: async (decide) =>
+      await block.inTurn(async () => {
+        const snapshot = snapshotAfter(rules, state, decide(state))
+        await replace(snapshot, block.wrapper())
+        state = rules.initial
+        apply(snapshot)
+        changed.notify()
+      }),
     listen: changed.listen,
     currentUntil: () => Infinity,
     rewrap: async (wrapper) => await replace(rules.snapshot(state), wrapper),

@@ -2,7 +2,7 @@ import { createNotifier } from '../../../async/notifier.ts'
 import type { KeyWrapper } from '../../../ports.ts'
 import { callStore } from './call-store.ts'
 import type { Block } from './open-block.ts'
-import type { BlockState, StateRules } from './state-types.ts'
+import { type BlockState, type StateRules, snapshotAfter } from './state-types.ts'
 import type { Store, StoredRecord } from './store.ts'
 import {
   isSnapshot,
@@ -99,12 +99,20 @@ export async function openStateInStore<State, Event>(
     await trim(snapshot.index)
     return true
   }
-  const rewrap = async (wrapper: KeyWrapper | null): Promise<void> => {
+  // A routine snapshot keeps the unlock key, because other processes may have only that key.
+  const keptWrapper = (): KeyWrapper | null =>
+    position?.header.hasFormerKey === true ? block.formerWrapper() : block.wrapper()
+  const replace = async (wrapper: typeof keptWrapper, decide: (state: State) => readonly Event[]): Promise<void> => {
     await readToEnd()
-    while (!(await writeSnapshot(rules.snapshot(state), wrapper)));
+    while (!(await writeSnapshot(snapshotAfter(rules, state, decide(state)), wrapper())));
     // Each read repeats the last record, so that record should be small. A failure only makes the reads slower.
     if (position !== null) await store.append(sealEvents(position, [])).catch(() => false)
   }
+  const rewrap = async (wrapper: KeyWrapper | null): Promise<void> =>
+    await replace(
+      () => wrapper,
+      () => [],
+    )
 
   await block.inTurn(async () => {
     const records = await readToEnd()
@@ -137,13 +145,12 @@ export async function openStateInStore<State, Event>(
         for (;;) {
           const events = decide(state)
           if (events.length === 0 || position === null) return state
-          // A routine snapshot keeps the unlock key, because other processes may have only that key.
-          const wrapper = position.header.hasFormerKey ? block.formerWrapper() : block.wrapper()
-          if (position.roomBytes <= 0) await writeSnapshot(rules.snapshot(state), wrapper)
+          if (position.roomBytes <= 0) await writeSnapshot(rules.snapshot(state), keptWrapper())
           else if (await write(sealEvents(position, events))) return state
         }
       })
     },
+    rewrite: async (decide) => await block.inTurn(async () => await replace(keptWrapper, decide)),
     rewrap,
     listen: changed.listen,
     currentUntil: () => (rollback === null ? (isFailing ? readAt : Infinity) : -Infinity),

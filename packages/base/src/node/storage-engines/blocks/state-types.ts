@@ -25,6 +25,11 @@ export interface BlockState<State, Event> {
    * when the events are durable.
    */
   readonly commit: (decide: (state: State) => readonly Event[]) => Promise<State>
+  /**
+   * Like `commit`, but replaces all stored records by the new state, also without events. So data that the state has
+   * lost leaves the storage. It also works while the block closes.
+   */
+  readonly rewrite: (decide: (state: State) => readonly Event[]) => Promise<void>
   /** Writes the whole state with a new key, which `wrapper` encrypts. Call it only inside `block.inTurn`. */
   readonly rewrap: (wrapper: KeyWrapper) => Promise<void>
   /** Calls `listener` after each change of the state, and after each failed read. */
@@ -32,6 +37,13 @@ export interface BlockState<State, Event> {
   /** Returns the last time at which the state was known to be current. It is infinite while the store works. */
   readonly currentUntil: () => number
 }
+
+/** Returns the snapshot of a state after further events. */
+export const snapshotAfter = <State, Event>(
+  rules: StateRules<State, Event>,
+  state: State,
+  events: readonly Event[],
+): readonly Event[] => rules.snapshot(events.reduce((before, event) => rules.evolve(before, event), state))
 
 /** The whole state is written again when the later records have its size, and this many bytes more. */
 export const MIN_GROWTH_BYTES: number = 64 * 1024

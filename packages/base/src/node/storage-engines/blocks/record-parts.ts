@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { equalBytes } from '@leastwise/base'
-import type { BlockStore, StoredRecord } from '@leastwise/base/node'
-import { RaftLogError } from '../../errors.ts'
+import { equalBytes } from '../../../bytes.ts'
+import type { BlockStore } from './call-store.ts'
+import type { StoredRecord } from './store.ts'
 
 // Table (records of a journal in a store):
 // - name | `journal`, or `journal.NAME`
@@ -11,7 +11,7 @@ import { RaftLogError } from '../../errors.ts'
 // - whole record | as for a block, with `NUMBER` as its index. An event is `{ entry }`, or `{ name, snapshot }` in a
 //   snapshot. `entry` and `snapshot` are those of a directory, in base64
 
-// Limit (The log): data in one record that a journal writes to a `store` | $ | more goes in parts
+// Limit (The log): data in one record that a journal or `openSecrets` writes to a `store` | $ | more goes in parts
 const PART_BYTES = 256 * 1024
 /** Each read repeats the last part. So a record above this size ends with an empty part. */
 const MAX_LAST_PART_BYTES = 32 * 1024
@@ -26,8 +26,12 @@ function split(record: Uint8Array): Uint8Array[] {
   return Array.from({ length: count }, (_, at) => record.subarray(at * PART_BYTES, (at + 1) * PART_BYTES))
 }
 
-/** Returns a store for records of any size. It keeps them in `store` in parts. Only one call may run at a time. */
-export function storeInParts(store: BlockStore): BlockStore {
+/**
+ * Returns a store for records of any size. It keeps them in `store` in parts. Only one call may run at a time.
+ *
+ * @param refuse - Creates the error for a damaged record, and for a store that lacks its first records.
+ */
+export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap') => Error): BlockStore {
   /** The whole records that the caller may still ask for, each with the index of its first part. */
   let wholes: (StoredRecord & { readonly firstPart: number })[] = []
   /** The unfinished attempts at the next whole record, by their id. */
@@ -38,11 +42,7 @@ export function storeInParts(store: BlockStore): BlockStore {
   const take = (stored: StoredRecord): void => {
     const head = Buffer.from(stored.record.subarray(0, MAX_HEADER_BYTES)).toString('latin1')
     const [header, number, id = '', part, count] = HEADER.exec(head) ?? []
-    if (header === undefined)
-      throw new RaftLogError(
-        'RECORD_NOT_AUTHENTIC',
-        'a record of the journal in the store is damaged; restore a backup',
-      )
+    if (header === undefined) throw refuse('damage')
     last = stored
     if (part === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
     // The first parts of a lost attempt may be trimmed.
@@ -65,8 +65,7 @@ export function storeInParts(store: BlockStore): BlockStore {
       if (Number(first?.index) > known.index + 1) attempts.clear()
     }
     for (const stored of records) if (stored.index > (known?.index ?? -1)) take(stored)
-    if (last !== null && wholes.length === 0 && (first?.index ?? 0) > 0)
-      throw new RaftLogError('LOG_GAP', 'the store lacks the first records of the journal; restore a backup')
+    if (last !== null && wholes.length === 0 && (first?.index ?? 0) > 0) throw refuse('gap')
     return last !== known
   }
 

@@ -1,0 +1,80 @@
+// The message from `secrets.assignments` to `receiveSecrets`.
+
+import { isBytes } from '@leastwise/base'
+import type { AssignmentSet } from '../../assignment-set.ts'
+import type { GrantedTask } from '../../catalogue/catalogue-parts.ts'
+import { decodeAssignmentSet, encodeAssignmentSet } from '../../codecs.ts'
+import { SecretsError } from '../../errors.ts'
+import { checkId } from '../../limits.ts'
+
+// Table (answer of secrets.assignments):
+// - nodeId | the node that the answer is for. The answer is a JSON object
+// - tag | the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a
+//   dot, and the number of the list of evictions. It is `null` for a node that the CA does not know
+// - evictions | the result of `ca.evictions()`
+// - set | the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
+//   `null`. The `id` of a task is that of its grant, and `taskId` is the host's
+
+/** A task as a worker gets it. Its `id` is that of the grant. */
+export type SentTask = GrantedTask & { readonly taskId: string }
+
+export interface Answer {
+  readonly tag: string | null
+  readonly evictions: string
+  readonly set?: AssignmentSet<SentTask> | undefined
+}
+
+export function encodeAnswer(nodeId: string, { tag, evictions, set }: Answer): string {
+  const bytes = set && encodeAssignmentSet(set)
+  const text = JSON.stringify({ nodeId, tag, evictions, set: bytes && new TextDecoder().decode(bytes) })
+  bytes?.fill(0)
+  return text
+}
+
+/** Overwrites the values of a decoded set. */
+export function wipeSet({ changes }: AssignmentSet<SentTask>): void {
+  for (const { item } of changes) if ('secret' in item) item.secret.value[Symbol.dispose]()
+}
+
+const isString = (value: unknown): value is string => typeof value === 'string'
+
+/** The host gets `taskId`, and may use it in a path or a command. `placeSecrets` checks the names of the files. */
+function checkTask({ taskId, references }: SentTask): void {
+  if (!isString(taskId) || !references.every(({ target, secretId }) => isString(target) && isString(secretId)))
+    throw new TypeError('a field of a task is no string')
+  checkId(taskId, 'task')
+}
+
+function readSet(text: string): AssignmentSet<SentTask> {
+  const set = decodeAssignmentSet<SentTask>(text)
+  try {
+    if (set.type !== 'complete') throw new TypeError('the set is not complete')
+    for (const { item } of set.changes) if ('task' in item) checkTask(item.task)
+    return set
+  } catch (error) {
+    wipeSet(set)
+    throw error
+  }
+}
+
+/**
+ * Decodes the answer for this node. The caller owns the values in its set.
+ *
+ * @throws {@link SecretsError} `ASSIGNMENT_INVALID` for other data.
+ */
+export function decodeAnswer(encoded: unknown, ownId: string): Answer {
+  try {
+    const text = isBytes(encoded) ? new TextDecoder('utf-8', { fatal: true }).decode(encoded) : (encoded as string)
+    const { nodeId, tag, evictions, set } = JSON.parse(text) as Readonly<Record<string, unknown>>
+    if (nodeId === ownId && (tag === null || isString(tag)) && isString(evictions)) {
+      if (set === undefined) return { tag, evictions }
+      if (isString(set)) return { tag, evictions, set: readSet(set) }
+    }
+  } catch {
+    // The cause is left out, because the errors of `JSON.parse` quote the text.
+  }
+  throw new SecretsError(
+    'ASSIGNMENT_INVALID',
+    'the result of ask is no answer for this node; return the text of secrets.assignments, and do not parse it',
+  )
+}

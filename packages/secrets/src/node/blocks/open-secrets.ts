@@ -1,0 +1,62 @@
+import { checkOption, checkOptions, OPTION_TYPES, shareReads } from '@leastwise/base'
+import { BLOCK_OPTION_TYPES, openBlock, openBlockState, storeInParts } from '@leastwise/base/node'
+import { SecretsError } from '../../errors.ts'
+import { changeSecrets } from './change-secrets.ts'
+import { eraseFormerValues } from './erase-former-values.ts'
+import { evolveSecrets, INITIAL_SECRETS, snapshotOfSecrets } from './secrets-state.ts'
+import type { Secrets, SecretsOptions } from './secrets-types.ts'
+import { serveAssignments } from './serve-assignments.ts'
+
+const OPTIONS = { ...BLOCK_OPTION_TYPES, unlockKey: 'an unlock key or a pair of keys', ca: 'an object' } as const
+
+const damaged = (): Error =>
+  new SecretsError('STATE_FILE_DAMAGED', 'the secrets in the store are damaged or incomplete; restore a backup')
+
+/**
+ * Opens a manager's secrets in a directory or a store, and creates them the first time. A secret reaches a node only
+ * through a grant for one task. Workers get their tasks with `receiveSecrets`.
+ *
+ * @throws SecretsError `ALREADY_RUNNING`, `KEY_FILE_WRONG_KEY`, `STATE_FILE_DAMAGED`, `STORE_FAILED`, `DISK_FULL`.
+ * @throws TypeError without `ca` or `unlockKey`, and for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { openSecrets } from 'leastwise/secrets/node'
+ * import { generateUnlockKey } from 'leastwise/tokens/node'
+ *
+ * const unlockKey = generateUnlockKey() // Store it safely: the secrets do not open without it.
+ * await using ca = await openCa({ directory: 'ca', unlockKey })
+ * await using secrets = await openSecrets({ directory: 'secrets', unlockKey, ca })
+ *
+ * await secrets.put('card', '4242', { zones: ['pay'] }) // only for nodes of the zone pay
+ * assert.deepEqual((await secrets.list())[0]?.zones, ['pay'])
+ * ```
+ */
+export async function openSecrets(options: SecretsOptions): Promise<Secrets> {
+  const { ca } = checkOptions('openSecrets', options, OPTIONS, OPTION_TYPES)
+  for (const method of ['node', 'evictions'] as const)
+    checkOption('openSecrets', `ca.${method}`, ca[method], 'a function', OPTION_TYPES)
+  return await openBlock('secrets', options, SecretsError, async (block) => {
+    const stored = await openBlockState(block, {
+      initial: INITIAL_SECRETS,
+      evolve: evolveSecrets,
+      snapshot: snapshotOfSecrets,
+      create: () => [],
+      adaptStore: (store) => storeInParts(store, damaged),
+    })
+    const sync = shareReads(async () => await stored.commit(() => []))
+    const closing = new AbortController()
+    const eraseNow = eraseFormerValues(stored)
+    return {
+      ...changeSecrets({ ca, block, stored, sync }),
+      assignments: serveAssignments({ ca, clock: block.clock, stored, sync, closing: closing.signal }),
+      ...block.methods(stored.rewrap, async () => {
+        closing.abort()
+        // A `put` that has begun is stored first.
+        await block.inTurn(() => undefined)
+        await eraseNow()
+      }),
+    }
+  })
+}

@@ -1,0 +1,168 @@
+import type { Agent } from 'node:https'
+import {
+  asError,
+  awaitUnlessAborted,
+  type Clock,
+  checkOption,
+  checkOptions,
+  createBackoff,
+  createDeadline,
+  OPTION_TYPES,
+  saysEvicted,
+} from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
+import { checkUser } from '../../reference.ts'
+import type { PlaceSecretsOptions } from '../place-secrets.ts'
+import { decodeAnswer } from './answer.ts'
+import { createTaskRuns, type ReceivedTask } from './task-runs.ts'
+
+/** Options of {@link receiveSecrets}. */
+export interface ReceiveSecretsOptions extends PlaceSecretsOptions {
+  /** A result of `openIdentity`. It gets each list of evictions, so it also follows a new role and a new root. */
+  readonly identity: {
+    readonly nodeId: string
+    readonly isEvicted?: boolean
+    readonly clientOptions: () => { readonly agent: Agent }
+    readonly updateEvictions: (list: string) => Promise<void>
+    readonly renewNow: () => Promise<void>
+  }
+  /**
+   * Calls your server with these options, and returns the result of `secrets.assignments(peer, after)`. If the server
+   * refuses, throw an error with the server's error code as its `code` or its message.
+   */
+  readonly ask: (
+    after: string,
+    options: { readonly agent: Agent; readonly signal: AbortSignal },
+  ) => Promise<string | Uint8Array>
+  /** Runs a task, once for each grant. The task's files are wiped when its promise settles, or its signal aborts. */
+  readonly run: (task: ReceivedTask) => unknown
+  /** Gets the errors of `ask`, of `run` and of the files. By default, the process emits a warning for each new one. */
+  readonly onError?: (error: Error) => void
+  /** Ends all tasks, and the call. */
+  readonly signal?: AbortSignal
+  /** A clock for tests. The default is the system's clock. */
+  readonly clock?: Clock
+}
+
+const OPTIONS = {
+  identity: 'an object',
+  ask: 'a function',
+  run: 'a function',
+  onError: 'a function?',
+  signal: 'an object?',
+  clock: 'an object?',
+  owner: 'an object?',
+  tmpfs: 'the path of a directory?',
+} as const
+
+// Limit (Secrets and tasks): time for `ask` of `receiveSecrets` | $ | it asks again
+const ASK_TIMEOUT_MS = 30_000
+/** A server that answers at once without a change is asked this often. */
+const POLL_MS = 1000
+
+function checkReceiveOptions(options: ReceiveSecretsOptions): void {
+  const { identity, owner } = checkOptions('receiveSecrets', options, OPTIONS, OPTION_TYPES)
+  for (const method of ['clientOptions', 'updateEvictions', 'renewNow'] as const)
+    checkOption('receiveSecrets', `identity.${method}`, identity[method], 'a function', OPTION_TYPES)
+  if (owner !== undefined) checkUser('owner', owner)
+}
+
+/** An `onError` that throws or rejects must not stop the worker. */
+function createReporter(onError: ReceiveSecretsOptions['onError']): (error: unknown) => void {
+  let lastWarning = ''
+  const warn = (error: unknown): void => {
+    const { message } = asError(error)
+    if (message !== lastWarning) process.emitWarning(`receiveSecrets: ${message}`)
+    lastWarning = message
+  }
+  return (error) =>
+    void Promise.resolve(asError(error))
+      .then(onError ?? warn)
+      .catch(warn)
+}
+
+/**
+ * Runs the tasks that `openSecrets` grants to this node, each with its secrets as files in memory. It asks for changes
+ * itself, one request at a time, so no older answer can undo a newer one. During an outage, the tasks keep their files.
+ *
+ * @returns When `signal` aborts or the node is evicted, after all files were wiped.
+ * @throws IdentityError `ALREADY_CLOSED` if the identity is closed first. The files are wiped then too.
+ * @throws TypeError for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { readFileSync } from 'node:fs'
+ * import { openCa, openIdentity } from 'leastwise/identity/node'
+ * import { memoryStore, openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+ * import { generateUnlockKey } from 'leastwise/tokens/node'
+ *
+ * await using ca = await openCa({ store: memoryStore() })
+ * await using secrets = await openSecrets({ store: memoryStore(), unlockKey: generateUnlockKey(), ca })
+ * await using identity = await openIdentity({ store: memoryStore(), ca })
+ * await secrets.put('db', '1234')
+ * await secrets.grant({ taskId: 'report', nodeId: identity.nodeId, files: { pin: 'db' } })
+ *
+ * const [stop, pins] = [new AbortController(), [] as string[]]
+ * await receiveSecrets({
+ *   identity,
+ *   ask: async (after) => await secrets.assignments(identity, after), // on another machine: a request to your server
+ *   run: ({ directory }) => {
+ *     pins.push(readFileSync(`${directory}/pin`, 'utf8'))
+ *     stop.abort()
+ *   },
+ *   signal: stop.signal,
+ * })
+ * assert.deepEqual(pins, ['1234'])
+ * ```
+ */
+export async function receiveSecrets(options: ReceiveSecretsOptions): Promise<'evicted' | 'stopped'> {
+  checkReceiveOptions(options)
+  const { identity, ask, run, onError, signal = new AbortController().signal, clock = systemClock, ...place } = options
+  const report = createReporter(onError)
+  const tasks = createTaskRuns({ run: (task) => signal.aborted || run(task), place, report })
+  const backoff = createBackoff({ firstMs: 200, maxMs: 5000 })
+  const isEvicted = (): boolean => identity.isEvicted === true
+  const isOver = (): boolean => signal.aborted || isEvicted()
+  let after = ''
+  let failures = 0
+
+  /** Returns the pause before the next round. */
+  const round = async (client: { readonly agent: Agent }): Promise<number> => {
+    using deadline = createDeadline(signal, ASK_TIMEOUT_MS, clock)
+    const askedAt = clock.now()
+    const asked = Promise.resolve(ask(after, { ...client, signal: deadline.signal }))
+    const { tag, set, evictions } = decodeAnswer(await awaitUnlessAborted(asked, deadline.signal), identity.nodeId)
+    await (set === undefined ? tasks.repair() : tasks.apply(set))
+    // An identity beside its CA takes no list.
+    await identity.updateEvictions(evictions).catch((error: unknown) => error instanceof TypeError || report(error))
+    if (tag === null) {
+      // A restored CA learns of this node from its renewal.
+      if (!isOver()) await awaitUnlessAborted(identity.renewNow(), deadline.signal)
+      return backoff.next()
+    }
+    const isNews = tag !== after
+    ;[after, failures] = [tag, 0]
+    backoff.reset()
+    return isNews ? 0 : Math.min(POLL_MS, POLL_MS - (clock.now() - askedAt))
+  }
+  try {
+    while (!isOver()) {
+      // This throws if the identity is closed.
+      const client = identity.clientOptions()
+      let pauseMs: number
+      try {
+        pauseMs = await round(client)
+      } catch (error) {
+        if (saysEvicted(error)) return 'evicted'
+        // One lost connection is normal, and is not worth a warning.
+        failures += 1
+        if (!isOver() && (onError !== undefined || failures > 1)) report(error)
+        pauseMs = backoff.next() * (0.5 + Math.random() / 2)
+      }
+      if (!isOver()) await clock.sleep(Math.max(0, pauseMs), { signal }).catch(() => undefined)
+    }
+    return isEvicted() ? 'evicted' : 'stopped'
+  } finally {
+    await tasks.close()
+  }
+}

@@ -1,0 +1,98 @@
+// The stored state of `openSecrets`.
+
+import { randomUUID } from 'node:crypto'
+import { secretCatalogue } from '../../catalogue/catalogue.ts'
+import type { SecretCatalogueCommand, SecretCatalogueEvent } from '../../catalogue/catalogue-events.ts'
+import type { SecretCatalogueState } from '../../catalogue/catalogue-parts.ts'
+import { catalogueHistory } from '../../catalogue/catalogue-queries.ts'
+import { partsOf } from '../../catalogue/catalogue-state.ts'
+import { decodeCatalogueEvent, encodeCatalogueEvent } from '../../codecs.ts'
+import { SecretsError } from '../../errors.ts'
+import { PersistentMap } from '../../persistent-map.ts'
+
+// Table (state of openSecrets):
+// - place | the state file `secrets.state`, or the records `secrets` of a store. These are in parts, as for a journal
+// - event | `{ catalogue, grantId }`. `catalogue` is the text of `encodeCatalogueEvent`. Only a grant has `grantId`,
+//   which is random
+// - version of a value | 1 for the first value, and then at least the time of `put`. So it also rises after a restore
+
+/** The whole state is one string when it is stored, and Node limits the length of a string. */
+// Limit (Secrets and tasks): all values of `openSecrets` | $ | `STATE_TOO_LARGE`
+const MAX_TOTAL_BYTES = 64 * 1024 * 1024
+
+export interface StoredEvent {
+  readonly catalogue: string
+  readonly grantId?: string | undefined
+}
+
+export interface SecretsState {
+  readonly catalogue: SecretCatalogueState
+  /** With these, a worker tells two grants of one task apart, even if it has missed the release between them. */
+  readonly grantIds: PersistentMap<string>
+  /** The size of all current values. */
+  readonly sizeBytes: number
+  /** Whether the stored events may still have a value that was replaced. */
+  readonly storesFormerValues: boolean
+}
+
+export const INITIAL_SECRETS: SecretsState = {
+  catalogue: secretCatalogue.initial,
+  grantIds: PersistentMap.empty(),
+  sizeBytes: 0,
+  storesFormerValues: false,
+}
+
+function stored(event: SecretCatalogueEvent, grantIdOf: (taskId: string) => string | undefined): StoredEvent {
+  const bytes = encodeCatalogueEvent(event)
+  const catalogue = new TextDecoder().decode(bytes)
+  bytes.fill(0)
+  return { catalogue, grantId: event.type === 'task-granted' ? grantIdOf(event.taskId) : undefined }
+}
+
+const sizeIn = (catalogue: SecretCatalogueState, event: SecretCatalogueEvent): number =>
+  'id' in event ? (partsOf(catalogue).secrets.get(event.id)?.value.sizeBytes ?? 0) : 0
+
+function evolve(state: SecretsState, event: SecretCatalogueEvent, grantId = ''): SecretsState {
+  const catalogue = secretCatalogue.evolve(state.catalogue, event)
+  const granted = event.type === 'task-granted' ? state.grantIds.with(event.taskId, grantId) : state.grantIds
+  return {
+    catalogue,
+    grantIds: event.type === 'task-released' ? granted.without(event.taskId) : granted,
+    sizeBytes: state.sizeBytes + sizeIn(catalogue, event) - sizeIn(state.catalogue, event),
+    storesFormerValues: state.storesFormerValues || event.type === 'version-retired',
+  }
+}
+
+export const evolveSecrets = (state: SecretsState, { catalogue, grantId }: StoredEvent): SecretsState =>
+  evolve(state, decodeCatalogueEvent(catalogue), grantId)
+
+export const snapshotOfSecrets = ({ catalogue, grantIds }: SecretsState): readonly StoredEvent[] =>
+  Array.from(catalogueHistory(catalogue), (event) => stored(event, (taskId) => grantIds.get(taskId)))
+
+/** Decides the commands in turn. They are stored together, or not at all. */
+export function decideSecrets(
+  before: SecretsState,
+  commands: readonly SecretCatalogueCommand[],
+): readonly StoredEvent[] {
+  let state = before
+  const events = commands.flatMap((command) => {
+    const decided = secretCatalogue.decide(state.catalogue, command)
+    state = decided.reduce((earlier, event) => evolve(earlier, event), state)
+    return decided.map((event) => stored(event, () => randomUUID()))
+  })
+  if (state.sizeBytes > MAX_TOTAL_BYTES)
+    throw new SecretsError(
+      'STATE_TOO_LARGE',
+      `all secrets together have at most ${MAX_TOTAL_BYTES} bytes; remove some, or keep only keys as secrets`,
+    )
+  return events
+}
+
+/** Returns the nodes whose tasks or values may differ between two states. The time grows only with the changes. */
+export function touchedNodes(before: SecretsState, after: SecretsState): ReadonlySet<string> {
+  const [former, { secrets, tasksByNode, tasksBySecret }] = [partsOf(before.catalogue), partsOf(after.catalogue)]
+  const nodes = new Set(tasksByNode.changedSince(former.tasksByNode))
+  for (const id of secrets.changedSince(former.secrets))
+    for (const [, { nodeId }] of tasksBySecret.get(id)?.entries() ?? []) nodes.add(nodeId)
+  return nodes
+}

@@ -1,0 +1,96 @@
+import { type Clock, createDeadline, formatHex, onAbort } from '@leastwise/base'
+import { type BlockState, LIST_WATCH, type ListWatch, systemDigest } from '@leastwise/base/node'
+import { completeSet } from '../../assignment-set.ts'
+import { assignmentsOf, inspectSecret } from '../../catalogue/catalogue-queries.ts'
+import { type Answer, encodeAnswer } from './answer.ts'
+import { type SecretsState, type StoredEvent, touchedNodes } from './secrets-state.ts'
+import type { Secrets, SecretsCa } from './secrets-types.ts'
+
+// Limit (Secrets and tasks): wait of `secrets.assignments` for a change | $ | it answers without a change
+const WAIT_MS = 10_000
+// Limit (Secrets and tasks): waiting calls of `secrets.assignments` for one node | $ | a further call answers at once
+const MAX_WAITING_CALLS = 4
+
+interface AssignmentParts {
+  readonly ca: SecretsCa
+  readonly clock: Clock
+  readonly stored: Pick<BlockState<SecretsState, StoredEvent>, 'listen' | 'state'>
+  /** Returns the state after all changes that any process had stored before the call. */
+  readonly sync: () => Promise<SecretsState>
+  readonly closing: AbortSignal
+}
+
+/** Returns the tasks of a node with their secrets, and a hash that changes with them. No value goes into the hash. */
+function viewOf({ catalogue, grantIds }: SecretsState, nodeId: string, zone = '') {
+  // The zone is checked again, because a host may give a forgotten id to a node of another zone.
+  const reaches = (id: string): boolean => inspectSecret(catalogue, id)?.zones?.includes(zone) ?? true
+  const allowed = assignmentsOf(catalogue, nodeId).tasks.filter(({ secretIds }) => secretIds.every(reaches))
+  const { secrets } = assignmentsOf(
+    catalogue,
+    nodeId,
+    allowed.map(({ id }) => id),
+  )
+  const tasks = allowed.map((task) => ({ ...task, id: grantIds.get(task.id) ?? '', taskId: task.id }))
+  const facts = [...tasks.map(({ id }) => id), ...secrets.map(({ id, valueVersion }) => `${id}:${valueVersion}`)]
+  return { secrets, tasks, hash: formatHex(systemDigest.sha256(Buffer.from(facts.join())), 0, 16) }
+}
+
+/** Creates the method `assignments`. A change wakes only the waiting calls of the nodes that it concerns. */
+export function serveAssignments({ ca, clock, stored, sync, closing }: AssignmentParts): Secrets['assignments'] {
+  const waiting = new Map<string, Set<{ wake: () => void }>>()
+  const wake = (nodeIds: Iterable<string>): void => {
+    for (const nodeId of nodeIds) for (const call of waiting.get(nodeId) ?? []) call.wake()
+  }
+  let seen = stored.state()
+  stored.listen(() => {
+    const before = seen
+    seen = stored.state()
+    if (waiting.size > 0) wake(touchedNodes(before, seen))
+  })
+  const list = Reflect.get(ca, LIST_WATCH) as ListWatch | undefined
+  if (list !== undefined)
+    onAbort(
+      closing,
+      list.follow(() => wake(waiting.keys())),
+    )
+
+  const answerFor = async (nodeId: string, after: string): Promise<Answer> => {
+    // The CA is read last. Otherwise a value that was put after an eviction could reach the evicted node.
+    const state = await sync()
+    const node = await ca.node(nodeId)
+    // The number is read first, so that it is never newer than the list.
+    const [number, evictions] = [list?.number() ?? 0, await ca.evictions()]
+    // An evicted node finds itself in the list. A node that a restored CA lacks keeps its tasks, and renews.
+    if (node === null) return { tag: null, evictions }
+    const { hash, ...view } = viewOf(state, nodeId, node.zone)
+    return { tag: `${hash}.${number}`, evictions, set: after.startsWith(`${hash}.`) ? undefined : completeSet(view) }
+  }
+
+  return async (peer, given) => {
+    const { nodeId, clusterId } = Object(peer) as Partial<typeof peer>
+    if (typeof nodeId !== 'string' || clusterId !== ca.clusterId)
+      throw new TypeError('secrets.assignments: give the result of identity.peerOf, for a node of the same CA')
+    // A worker may send anything.
+    const after = typeof given === 'string' ? given : ''
+    const calls = waiting.get(nodeId) ?? new Set()
+    if (after === '' || calls.size >= MAX_WAITING_CALLS) return encodeAnswer(nodeId, await answerFor(nodeId, after))
+    const call = { wake: (): void => undefined }
+    waiting.set(nodeId, calls.add(call))
+    try {
+      using deadline = createDeadline(closing, WAIT_MS, clock)
+      using _ended = onAbort(deadline.signal, () => call.wake())
+      for (;;) {
+        // The wait begins before the read, so that no change between the two is missed.
+        const woken = new Promise<void>((resolve) => {
+          call.wake = resolve
+        })
+        const answer = await answerFor(nodeId, after)
+        if (answer.tag !== after || deadline.signal.aborted) return encodeAnswer(nodeId, answer)
+        await woken
+      }
+    } finally {
+      calls.delete(call)
+      if (calls.size === 0) waiting.delete(nodeId)
+    }
+  }
+}
