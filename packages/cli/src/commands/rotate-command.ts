@@ -1,4 +1,4 @@
-import { systemClock } from '@leastwise/base/node'
+import { systemClock, systemRandom } from '@leastwise/base/node'
 import { ClusterError, followSecretRotation, type RotationEnd, type SecretRotation } from '@leastwise/contract'
 import type { RotateSecretOptions } from '@leastwise/operator/rotate-secret'
 import { type ClientSideCall, type OperatorCommand, type ParsedArguments, readStringOption } from '../flags/command.ts'
@@ -47,13 +47,11 @@ async function* runSecretRotation(
   if (script === undefined && unfinished === null)
     throw new ClusterError('USAGE', '--with is missing; give the command that brings the new value to its source')
   const manager = await target()
-  const [{ rotateSecret, createSecretRotationCalls }, { createRemoteCaller }, { createId }, { systemRandom }] =
-    await Promise.all([
-      import('@leastwise/operator/rotate-secret'),
-      import('@leastwise/operator/remote-caller'),
-      import('@leastwise/tokens/internal'),
-      import('@leastwise/tokens/node/internal'),
-    ])
+  const [{ rotateSecret, createSecretRotationCalls }, { createRemoteCaller }, { createId }] = await Promise.all([
+    import('@leastwise/operator/rotate-secret'),
+    import('@leastwise/operator/remote-caller'),
+    import('@leastwise/tokens/internal'),
+  ])
   let value: Uint8Array = new Uint8Array()
   const prepare: RotateSecretOptions['prepare'] = async () => {
     if (script === undefined)
