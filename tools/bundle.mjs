@@ -26,6 +26,9 @@ const STARTED = {
 const SHARED = 'shared'
 const SHARED_NODE = 'node/shared'
 
+/** The code of the ready-made stores, which each package that exports them loads on demand. */
+const STORE_ENGINES = 'store-engines'
+
 /** The stems of the files that others import or start: `index`, `node/index`, … */
 export function entriesOf(dir, name) {
   const exported = Object.values(manifestIn(dir).exports).flatMap((target) =>
@@ -70,7 +73,7 @@ export async function bundle(dir, name) {
     },
   })
   for (const stem of entries.filter(isParts)) files.set(`${stem}.js`, 'export * from "./index.js";\n')
-  const expected = new Set([...entries, SHARED, SHARED_NODE].map((stem) => `${stem}.js`))
+  const expected = new Set([...entries, SHARED, SHARED_NODE, STORE_ENGINES].map((stem) => `${stem}.js`))
   for (const fileName of files.keys())
     if (!fileName.endsWith('.map') && !expected.has(fileName))
       throw new Error(`${fileName} is no entry point and not what they share`)

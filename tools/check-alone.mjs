@@ -73,6 +73,10 @@ const JOBS = {
     await tokens.close()`,
 }
 
+const WITH_STORES = ['identity', 'manager', 'raftlog', 'tokens']
+/** The first call of a ready-made store loads its code. */
+const STORE_JOB = "assert.deepEqual(await node.postgresStore({ query: () => [] }).read('ca', 0), [])"
+
 const read = (...path) => readFileSync(join(...path), 'utf8')
 
 /** It is the only installed package, and its list has each library that its code names, in the tested version. */
@@ -158,7 +162,8 @@ function check(name, project) {
     import * as node from '@leastwise/${name}${isSingle ? '' : '/node'}'
     for (const subpath of ['internal', 'node/internal'])
       await assert.rejects(import('@leastwise/${name}/' + subpath), { code: 'ERR_PACKAGE_PATH_NOT_EXPORTED' })`
-  writeFileSync(join(project, 'job.js'), `${imports}${head}\n${JOBS[name]}`)
+  const stores = WITH_STORES.includes(name) ? STORE_JOB : ''
+  writeFileSync(join(project, 'job.js'), `${imports}${head}\n${stores}\n${JOBS[name]}`)
   run(process.execPath, 'job.js')
   for (const command of Object.keys(bin)) execFileSync(join(project, 'node_modules/.bin', command), ['--help'])
   if (isSingle) checkFirstProgram(name, project)

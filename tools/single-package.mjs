@@ -29,7 +29,7 @@ const manager = await openManager({ directory: 'manager', url: 'https://app.exam
 manager.http.attach(createServer().listen(8080))
 const { token } = await manager.tokens.create({ role: 'worker' }) // for one machine`,
     imports:
-      'Where it imports from `leastwise` or its entry points `/operator`, `/postgres`, `/etcd`, `/sources` and `/root`, write `@leastwise/manager`. `postgresLog` with a URL also needs the package `pg`.',
+      'Where it imports from `leastwise` or its entry points `/operator`, `/postgres`, `/etcd`, `/sources`, `/stores` and `/root`, write `@leastwise/manager`. `postgresLog` with a URL also needs the package `pg`.',
     peers: ['peerDependencies', 'peerDependenciesMeta'],
   },
 }

@@ -45,7 +45,6 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
 
 /** The pages whose programs a test in `test/peers` runs. */
 export const EXECUTED_WITH_PEERS: readonly string[] = [
-  'docs/blocks/stores.md',
   'docs/guides/containers.md',
   'docs/guides/image-trust.md',
   'docs/guides/nestjs.md',

@@ -13,7 +13,7 @@ async function openRestartingServer(kind: 'node:http' | 'fetch') {
   const [fleet, own] = [await openAgentFleet(), machineClock()]
   const agent = await fleet.open('agent', undefined, own)
   const verdicts: string[] = []
-  let hold: ((check: () => Promise<unknown>) => Promise<void>) | null = null
+  let hold: ((check: () => Promise<unknown>) => Promise<unknown>) | null = null
 
   const toRequest = async (request: IncomingMessage): Promise<Request> => {
     const [{ method = '', headers }, body] = [request, await text(request)]
@@ -64,7 +64,7 @@ describe.each(['node:http', 'fetch'] as const)('a request of %s that has waited 
 
   it('is not accepted again if it changes something, and the former process has accepted it', async () => {
     const { sendOverRestart } = await openRestartingServer(kind)
-    expect(await sendOverRestart('POST', 8000, async (check) => void (await check()))).toEqual({
+    expect(await sendOverRestart('POST', 8000, async (check) => await check())).toEqual({
       status: 503,
       verdicts: ['accepted', 'PROOF_EXPIRED', 'PROOF_EXPIRED'],
     })
@@ -72,7 +72,7 @@ describe.each(['node:http', 'fetch'] as const)('a request of %s that has waited 
 
   it('gets 401 if its node is evicted', async () => {
     const { fleet, agent, sendOverRestart } = await openRestartingServer(kind)
-    const evict = async (): Promise<void> => void (await fleet.manager().nodes.evict(agent.id))
+    const evict = async (): Promise<void> => await fleet.manager().nodes.evict(agent.id)
     expect(await sendOverRestart('POST', 8000, evict)).toEqual({ status: 401, verdicts: ['PEER_EVICTED'] })
   })
 })

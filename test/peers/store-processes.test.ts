@@ -4,13 +4,13 @@ import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { createUnlockKey, openManager, type Store } from '@leastwise/cluster'
+import { mysqlStore, sqliteStore } from '@leastwise/cluster/stores'
 import { createPool } from 'mysql2/promise'
 import { expect, it, onTestFinished } from 'vitest'
 import { secretNames } from '../support/replicas.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { startMariadb } from './support/mariadb.ts'
 import { describePeer, needs } from './support/needs.ts'
-import { blockOf, load } from './support/page-stores.ts'
 
 const WRITER = join(import.meta.dirname, 'support/writing-on-store.mjs')
 const TITLE = 'lose no acknowledged change under kills, lost answers and late or repeated appends'
@@ -28,9 +28,9 @@ async function killDuringWrites(env: NodeJS.ProcessEnv, count: number): Promise<
   return lines
 }
 
-async function expectNoLoss(storeName: string, place: string, store: Store): Promise<void> {
+async function expectNoLoss(place: string, store: Store): Promise<void> {
   const unlockKey = createUnlockKey()
-  const env = { STORE_CODE: blockOf(storeName).text, STORE_PLACE: place, UNLOCK_KEY: unlockKey }
+  const env = { STORE_PLACE: place, UNLOCK_KEY: unlockKey }
   const lines: string[] = []
   const restart = async (counts: readonly number[]): Promise<void> => {
     for (const count of counts) lines.push(...(await killDuringWrites(env, count)))
@@ -48,8 +48,8 @@ async function expectNoLoss(storeName: string, place: string, store: Store): Pro
 
 describePeer('two processes on SQLite', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
   it(TITLE, { timeout }, async () => {
-    const [sqliteStore, path] = [await load<(path: string) => Store>('sqliteStore'), join(tempDir(), 'state.db')]
-    await expectNoLoss('sqliteStore', path, sqliteStore(path))
+    const path = join(tempDir(), 'state.db')
+    await expectNoLoss(path, sqliteStore(path))
   })
 })
 
@@ -57,12 +57,9 @@ describePeer('two processes on MariaDB', needs('mariadbd'), () => {
   it(TITLE, { timeout }, async () => {
     const mariadb = await startMariadb()
     onTestFinished(mariadb.close)
-    const [mariadbStore, url] = [
-      await load<(pool: unknown) => Promise<Store>>('mariadbStore'),
-      await mariadb.createDatabase(),
-    ]
+    const url = await mariadb.createDatabase()
     const pool = createPool(url)
     onTestFinished(async () => await pool.end())
-    await expectNoLoss('mariadbStore', url, await mariadbStore(pool))
+    await expectNoLoss(url, mysqlStore(pool))
   })
 })

@@ -33,6 +33,7 @@ const PACKAGES = {
   openssl: 'openssl',
   pgbouncer: 'pgbouncer',
   psql: 'postgresql-client-15',
+  'redis-server': 'redis-server',
   script: 'bsdutils',
   setpriv: 'util-linux',
   'softhsm2-util': 'softhsm2',
@@ -45,7 +46,7 @@ const PACKAGES = {
 } as const
 
 /** Those that Debian has not; conda-forge has them. */
-const ELSEWHERE = ['cosign', 'kube-apiserver', 'kubectl', 'traefik', 'vault'] as const
+const ELSEWHERE = ['cosign', 'kube-apiserver', 'kubectl', 'mongod', 'traefik', 'vault'] as const
 
 export type Program = keyof typeof PACKAGES | (typeof ELSEWHERE)[number]
 export type Need = Program | 'root'

@@ -20,6 +20,17 @@ export const lacksPackage = (): string | null =>
 
 export const readPage = (page: string): string => readFileSync(join(ROOT, 'docs', page), 'utf8')
 
+/** Makes a directory a project with these packages. `packages` may also have flags of npm. */
+export async function installPackages(directory: string, packages: readonly string[]): Promise<void> {
+  writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
+  const flags = ['--no-audit', '--no-fund', '--no-update-notifier', '--ignore-scripts', '--prefer-offline']
+  await promisify(execFile)('npm', ['install', ...flags, ...packages], {
+    cwd: directory,
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'] },
+    timeout: BUILD_LIMIT_MS,
+  })
+}
+
 /** Installs the packed `leastwise` into a new project. `more` has further packages, and flags of npm. */
 export async function installProject(
   directory: string,
@@ -28,13 +39,7 @@ export async function installProject(
 ): Promise<void> {
   mkdirSync(directory, { recursive: true })
   copyFileSync(tarball, join(directory, TARBALL))
-  writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
-  const flags = ['--no-audit', '--no-fund', '--no-update-notifier', '--ignore-scripts', '--prefer-offline']
-  await promisify(execFile)('npm', ['install', ...flags, `./${TARBALL}`, ...more], {
-    cwd: directory,
-    env: { ...process.env, NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'] },
-    timeout: BUILD_LIMIT_MS,
-  })
+  await installPackages(directory, [`./${TARBALL}`, ...more])
 }
 
 /** Copies the tarballs of a project's lockfile from npm's cache into a new one, for an installation without a network. */

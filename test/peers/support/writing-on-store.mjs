@@ -1,11 +1,12 @@
 // A process that changes a manager on a store with faults, until it is killed. It prints each acknowledged change.
 import { writeSync } from 'node:fs'
 import { openManager } from '@leastwise/cluster'
+import { mysqlStore, sqliteStore } from '@leastwise/cluster/stores'
 
-const { STORE_CODE, STORE_PLACE, UNLOCK_KEY: unlockKey } = process.env
-const { sqliteStore, mariadbStore } = await import(`data:text/javascript,${encodeURIComponent(STORE_CODE)}`)
-const real =
-  sqliteStore?.(STORE_PLACE) ?? (await mariadbStore((await import('mysql2/promise')).createPool(STORE_PLACE)))
+const { STORE_PLACE: place, UNLOCK_KEY: unlockKey } = process.env
+const real = place.startsWith('mysql:')
+  ? mysqlStore((await import('mysql2/promise')).createPool(place))
+  : sqliteStore(place)
 
 let calls = null
 /** Some requests and answers are lost, some requests arrive after their failure, and some are sent twice. */

@@ -72,4 +72,15 @@ export {
   type VersionedDeciders,
 } from './storage-engines/own-state/rules.ts'
 export { decodeState, tryEncodeState } from './storage-engines/own-state/state-text.ts'
+export type { MongoHandle, RedisHandle, SqlHandle, SqliteHandle } from './storage-engines/stores/database-handles.ts'
+export {
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  type ReadyStore,
+  redisStore,
+  sqliteStore,
+} from './storage-engines/stores/ready-stores.ts'
+export type { SqlStoreOptions, StoreOptions } from './storage-engines/stores/store-options.ts'
+export { storeTables } from './storage-engines/stores/store-tables.ts'
 export { generateUnlockKey } from './unlock-key.ts'

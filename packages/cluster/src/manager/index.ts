@@ -8,4 +8,15 @@ export * from '../operator/index.ts'
 export * from '../postgres/index.ts'
 export * from '../root/index.ts'
 export * from '../sources/index.ts'
+export {
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  type ReadyStore,
+  redisStore,
+  type SqlStoreOptions,
+  type StoreOptions,
+  sqliteStore,
+  storeTables,
+} from '../stores/index.ts'
 export { createUnlockKey } from '../unlock-key.ts'

@@ -19,6 +19,9 @@ export { type SvidTrust, svidOf } from './extras/spiffe/svid-of.ts'
 // Ports
 export { memoryStore, type Store, systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
 
+// Stores in your database
+export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
+
 // Tests without a disk, and without waiting
 export { checkStore, createManualClock, type ManualClock } from '@leastwise/base/node'
 

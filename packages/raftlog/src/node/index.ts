@@ -21,6 +21,9 @@ export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.
 export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'
 export { nodeCipherSuite } from './cipher-suite.ts'
 
+// Stores in your database
+export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
+
 // Tests without a disk, and without waiting
 export { checkStore, createManualClock, type ManualClock, memoryStore, type Store } from '@leastwise/base/node'
 

@@ -12,6 +12,9 @@ export {
 // Unlock keys and ports
 export { generateUnlockKey, memoryStore, type Store, systemDigest, systemRandom } from '@leastwise/base/node'
 
+// Stores in your database
+export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
+
 // Tests without a disk, and without waiting
 export { checkStore, createManualClock, type ManualClock } from '@leastwise/base/node'
 

@@ -6,7 +6,13 @@ export {
   generateUnlockKey,
   type ManualClock,
   memoryStore,
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  redisStore,
   type Store,
+  sqliteStore,
+  storeTables,
   systemDigest,
   systemRandom,
 } from '@leastwise/base/node'

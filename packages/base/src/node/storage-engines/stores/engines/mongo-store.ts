@@ -1,0 +1,95 @@
+import type { StoredRecord } from '../../blocks/store.ts'
+import type { MongoHandle } from '../database-handles.ts'
+import type { ReadyStore } from '../ready-stores.ts'
+import { reasonOf } from './database-errors.ts'
+
+// Table (records in MongoDB):
+// - MongoDB, the newest record | `{ _id: NAME, first, index, record }` in the collection `block_records`. The records
+//   before `first` are trimmed
+// - MongoDB, an older record | `{ _id: NAME/INDEX, index, record }`, with 16 digits in `INDEX`
+
+interface RecordDocument {
+  readonly index: number
+  /** The driver gives a `Binary`, or with the option `promoteBuffers` a `Buffer`. */
+  readonly record: Uint8Array | { readonly buffer: Uint8Array }
+}
+
+interface Head extends RecordDocument {
+  readonly first: number
+}
+
+interface Collection {
+  readonly findOne: (filter: object) => Promise<Head | null>
+  readonly find: (filter: object, options: object) => { readonly toArray: () => Promise<readonly RecordDocument[]> }
+  readonly insertOne: (document: object) => Promise<unknown>
+  readonly replaceOne: (filter: object, document: object, options: object) => Promise<unknown>
+  readonly updateOne: (filter: object, change: object) => Promise<{ readonly matchedCount: number }>
+  readonly deleteMany: (filter: object) => Promise<unknown>
+}
+
+const DURABLE = {
+  readPreference: 'primary',
+  readConcern: { level: 'majority' },
+  writeConcern: { w: 'majority', journal: true },
+}
+const DUPLICATE_KEY = '11000'
+
+const idOf = (name: string, index: number): string => `${name}/${String(index).padStart(16, '0')}`
+
+const between = (name: string, from: number, end: number): object => ({
+  _id: { $gte: idOf(name, from), $lt: idOf(name, end) },
+})
+
+const toStoredRecord = ({ index, record }: RecordDocument): StoredRecord => ({
+  index,
+  record: ArrayBuffer.isView(record) ? record : record.buffer,
+})
+
+/** Resolves with false if another write has taken the id. */
+const unlessDuplicate = async (write: Promise<unknown>): Promise<boolean> =>
+  await write.then(
+    () => true,
+    (error: unknown) => {
+      if (reasonOf(error).code === DUPLICATE_KEY) return false
+      throw error
+    },
+  )
+
+/**
+ * An append copies the newest record from the head into a document of its own. It then replaces that record in the head,
+ * if the head is unchanged. So one atomic update decides, and a late append cannot take a trimmed index.
+ */
+export function openMongoStore(db: MongoHandle, prefix: string): ReadyStore {
+  const documents = db.collection(`${prefix}block_records` as never, DURABLE as never) as Collection
+  return {
+    read: async (name, from) => {
+      for (let tried = -1; ; ) {
+        const head = await documents.findOne({ _id: name, index: { $gte: from } })
+        if (head === null) return []
+        const [start, end] = [Math.max(from, head.first), head.index]
+        const older = start < end ? await documents.find(between(name, start, end), { sort: { _id: 1 } }).toArray() : []
+        // If a record is missing, a `trim` may have come between the two queries.
+        if (older.length >= end - start || start === tried) return [...older, head].map(toStoredRecord)
+        tried = start
+      }
+    },
+    append: async (name, index, { buffer, byteOffset, length }) => {
+      const record = Buffer.from(buffer, byteOffset, length)
+      if (index === 0) return await unlessDuplicate(documents.insertOne({ _id: name, first: 0, index, record }))
+      const last = { _id: name, index: index - 1 }
+      const head = await documents.findOne(last)
+      if (head === null) return false
+      // A dump of a running database can have a copy that is newer than its head. So a copy is replaced.
+      const copy = { index: last.index, record: head.record }
+      await unlessDuplicate(documents.replaceOne({ _id: idOf(name, last.index) }, copy, { upsert: true }))
+      if ((await documents.updateOne(last, { $set: { index, record } })).matchedCount === 1) return true
+      // A slow loser may have copied a record that is trimmed.
+      await documents.deleteMany(between(name, 0, (await documents.findOne({ _id: name }))?.first ?? 0))
+      return false
+    },
+    trim: async (name, before) => {
+      await documents.updateOne({ _id: name }, { $max: { first: before } })
+      await documents.deleteMany(between(name, 0, before))
+    },
+  }
+}

@@ -1,0 +1,51 @@
+import { chmodSync, existsSync } from 'node:fs'
+import { reasonOf } from './database-errors.ts'
+import type { Statement } from './sql-statements.ts'
+
+/** A database of `node:sqlite` or `better-sqlite3`. */
+export interface SqliteConnection {
+  readonly exec: (sql: string) => unknown
+  readonly prepare: (sql: string) => Readonly<Record<'all' | 'run', (...values: readonly unknown[]) => unknown>>
+}
+
+/** Never wait for a lock, commit to the disk, and overwrite deleted records. */
+const PRAGMAS = { busy_timeout: 0, synchronous: 3, 'main.secure_delete': 1 }
+
+function readPragma(db: SqliteConnection, pragma: string): string {
+  const [row] = db.prepare(`PRAGMA ${pragma}`).all() as readonly [object]
+  const value = String(Object.values(row)[0])
+  // SQLite reports `FAST` as 2, but takes 2 for `ON`.
+  return pragma === 'main.secure_delete' && value === '2' ? 'FAST' : value
+}
+
+/**
+ * Runs a statement on the host's connection. The host's settings are back before its code runs again. SQLite refuses to
+ * set `synchronous` inside a transaction, so the statement never joins one. It fails, and is repeated later.
+ */
+export function runOnConnection(db: SqliteConnection, { sql, values, returnsRows }: Statement): unknown {
+  const undo: string[] = []
+  try {
+    for (const [pragma, value] of Object.entries(PRAGMAS)) {
+      const former = readPragma(db, pragma)
+      db.exec(`PRAGMA ${pragma} = ${value}`)
+      undo.unshift(`PRAGMA ${pragma} = ${former}`)
+    }
+    return db.prepare(sql)[returnsRows ? 'all' : 'run'](...values)
+  } catch (error) {
+    if (!reasonOf(error).message.includes('inside a transaction')) throw error
+  } finally {
+    for (const pragma of undo) db.exec(pragma)
+  }
+  throw new Error('database is locked by a transaction on the same connection; do not wait for the store inside it')
+}
+
+/** Opens a file with `node:sqlite`. Only its owner can read a new file. */
+export function openSqliteFile(path: string): SqliteConnection {
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite') as {
+    readonly DatabaseSync: new (path: string) => SqliteConnection
+  }
+  const isNew = !existsSync(path)
+  const db = new DatabaseSync(path)
+  if (isNew && existsSync(path)) chmodSync(path, 0o600)
+  return db
+}

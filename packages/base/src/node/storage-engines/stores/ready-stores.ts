@@ -1,0 +1,131 @@
+// These functions only check their arguments. The code of the stores is loaded by the first call of a store.
+import { memoryStore, type Store } from '../blocks/store.ts'
+import {
+  hasMethod,
+  isSequelizeInMemory,
+  type MongoHandle,
+  type RedisHandle,
+  recognizeServer,
+  recognizeSqlite,
+  type SqlDatabase,
+  type SqlHandle,
+  type SqliteHandle,
+} from './database-handles.ts'
+import type * as Engines from './engines/store-engines.ts'
+import { readPrefix, readSqlPrefix, type SqlStoreOptions, type StoreOptions } from './store-options.ts'
+import { type SqlDialect, storeTables } from './store-tables.ts'
+
+/** A {@link Store} in your database, which always has `trim`. It has nothing to close: close the database after its users. */
+export type ReadyStore = Store & Required<Pick<Store, 'trim'>>
+
+function checkPlace(name: string, index: number): void {
+  if (typeof name !== 'string' || !/^[\w.-]{1,100}$/.test(name))
+    throw new TypeError('store: the name is not valid; give 1 to 100 letters, digits, dots, hyphens or underscores')
+  if (!Number.isSafeInteger(index) || index < 0) throw new TypeError('store: the index is not valid; give 0 or more')
+}
+
+function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
+  let opened: ReadyStore | null = null
+  const load = async (name: string, index: number): Promise<ReadyStore> => {
+    checkPlace(name, index)
+    if (opened !== null) return opened
+    const engines = await import('./engines/store-engines.ts')
+    return (opened ??= engines.withPlainErrors(open(engines)))
+  }
+  return {
+    read: async (name, from) => await (await load(name, from)).read(name, from),
+    append: async (name, index, record) => await (await load(name, index)).append(name, index, record),
+    trim: async (name, before) => await (await load(name, before)).trim(name, before),
+    ...(pollMs === undefined ? {} : { pollMs }),
+  }
+}
+
+function sqlStore(dialect: SqlDialect, database: SqlDatabase, options: SqlStoreOptions): ReadyStore {
+  const prefix = readSqlPrefix(`${dialect}Store`, options)
+  const tables = options.createTables === false ? null : storeTables(dialect, { prefix })
+  return loadOnFirstCall(options, (engines) => engines.openSqlStore({ dialect, database, prefix, tables }))
+}
+
+/**
+ * A {@link Store} in PostgreSQL. Give it a pool of `pg` or `postgres`, or your Knex, Sequelize, Drizzle or TypeORM.
+ *
+ * @throws TypeError for a single connection or a transaction.
+ *
+ * @example
+ * ```js no-run needs PostgreSQL
+ * const ca = await openCa({ store: postgresStore(pool), unlockKey })
+ * ```
+ */
+export function postgresStore(database: SqlHandle, options: SqlStoreOptions = {}): ReadyStore {
+  return sqlStore('postgres', recognizeServer('postgresStore', database), options)
+}
+
+/**
+ * A {@link Store} in MariaDB or MySQL. Give it a pool of `mysql2`, or your Knex, Sequelize, Drizzle or TypeORM.
+ *
+ * @throws TypeError for a single connection or a transaction.
+ *
+ * @example
+ * ```js no-run needs MariaDB
+ * const ca = await openCa({ store: mysqlStore(pool), unlockKey })
+ * ```
+ */
+export function mysqlStore(database: SqlHandle, options: SqlStoreOptions = {}): ReadyStore {
+  return sqlStore('mysql', recognizeServer('mysqlStore', database), options)
+}
+
+let storesInMemory: WeakMap<object, Map<string, ReadyStore>> | null = null
+
+/** Returns the same store in memory for each call with this handle and prefix. */
+function storeInMemory(handle: object, prefix: string): ReadyStore {
+  const byPrefix = (storesInMemory ??= new WeakMap()).get(handle) ?? new Map<string, ReadyStore>()
+  const store = byPrefix.get(prefix) ?? (memoryStore() as ReadyStore)
+  storesInMemory.set(handle, byPrefix.set(prefix, store))
+  return store
+}
+
+/**
+ * A {@link Store} in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize, Drizzle
+ * or TypeORM. It also takes the path of a file that no other SQLite library of this process opens, on Node 22.13 or newer.
+ *
+ * @example
+ * ```js no-run needs Node 22.13
+ * const ca = await openCa({ store: sqliteStore(db), unlockKey })
+ * ```
+ */
+export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {}): ReadyStore {
+  if (!isSequelizeInMemory(database)) return sqlStore('sqlite', recognizeSqlite(database), options)
+  const store = storeInMemory(database, readSqlPrefix('sqliteStore', options))
+  return loadOnFirstCall(options, () => store)
+}
+
+/**
+ * A {@link Store} in MongoDB. Give it a `Db` of the package `mongodb`. It needs no transaction and no index.
+ *
+ * @example
+ * ```js no-run needs MongoDB
+ * const ca = await openCa({ store: mongoStore(client.db('shop')), unlockKey })
+ * ```
+ */
+export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadyStore {
+  if (!hasMethod(db, 'collection'))
+    throw new TypeError('mongoStore: the database is of no known kind; give client.db(NAME) of the package mongodb')
+  const prefix = readPrefix('mongoStore', options)
+  return loadOnFirstCall(options, (engines) => engines.openMongoStore(db, prefix))
+}
+
+/**
+ * A {@link Store} in Redis. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
+ * `appendfsync always`, and must not evict keys.
+ *
+ * @example
+ * ```js no-run needs Redis
+ * const ca = await openCa({ store: redisStore(client), unlockKey })
+ * ```
+ */
+export function redisStore(client: RedisHandle, options: StoreOptions = {}): ReadyStore {
+  if (!hasMethod(client, 'sendCommand'))
+    throw new TypeError('redisStore: the client is of no known kind; give a client of the package redis or ioredis')
+  const prefix = readPrefix('redisStore', options)
+  return loadOnFirstCall(options, (engines) => engines.openRedisStore(client, prefix))
+}

@@ -1,0 +1,16 @@
+export {
+  type MongoHandle,
+  memoryStore,
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  type ReadyStore,
+  type RedisHandle,
+  redisStore,
+  type SqlHandle,
+  type SqliteHandle,
+  type SqlStoreOptions,
+  type StoreOptions,
+  sqliteStore,
+  storeTables,
+} from '@leastwise/base/node'

@@ -1,0 +1,122 @@
+import { isBuiltin } from 'node:module'
+import { join } from 'node:path'
+import { mysqlStore, postgresStore, type ReadyStore, type SqlHandle, sqliteStore } from '@leastwise/cluster/stores'
+import { checkStore } from '@leastwise/cluster/testing'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { tempDir } from '../support/temp-dir.ts'
+import { startMariadb, type TestMariadb } from './support/mariadb.ts'
+import { describePeer, needs } from './support/needs.ts'
+import { startPostgres, type TestPostgres } from './support/postgres.ts'
+import { type Load, lacksSqliteHeaders, useProject } from './support/store-project.ts'
+import { BUILD_LIMIT_MS } from './support/user-project.ts'
+
+interface Library {
+  readonly handle: SqlHandle
+  readonly close: () => Promise<void> | undefined
+  readonly inTransaction: (work: (transaction: SqlHandle | null) => Promise<void>) => Promise<void>
+}
+type OpenLibrary = (load: Load, place: string, log: (line: string) => void) => Library | Promise<Library>
+
+const { LIBRARIES } = (await import(new URL('support/store-libraries.mjs', import.meta.url).href)) as {
+  readonly LIBRARIES: Readonly<Record<keyof typeof STORES, Readonly<Record<string, OpenLibrary>>>>
+}
+const STORES = { postgres: postgresStore, mysql: mysqlStore, sqlite: sqliteStore }
+const RECORD = Buffer.from('the heron stands in the river')
+
+const { load, buildSqlite3 } = useProject([
+  ...['pg@8.23.1', 'postgres@4.4.0', 'mysql2@3.27.0', 'better-sqlite3@13.2.0', 'sqlite3@6.0.1'],
+  ...['knex@3.3.0', 'sequelize@6.37.8', 'drizzle-orm@0.45.4', 'typeorm@1.1.4'],
+])
+
+async function openLibrary(open: OpenLibrary, place: string, lines: string[] = []): Promise<Library> {
+  const library = await open(load, place, (line) => void lines.push(line))
+  onTestFinished(async () => await library.close())
+  return library
+}
+
+/** Appends inside a transaction of the host, and rolls that back. SQLite has one writer, so its append waits. */
+async function appendDuringRollback({ inTransaction }: Library, store: ReadyStore, isSqlite: boolean) {
+  let stored = Promise.resolve(false)
+  const work = async (): Promise<void> => {
+    stored = store.append('kept', 0, RECORD)
+    await (isSqlite ? Promise.race([stored, new Promise((resolve) => setTimeout(resolve, 100))]) : stored)
+    throw new Error('roll back')
+  }
+  await expect(inTransaction(work)).rejects.toThrow('roll back')
+  return await stored
+}
+
+function describeLibraries(dialect: keyof typeof STORES, createDatabase: () => Promise<string>): void {
+  const toStore = STORES[dialect]
+  describe.each(Object.entries(LIBRARIES[dialect]))('with %s', (_name, open) => {
+    it('passes checkStore, and writes no record into the query log', async () => {
+      const [place, lines] = [await createDatabase(), [] as string[]]
+      const handles = [await openLibrary(open, place, lines), await openLibrary(open, place, lines)]
+      await Promise.all(handles.map(async ({ handle }) => await toStore(handle).read('first', 0)))
+      await checkStore(() => toStore(handles.reverse()[0]!.handle))
+      expect(lines.filter((line) => line.length > 400).map((line) => line.slice(0, 200))).toEqual([])
+    })
+
+    it("keeps a record if the host's transaction rolls back", async () => {
+      const library = await openLibrary(open, await createDatabase())
+      const store = toStore(library.handle)
+      await store.read('kept', 0)
+      expect(await appendDuringRollback(library, store, dialect === 'sqlite')).toBe(true)
+      expect((await store.read('kept', 0)).map(({ record }) => RECORD.equals(record))).toEqual([true])
+    })
+
+    it('names the reason of a failure, without the statement and its record', async () => {
+      const { handle } = await openLibrary(open, await createDatabase())
+      const store = toStore(handle, { prefix: 'none_', createTables: false })
+      const error = await store.append('a', 1, RECORD).catch((reason: unknown) => reason)
+      expect(String(error)).toMatch(/none_block_/)
+      expect(String(error)).not.toMatch(/INSERT|SELECT|heron/)
+      expect(error).not.toHaveProperty('cause')
+    })
+
+    if (dialect !== 'sqlite')
+      it('refuses a transaction as the handle', async () => {
+        const { handle, inTransaction } = await openLibrary(open, await createDatabase())
+        await toStore(handle).read('a', 0)
+        await inTransaction(async (transaction) => {
+          expect(() => toStore(transaction!)).toThrow(TypeError)
+          await Promise.resolve()
+        })
+      })
+  })
+}
+
+describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
+  let postgres: TestPostgres
+  beforeAll(async () => {
+    postgres = await startPostgres()
+  })
+  afterAll(async () => await postgres.close())
+  describeLibraries('postgres', async () => (await postgres.createDatabase()).url)
+})
+
+describePeer('mysqlStore', needs('mariadbd'), () => {
+  let mariadb: TestMariadb
+  beforeAll(async () => {
+    mariadb = await startMariadb()
+  })
+  afterAll(async () => await mariadb.close())
+  describeLibraries('mysql', async () => await mariadb.createDatabase())
+})
+
+describePeer('sqliteStore', isBuiltin('node:sqlite') ? lacksSqliteHeaders() : 'no node:sqlite', () => {
+  beforeAll(buildSqlite3, BUILD_LIMIT_MS)
+  describeLibraries('sqlite', async () => await Promise.resolve(join(tempDir(), 'shop.db')))
+
+  it('with Sequelize in memory keeps a record over a rollback, for each store of that instance', async () => {
+    const library = await openLibrary(LIBRARIES.sqlite['Sequelize']!, 'sqlite::memory:')
+    expect(await appendDuringRollback(library, sqliteStore(library.handle), true)).toBe(true)
+    expect(await sqliteStore(library.handle).read('kept', 0)).toHaveLength(1)
+    expect(await sqliteStore(library.handle, { prefix: 'other_' }).read('kept', 0)).toEqual([])
+  })
+
+  it('refuses a bare database of the package sqlite3, whose transactions it would join', () => {
+    const db = new (load('sqlite3') as { Database: new (path: string) => SqlHandle }).Database(':memory:')
+    expect(() => sqliteStore(db)).toThrow(TypeError)
+  })
+})

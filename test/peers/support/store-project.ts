@@ -1,0 +1,39 @@
+import { execFile } from 'node:child_process'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll } from 'vitest'
+import { BUILD_LIMIT_MS, installPackages } from './user-project.ts'
+
+/** Loads a package of a project. */
+export type Load = (name: string) => unknown
+
+export interface StoreProject {
+  readonly load: Load
+  /** Compiles the addon of `sqlite3` against the system's SQLite, because its prebuilt one is not in the registry. */
+  readonly buildSqlite3: () => Promise<void>
+}
+
+export const lacksSqliteHeaders = (): string | null =>
+  existsSync('/usr/include/sqlite3.h') ? null : 'no sqlite3.h (Debian package libsqlite3-dev)'
+
+/** Installs packages into a temporary project, for the tests of the current file or suite. */
+export function useProject(packages: readonly string[]): StoreProject {
+  let directory = ''
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'lw-'))
+    await installPackages(directory, [...packages, '--legacy-peer-deps'])
+  }, BUILD_LIMIT_MS)
+  afterAll(() => rmSync(directory, { recursive: true, force: true }))
+  return {
+    load: (name): unknown => createRequire(join(directory, 'index.js'))(name),
+    buildSqlite3: async () => {
+      await promisify(execFile)('npm', ['exec', '-c', 'node-gyp rebuild --sqlite=/usr'], {
+        cwd: join(directory, 'node_modules/sqlite3'),
+        env: { ...process.env, CXXFLAGS: '-O0', NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'] },
+      })
+    },
+  }
+}
