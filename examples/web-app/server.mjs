@@ -1,14 +1,19 @@
 // One replica of a web application. Start as many as you like behind one proxy.
 import express from 'express'
 import { openManager } from 'leastwise'
-import { postgresLog } from 'leastwise/postgres'
+import { postgresStore } from 'leastwise/stores'
+import pg from 'pg'
 
-const { DATABASE_URL, UNLOCK_KEY, ORIGIN, HOST = '0.0.0.0', PORT = 3000 } = process.env
+const { DATABASE_URL, UNLOCK_KEY, ORIGIN, SOCKET_DIRECTORY, HOST = '0.0.0.0', PORT = 3000 } = process.env
+
+// The pool of the application. Without a listener, a lost connection would end the process.
+const pool = new pg.Pool({ connectionString: DATABASE_URL }).on('error', console.error)
 
 const manager = await openManager({
-  log: postgresLog({ connectionString: DATABASE_URL }),
+  store: postgresStore(pool),
   unlockKey: UNLOCK_KEY,
   url: `${ORIGIN}/leastwise`,
+  directory: SOCKET_DIRECTORY, // optional: it holds only the socket for the command `leastwise`
 })
 
 const app = express()
@@ -28,3 +33,4 @@ manager.http.attach(server)
 process.once('SIGTERM', manager.close)
 await manager.closed
 server.close()
+await pool.end()

@@ -3,7 +3,9 @@ import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
-import { postgresLog } from '@leastwise/cluster/postgres'
+import { connectManager } from '@leastwise/cluster/operator'
+import { postgresStore } from '@leastwise/cluster/stores'
+import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { freePort } from './support/free-port.ts'
@@ -85,9 +87,16 @@ describePeer('the example of a web application, as three replicas behind nginx o
     ]
     const ORIGIN = `https://127.0.0.1:${port}`
     const ports = [await freePort(), await freePort(), await freePort()]
+    const control = join(directory, 'control')
     const startReplicas = async () => {
       const env = { DATABASE_URL: database.pooledUrl, UNLOCK_KEY: unlockKey, ORIGIN, HOST: '127.0.0.1' }
-      const replicas = ports.map((own) => startExample('server.mjs', { ...env, PORT: String(own) }))
+      const replicas = ports.map((own) =>
+        startExample('server.mjs', {
+          ...env,
+          PORT: String(own),
+          ...(own === ports[0] ? { SOCKET_DIRECTORY: control } : {}),
+        }),
+      )
       for (const [at, { child, output }] of replicas.entries()) {
         const ask = async () => {
           expect(child.exitCode, output()).toBeNull()
@@ -98,8 +107,9 @@ describePeer('the example of a web application, as three replicas behind nginx o
       return replicas
     }
     const operate = async <Result>(work: (manager: Manager) => Promise<Result>): Promise<Result> => {
-      const log = postgresLog({ connectionString: database.pooledUrl })
-      await using manager = await openManager({ log, unlockKey, url: `${ORIGIN}/leastwise` })
+      const pool = new pg.Pool({ connectionString: database.pooledUrl })
+      await using _ending = { [Symbol.asyncDispose]: async () => await pool.end() }
+      await using manager = await openManager({ store: postgresStore(pool), unlockKey, url: `${ORIGIN}/leastwise` })
       return await work(manager)
     }
 
@@ -112,11 +122,12 @@ describePeer('the example of a web application, as three replicas behind nginx o
     )
     await nginx.prints('start worker process')
     await using proxy = await startTinyproxy(directory, port, 'agent:hunter2')
-    const { token } = await operate(async ({ secrets, tokens }) => {
-      await secrets.import(`SMTP_PASSWORD=${FIRST}\n`)
-      await secrets.grant('SMTP_PASSWORD', { zone: 'agents' })
-      return await tokens.create({ role: 'worker', zone: 'agents' })
-    })
+    // The command `leastwise --data` uses the same socket.
+    const operator = await connectManager({ directory: control })
+    await operator.secrets.import(`SMTP_PASSWORD=${FIRST}\n`)
+    await operator.secrets.grant('SMTP_PASSWORD', { zone: 'agents' })
+    const { token } = await operator.tokens.create({ role: 'worker', zone: 'agents' })
+    await operator.close()
     const agent = startExample('agent.mjs', {
       ORIGIN,
       JOIN_TOKEN: token,
@@ -160,7 +171,7 @@ describePeer('the example of a web application, as three replicas behind nginx o
     expect(tunnels.length).toBeGreaterThan(4)
     const passedOn = Buffer.concat([...sent, ...tunnels.map(payloadOf)]).toString('latin1')
     const dump = await database.dump()
-    expect(dump).toContain('leastwise_')
+    expect(dump).toContain('block_records')
     for (const hidden of [FIRST, SECOND, 'SMTP_PASSWORD', token.slice(-25), unlockKey]) {
       expect(passedOn).not.toContain(hidden)
       for (const form of [hidden, Buffer.from(hidden).toString('hex')]) expect(dump).not.toContain(form)
