@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { systemClock } from '@leastwise/identity/node'
 import type { IdentityUpdate, ServiceIdentityCalls } from '@leastwise/swarm'
 import { expect, it, onTestFinished } from 'vitest'
@@ -6,6 +5,7 @@ import { createIdentityFeed } from '../../packages/agent/src/identities/identity
 import { createTestClock } from '../../packages/cluster/src/testing/test-clock.ts'
 import { listTaskKeySets } from '../../packages/manager/src/state/parts/identity/task-keys.ts'
 import { decodeClusterSnapshot } from '../../packages/manager/src/state/validate-events.ts'
+import { manualClock } from '../support/manual-clock.ts'
 import { until } from '../support/until.ts'
 import stored from '../vectors/cluster/task-identities.json' with { type: 'json' }
 
@@ -33,8 +33,9 @@ function openFeed(updates: readonly (IdentityUpdate | null)[], clock = systemClo
 }
 
 it('a node asks for the bundle only at its first use', async () => {
-  const { feed, seen } = openFeed([UPDATE])
-  await pause(20)
+  const clock = manualClock()
+  const { feed, seen } = openFeed([UPDATE], clock)
+  await clock.advance(60_000)
   expect(seen.streams).toBe(0)
   expect([await feed.bundle(), seen.streams]).toEqual([await feed.bundle(), 1])
 })

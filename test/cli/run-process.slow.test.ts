@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { chownSync, constants, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { NOBODY, noOrdinaryUser } from '../cluster/support/cluster-processes.ts'
 import { isAlive, memoryDir, openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
@@ -110,9 +109,11 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
       await printed(/got QUIT WINCH\./)
       child.stdin.write('\u0003')
       await printed(/got QUIT WINCH INT\./)
-      await pause(500)
+      // This signal takes the way that a second SIGINT would have taken, and comes after it.
+      process.kill(first, 'SIGQUIT')
+      await printed(/got QUIT WINCH .* QUIT\./)
       process.kill(first, 'SIGUSR1')
-      expect(await printed(/got QUIT WINCH (.*) USR1\./)).toEqual(['INT'])
+      expect(await printed(/got QUIT WINCH (.*) USR1\./)).toEqual(['INT QUIT'])
       process.kill(first, 'SIGKILL')
     },
   )

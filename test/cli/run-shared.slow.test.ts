@@ -2,7 +2,6 @@ import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { openManager } from '@leastwise/cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { runJwtCommand } from '../../packages/cli/src/flags/jwt-command.ts'
@@ -30,8 +29,8 @@ describe('several processes of leastwise run with one directory', { timeout: 90_
 
   it('hold a rotation up until the slowest program has the value or has ended', async () => {
     const { run, manager } = await openRunCluster()
-    await manager.secrets.import('key=birch', { grant: { zone: 'api' } })
-    const service = run(...SERVICE)
+    await manager.secrets.import('key=birch\nown=elm', { grant: { zone: 'api' } })
+    const service = run('--secret', 'own', ...SERVICE)
     await service.printed(/ready/)
     const job = run('--secret', 'db', '--secret', 'key', '--env', 'DB={{ db }}', ...sh('echo "$DB"; read -r line'))
     await job.printed(/amber/)
@@ -39,7 +38,8 @@ describe('several processes of leastwise run with one directory', { timeout: 90_
       await manager.secrets.rotate(name, { value: 'cedar', change: async () => await Promise.resolve() })
     const rotation = rotate('db')
     await service.printed(/has cedar/)
-    expect(await Promise.race([rotation, pause(1500, 'waits')])).toBe('waits')
+    // Only the service has this secret. Its rotation takes the same steps later, and still ends first.
+    expect(await Promise.race([rotation, rotate('own')])).toMatchObject({ name: 'own' })
     job.child.stdin.end('\n')
     for (const { rotation: end } of [await rotation, await rotate('key')])
       expect(end).toEqual({ value: 'new', unconfirmed: [] })

@@ -77,6 +77,19 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     await operate(withOptions(args, '--data', join(directory, 'manager')), '', 'leastwise')
   const wait = async (id: string, script: string, ...options: readonly string[]): Promise<Outcome> =>
     await ask(['task', 'run', '--wait', '--node', id, ...options, '--', '/bin/sh', '-c', script])
+  /** Like `wait`, and shows what the command has printed so far. */
+  const startWaiting = (id: string, script: string, ...options: readonly string[]) => {
+    const printed = { stdout: '', stderr: '' }
+    const recorder = (name: keyof typeof printed): PassThrough =>
+      new PassThrough({ encoding: 'utf8' }).on('data', (text: string) => {
+        printed[name] += text
+      })
+    const words = ['task', 'run', '--wait', '--node', id, '--data', join(directory, 'manager'), ...options]
+    const ended = runCommandLine('leastwise', [...words, '--', '/bin/sh', '-c', script], {
+      ...{ stdin: new PassThrough(), stdout: recorder('stdout'), stderr: recorder('stderr') },
+    })
+    return { printed, ended }
+  }
   /** The task that a test has just asked for, once the manager has it. */
   const taskOf = async (script: string): Promise<string> =>
     await until('the task', () => manager.tasks.list().find(({ command }) => command[2] === script)?.id ?? null)
@@ -120,27 +133,22 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     expect((await ask(['task', 'inspect', first])).stdout).toMatch(
       /^MESSAGE +waits for its node, which is disconnected/m,
     )
-    const waiting = wait(other.id, 'echo back; sleep 1.5; exit 3')
-    const second = await taskOf('echo back; sleep 1.5; exit 3')
+    await manager.secrets.create({ name: 'gate', value: 'gate-is-shut' })
+    const script = 'echo back; until grep -q open "$LEASTWISE_SECRETS_DIR/gate"; do sleep 0.05; done; exit 3'
+    const { printed, ended } = startWaiting(other.id, script, '--secret', 'gate')
+    const second = await taskOf(script)
+    await until('the report of the absence', () => printed.stderr !== '')
     await using _again = await opened('away')
-    expect(await waiting).toMatchObject({
-      ...{ code: 3, stdout: 'back\n' },
-      stderr: `${isAway(second)}leastwise: the node is back\n`,
-    })
+    await until('the report of the return', () => printed.stderr.includes('is back'))
+    await manager.secrets.update('gate', 'gate-is-open')
+    expect(await ended).toBe(3)
+    expect(printed).toEqual({ stdout: 'back\n', stderr: `${isAway(second)}leastwise: the node is back\n` })
   })
 
   it('if the node is marked as lost while the task runs, "task run --wait" reports the loss and keeps waiting for the result', async () => {
     const { other, cut } = await joinedUntilCut('lost')
-    const printed = { stdout: '', stderr: '' }
-    const recorder = (name: keyof typeof printed): PassThrough =>
-      new PassThrough({ encoding: 'utf8' }).on('data', (text: string) => {
-        printed[name] += text
-      })
     const script = 'echo begun; exec sleep 62'
-    const words = ['task', 'run', '--wait', '--node', other.id, '--data', join(directory, 'manager')]
-    const ended = runCommandLine('leastwise', [...words, '--', '/bin/sh', '-c', script], {
-      ...{ stdin: new PassThrough(), stdout: recorder('stdout'), stderr: recorder('stderr') },
-    })
+    const { printed, ended } = startWaiting(other.id, script)
     await until('it prints', () => printed.stdout === 'begun\n')
     cut()
     const isAway = 'has begun, and its node is disconnected now; how it ends is known once the node is back'

@@ -2,10 +2,11 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { type DockerEngine, startDockerd } from './support/dockerd.ts'
+import { awaitHeartbeats } from './support/engine-swarm.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { createSegment, type Namespace } from './support/netns.ts'
 import { startProcess, stateDirectory } from './support/orchestrator.ts'
-import { until, watchFor } from './support/until.ts'
+import { until } from './support/until.ts'
 
 /** A real Docker manager in the namespace; resolves with its worker token. */
 async function initSwarm(engine: DockerEngine): Promise<string> {
@@ -43,7 +44,7 @@ describePeer(
       await worker.wait('assignments', ({ kind }) => kind === 'complete')
       await ready(engine, String(joined['nodeId']))
       expect(joined).toMatchObject({ role: 'worker', clusterId: await engine.info('{{.Swarm.Cluster.ID}}') })
-      await watchFor(7_000)
+      await awaitHeartbeats(engine, String(joined['nodeId']), 2)
       await ready(engine, String(joined['nodeId']))
       expect(worker.announced.filter(({ event }) => event === 'session')).toHaveLength(1)
       expect(worker.announced.filter(({ event }) => event === 'disconnected')).toEqual([])

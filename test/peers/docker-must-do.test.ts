@@ -63,7 +63,9 @@ describePeer(
       await using probe = await startProbeManager(segment.at('manager'))
       await using engine = await startDockerd(segment.at('engine'))
       await swarmJoin(engine, probe.workerToken, probe.address)
+      // The rate needs a span of time. A slow engine gets more time for the heartbeats that show that it runs.
       await watchFor(11_000)
+      await until('two heartbeats', 60_000, () => (logged(engine, HEARTBEAT) >= 2 ? true : null))
       expect(probe.registrations()).toBe(1)
       expect(probe.manager.presences.map(({ presence }) => presence)).toEqual(['ready'])
       expect(logged(engine, /msg="agent: session failed"/)).toBe(0)

@@ -6,11 +6,11 @@ import { type Certificate, parseCertificate, parseCertificateChain, parseTrustBu
 import { expect, it } from 'vitest'
 import { contentOfKeyFile } from '../cluster/support/key-file-of-a-process.ts'
 import { type DockerEngine, startDockerd } from './support/dockerd.ts'
-import { keptSerial, swarmJoin, swarmOf } from './support/engine-swarm.ts'
+import { awaitHeartbeats, keptSerial, swarmJoin, swarmOf } from './support/engine-swarm.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { createSegment } from './support/netns.ts'
 import { type ManagerProcess, startManagerProcess, startProcess, stateDirectory } from './support/orchestrator.ts'
-import { until, watchFor } from './support/until.ts'
+import { until } from './support/until.ts'
 
 const NEEDS = ['root', 'dockerd', 'docker', 'ip', 'nsenter', 'setpriv'] as const
 
@@ -49,7 +49,7 @@ describePeer('our agent in a Docker cluster whose root rotates', needs(...NEEDS)
       return now.roots.length === 1 && root.raw.equals(now.roots[0]!.der) ? now : null
     })
     expect(after.chain[0]!.authorityKeyId).toEqual(after.roots[0]!.subjectKeyId)
-    await watchFor(6_000)
+    await awaitHeartbeats(engine, nodeId, 2)
     expect(await statusOf(engine, nodeId)).toBe('ready')
   })
 

@@ -381,7 +381,13 @@ describe('certificate renewal', () => {
     await agent.next('managers')
     goOn()
     await agent.next('renewed')
-    await systemClock.sleep(100, { signal: new AbortController().signal })
+    // The agent has planned its next renewal, and has then heard another message. It has not begun a third one.
+    const renewedAt = agent.events.findIndex(({ type }) => type === 'renewed')
+    await agent.next('renewal-scheduled', renewedAt)
+    const heard = agent.events.length
+    manager.managers.set([{ nodeId: 'manager', address, weight: 3 }])
+    await agent.next('managers', heard)
+    expect(waits).toBe(1)
     expect(manager.calls.renew).toBe(2)
     expect(agent.events.filter(({ type }) => type === 'renewed')).toHaveLength(1)
   })
@@ -539,10 +545,14 @@ describe('the trust bundle of an agent', () => {
     const { address, member, manager } = await startManager()
     const credentials = await member()
     let tries = 0
+    const [hurried, endedPauses] = [hurriedClock(20), new Set<number>()]
     const agent = probeAgent({
       credentials,
       managers: [address],
-      clock: hurriedClock(20),
+      clock: {
+        ...hurried,
+        sleep: async (ms, options) => await hurried.sleep(ms, options).then(() => void endedPauses.add(ms)),
+      },
       saveCredentials: async () => {
         tries += 1
         throw new Error('stands for a full disk')
@@ -558,8 +568,12 @@ describe('the trust bundle of an agent', () => {
     await agent.next('managers')
     await turn()
     const before = tries
-    // Ten pauses at least.
-    await systemClock.sleep(200, { signal: new AbortController().signal })
+    // The pause before the next attempt ends, and then another message arrives.
+    const { retryInMs } = agent.events.findLast((event) => event.type === 'save-failed')!
+    await until(() => endedPauses.has(retryInMs))
+    const heard = agent.events.length
+    manager.managers.set([{ nodeId: 'c', address: '127.0.0.1:2', weight: 1 }])
+    await agent.next('managers', heard)
     expect(tries).toBe(before)
   })
 

@@ -161,7 +161,8 @@ describe('an agent', () => {
   })
 
   it('keeps its session if the manager has no eviction service, and reports the missing service once', async () => {
-    const manager = await startManager()
+    let calls = 0
+    const manager = await startManager({ authorize: () => void (calls += 1) })
     const agent = probeAgent({
       credentials: await manager.member(),
       managers: [manager.address],
@@ -171,7 +172,9 @@ describe('an agent', () => {
     expect(await agent.next('evictions-unavailable')).toMatchObject({ address: manager.address })
     await agent.next('assignments')
     const heard = agent.events.length
-    for (let beats = 0; beats < 3; beats += 1) await hurried.sleep(20, { signal: new AbortController().signal })
+    // A few of these calls may open the other streams of the session. The rest are heartbeats.
+    const before = calls
+    await expect.poll(() => calls - before).toBeGreaterThan(15)
     expect(agent.events.slice(heard).map(({ type }) => type)).toEqual([])
     expect(agent.events.filter(({ type }) => type === 'evictions-unavailable')).toHaveLength(1)
     expect(agent.events.some(({ type }) => type === 'disconnected' || type === 'evictions-refused')).toBe(false)

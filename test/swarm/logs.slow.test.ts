@@ -85,7 +85,8 @@ describe('the output of a task', () => {
   it('the node sends output no faster than the consumer reads, and stops sending when the consumer stops', async () => {
     let produced = 0
     let isOver = false
-    const { logs, task } = await scene(async function* () {
+    const { logs, task } = await scene(async function* (taskId) {
+      if (taskId !== 'task') return
       try {
         for (; ; produced += 1) yield [line(produced, 'x'.repeat(65_536))]
       } finally {
@@ -94,12 +95,11 @@ describe('the output of a task', () => {
     })
     const reader = logs.read(task, { signal: AbortSignal.timeout(20_000) })
     await reader.next()
-    let before = -1
     await until('the node waits', async () => {
-      const isStill = before === produced
-      before = produced
-      await systemClock.sleep(100, { signal: AbortSignal.timeout(1000) })
-      return isStill
+      const before = produced
+      // The node answers other requests on the same connection, and has produced nothing meanwhile.
+      for (let round = 0; round < 3; round += 1) await take(logs, { ...task, taskId: 'other' })
+      return before === produced
     })
     expect(produced).toBeLessThan(20)
     await reader.return()

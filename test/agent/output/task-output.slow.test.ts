@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { type Manager, openManager, openNode, type TaskLine } from '@leastwise/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
@@ -44,12 +43,15 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
 
   it('task output arrives line by line while the task runs, and can be read again after the task ends', async () => {
     const before = Date.now()
-    const id = await start('echo one; sleep 0.3; echo two >&2; printf "no line end"')
+    await manager.secrets.create({ name: 'gate', value: 'gate-is-shut' })
+    const wait = 'until grep -q open "$LEASTWISE_SECRETS_DIR/gate"; do sleep 0.05; done'
+    const id = await start(`echo one; ${wait}; echo two >&2; printf "no line end"`, { gate: 'gate' })
     const followed = manager.tasks.output(id, { follow: true })[Symbol.asyncIterator]()
     const first = (await followed.next()).value as TaskLine
     expect(first).toMatchObject({ stream: 'stdout', text: 'one\n' })
     expect(first.at).toBeGreaterThanOrEqual(before)
     expect(manager.tasks.list().find((task) => task.id === id)?.state).not.toBe('complete')
+    await manager.secrets.update('gate', 'gate-is-open')
     const rest: TaskLine[] = []
     for (let next = await followed.next(); next.done !== true; next = await followed.next()) rest.push(next.value)
     expect(textsOf(rest, 'stderr')).toEqual(['two\n'])
@@ -93,13 +95,21 @@ describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (s
   })
 
   it('endless task output uses bounded memory on the worker and the manager, and the most recent output is kept', async () => {
-    const tasks = await Promise.all(Array.from({ length: 10 }, async () => await start('exec yes "a line of text"')))
-    const slow = manager.tasks.output(tasks[0] ?? '', { follow: true })[Symbol.asyncIterator]()
+    const endless = await start('exec yes "a line of text"')
+    const slow = manager.tasks.output(endless, { follow: true })[Symbol.asyncIterator]()
     await slow.next()
     const before = process.memoryUsage().rss
-    await pause(3000)
-    expect(process.memoryUsage().rss - before).toBeLessThan(200 * MIB)
-    for (const id of tasks) await manager.tasks.remove(id)
+    // Together they print more than the memory may grow.
+    const script = `yes "a line of text" | head -c ${25 * MIB}`
+    const others = await Promise.all(Array.from({ length: 9 }, async () => await start(script)))
+    let most = 0
+    const hasEnded = (): boolean => {
+      most = Math.max(most, process.memoryUsage().rss)
+      return others.every((id) => manager.tasks.inspect(id).state === 'complete')
+    }
+    await expect.poll(hasEnded, { timeout: 240_000 }).toBe(true)
+    expect(most - before).toBeLessThan(200 * MIB)
+    for (const id of [endless, ...others]) await manager.tasks.remove(id)
     let [count, missed] = [0, 0]
     for (let next = await slow.next(); next.done !== true; next = await slow.next()) {
       count += next.value.text.length

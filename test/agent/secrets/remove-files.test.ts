@@ -1,14 +1,14 @@
-import { systemClock } from '@leastwise/identity/node'
 import { memoryMount, Secret, SecretsError } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { createFileRemover } from '../../../packages/agent/src/secrets/remove-files.ts'
-import { until } from '../../support/until.ts'
+import { manualClock } from '../../support/manual-clock.ts'
 
 const OWNER = { uid: null, gid: null, mode: 0o500 }
 const { signal } = new AbortController()
 
 /** A mount on which some tasks' files cannot be wiped for a time. */
 async function place(...tasks: readonly string[]) {
+  const clock = manualClock()
   const real = memoryMount()
   const stuck = new Set<string>()
   const announced: Record<string, unknown>[] = []
@@ -29,14 +29,14 @@ async function place(...tasks: readonly string[]) {
     (fact) => {
       announced.push(fact)
     },
-    systemClock,
+    clock,
   )
-  return { files, stuck, announced, mount, give }
+  return { files, stuck, announced, mount, give, clock }
 }
 
 describe('secret files that cannot be wiped', () => {
   it('a failed wipe is reported and retried, and does not block the wipe for other tasks', async () => {
-    const { files, stuck, announced, mount } = await place('a', 'b', 'c')
+    const { files, stuck, announced, mount, clock } = await place('a', 'b', 'c')
     stuck.add('b')
     await files.removeAll()
     expect(await mount.list()).toEqual(['b'])
@@ -44,19 +44,21 @@ describe('secret files that cannot be wiped', () => {
       { event: 'wipe-failed', taskId: 'b', code: 'MOUNT_FAILED', message: 'somebody has a lease' },
     ])
     stuck.clear()
-    await until('the next attempt', async () => (await mount.list()).length === 0)
+    await clock.advance(1000)
+    expect(await mount.list()).toEqual([])
   })
 
   it('the pending retry of a failed wipe does not remove newly written secret files for the same task id', async () => {
-    const { files, stuck, announced, mount, give } = await place('a')
+    const { files, stuck, announced, mount, give, clock } = await place('a')
     stuck.add('a')
     await files.remove('a')
     await files.remove('a')
     stuck.clear()
     await files.remove('a')
     await give('a')
-    // Longer than the pause before the pending retry.
-    await new Promise((resolve) => setTimeout(resolve, 250))
+    expect(clock.sleepers()).toBe(1)
+    await clock.advance(60_000)
+    expect(clock.sleepers()).toBe(0)
     expect(await mount.list()).toEqual(['a'])
     expect(announced).toHaveLength(2)
   })

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect as connectTcp, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
 import { Duplex, PassThrough, Transform } from 'node:stream'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setImmediate as turn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { type Manager, type ManagerEvent, type NodeEvent, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
@@ -172,16 +172,21 @@ describe("an agent on the application's streams", { timeout: 60_000 }, () => {
     onTestFinished(() => void vi.useRealTimers())
     using link = openStreamLink(connect, { kind: 'identity', credentials })
     await link.ca.getRootCACertificate({})
+    // The streams are in memory, so their bytes need a number of turns, and no time.
+    const deliver = async (): Promise<void> => {
+      for (let count = 0; count < 100; count += 1) await turn()
+    }
     for (let round = 0; round < 4; round += 1) {
-      await delay(100)
+      await deliver()
       const before = received
       vi.advanceTimersByTime(30_000)
-      while (received === before) await delay(10)
+      await deliver()
+      expect(received).toBeGreaterThan(before)
     }
-    await delay(100)
+    await deliver()
     isCut = true
     vi.advanceTimersByTime(45_000)
-    await delay(100)
+    await deliver()
     expect(streams.at(-1)?.destroyed).toBe(false)
     vi.advanceTimersByTime(15_000)
     vi.useRealTimers()

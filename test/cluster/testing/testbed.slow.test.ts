@@ -272,8 +272,12 @@ describe('a testbed', () => {
     await using manager = await here.openManager({ directory: 'manager', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
     const options = { directory: 'node', managers: [manager.address] as const, token }
-    const signal = AbortSignal.timeout(100)
-    await expect(elsewhere.openNode({ ...options, signal })).rejects.toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+    const failed = new AbortController()
+    const onEvent = ({ event }: { readonly event: string }): void => {
+      if (event === 'join-failed') failed.abort(new DOMException('one attempt is enough', 'TimeoutError'))
+    }
+    const joining = elsewhere.openNode({ ...options, onEvent, signal: failed.signal })
+    await expect(joining).rejects.toMatchObject({ code: 'MANAGER_UNREACHABLE' })
     const node = await here.openNode(options)
     node.run(async (task) => ({ message: (await task.spawn('sh', ['-c', 'ls "$LEASTWISE_SECRETS_DIR"'])).stdout }))
     await manager.secrets.create({ name: 's', value: 'v' })

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   createNodeKey,
   exportPrivateKey,
+  type Identity,
   memoryStore,
   openIdentity,
   systemDigest,
@@ -63,20 +64,30 @@ describe('ca.rotateRoot', () => {
     const store = memoryStore()
     const [one, two] = [await memoryCa({ store }), await memoryCa({ store })]
     const [first, second] = [await renewingManager(one), await renewingManager(two)]
-    const [client, server] = [await first.join(), await second.join()]
+    /** The certificate with which the client has made its last request to the CA. */
+    let askedWith = ''
+    const renew: typeof first.renew = async (...given) => {
+      const held = client.certificate
+      const answer = await first.renew(...given)
+      askedWith = held
+      return answer
+    }
+    const client: Identity = await first.join('worker', { renew })
+    const server = await second.join()
     const slow = await serve(server, async (incoming) => await sleep(20).then(() => server.peerOf(incoming).role))
     await followUntil(two, [client, server], 'the first list', () => true)
     const answers = new Map<string, number>()
-    const run = { isOver: false }
+    const run = { isOver: false, calls: [0, 0, 0, 0] }
     const callers = [
       () => ask(first.url, client.clientOptions()),
       () => ask(second.url, client.clientOptions()),
       () => ask(slow, client.clientOptions({ role: 'worker' })),
       () => ask(slow, first.manager.clientOptions({ nodeId: server.nodeId })),
-    ].map(async (call) => {
+    ].map(async (call, at) => {
       while (!run.isOver) {
         const answer = await call().catch(String)
         answers.set(answer, (answers.get(answer) ?? 0) + 1)
+        run.calls[at]! += 1
       }
     })
     for (let round = 0; round < 3; round += 1) {
@@ -85,7 +96,14 @@ describe('ca.rotateRoot', () => {
       const next = one.nextRoot
       // The client has its new certificate before the server has any list with the new root.
       await followUntil(two, [client], 'the renewal of the client', () => isFrom(client.certificate, next))
-      await sleep(200)
+      await followUntil(
+        two,
+        [client],
+        'the confirmation of the client',
+        () => askedWith !== '' && isFrom(askedWith, next),
+      )
+      const before = [...run.calls]
+      await followUntil(two, [client], 'more calls', () => run.calls.every((count, at) => count > before[at]! + 2))
       expect(two.trustBundle).toBe(old)
       const all = [client, server, first.manager, second.manager]
       await followUntil(two, [client, server], 'the end', () => all.every(({ trustBundle }) => trustBundle === next))

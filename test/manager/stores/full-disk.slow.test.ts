@@ -65,7 +65,9 @@ describe('a manager on a full disk', { timeout: 90_000 }, () => {
     let isRead = false
     const reading = agent.secrets.get('db').finally(() => (isRead = true))
     await expect(manager.tokens.create({ role: 'worker' })).rejects.toThrowCode('DISK_FULL')
-    await new Promise((resolve) => setTimeout(resolve, 1000))
+    // The manager answers later requests of this node, so it has handled the first one.
+    for (const name of ['second', 'third'])
+      await expect(agent.secrets.get(name)).rejects.toThrowCode('SECRET_NOT_GRANTED')
     expect(isRead).toBe(false)
 
     disk.free()

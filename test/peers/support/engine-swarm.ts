@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { DockerEngine, Outcome } from './dockerd.ts'
+import { until } from './until.ts'
 
 /** `docker swarm join`. */
 export const swarmJoin = async (engine: DockerEngine, token: string, address: string): Promise<Outcome> =>
@@ -44,3 +45,10 @@ export const logged = (engine: DockerEngine, pattern: RegExp): number =>
 /** The engine's own words for what the tests count. */
 export const REGISTERED = /msg="agent: registered"/
 export const HEARTBEAT = /msg="heartbeat successful to manager/
+
+/** Waits until a Docker manager has accepted further heartbeats of its node. They come about every five seconds. */
+export async function awaitHeartbeats(engine: DockerEngine, nodeId: string, count: number): Promise<void> {
+  const received = (): number => logged(engine, new RegExp(`received heartbeat from worker .*${nodeId}`))
+  const before = received()
+  await until('the heartbeats', 60_000, () => (received() >= before + count ? true : null))
+}
