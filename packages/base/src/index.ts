@@ -22,6 +22,7 @@ export {
 } from './argument-checks.ts'
 export { type Backoff, createBackoff } from './async/backoff.ts'
 export { createDeadline } from './async/deadline.ts'
+export { type InKeptContext, keepAsyncContext } from './async/keep-context.ts'
 export { createNotifier, type Notifier } from './async/notifier.ts'
 export {
   awaitUnlessAborted,
@@ -68,6 +69,7 @@ export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from './ports.t
 export { encodeRandomId, ID_RANDOM_BYTES } from './random-id.ts'
 export { isBytes, isError, isPromise, plainClassOf, tagOf } from './realms.ts'
 export { createSerialQueue, type SerialQueue, shareReads } from './serial-queue.ts'
+export { isStoreSilent } from './silent-store.ts'
 export { type JsonRules, type JsonSpan, parseStrictJson, type StrictJson } from './strict-json.ts'
 export { type CredentialKind, decodeText, findCredential } from './typed-text.ts'
 export { decodeUnlockKey, encodeUnlockKey } from './unlock-key-text.ts'

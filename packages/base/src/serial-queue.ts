@@ -1,3 +1,5 @@
+import { isStoreSilent } from './silent-store.ts'
+
 /** Runs a job after all earlier jobs have ended, and returns its result. A failed job does not stop later ones. */
 export type SerialQueue = <Result>(job: () => Result | Promise<Result>) => Promise<Result>
 
@@ -15,9 +17,15 @@ export function createSerialQueue(): SerialQueue {
 export function shareReads<Result>(read: () => Promise<Result>): () => Promise<Result> {
   const inTurn = createSerialQueue()
   let waiting: Promise<Result> | null = null
-  return async () =>
-    await (waiting ??= inTurn(async () => {
+  let silence: Error | null = null
+  const readAfter = async (knownSilence: Error | null): Promise<Result> =>
+    await inTurn(async () => {
       waiting = null
-      return await read()
-    }))
+      if (silence !== null && silence !== knownSilence) throw silence
+      return await read().catch((error: unknown) => {
+        if (isStoreSilent(error)) silence = error
+        throw error
+      })
+    })
+  return async () => await (waiting ??= readAfter(silence))
 }

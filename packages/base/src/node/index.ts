@@ -29,6 +29,7 @@ export { acquireSocketLock, listenExclusively } from './socket-lock.ts'
 export { openBlockState } from './storage-engines/blocks/block-state.ts'
 export type { BlockStore } from './storage-engines/blocks/call-store.ts'
 export { checkStore } from './storage-engines/blocks/check-store.ts'
+export { reasonOfStoreFailure } from './storage-engines/blocks/failure-reason.ts'
 export { LIST_WATCH, type ListWatch } from './storage-engines/blocks/list-watch.ts'
 export {
   BLOCK_OPTION_TYPES,
@@ -38,6 +39,7 @@ export {
   openBlock,
   type WithStorage,
 } from './storage-engines/blocks/open-block.ts'
+export { DEFAULT_POLL_MS, pollMsOf } from './storage-engines/blocks/poll-interval.ts'
 export { storeInParts } from './storage-engines/blocks/record-parts.ts'
 export type { BlockState } from './storage-engines/blocks/state-types.ts'
 export { memoryStore, type Store, type StoredRecord } from './storage-engines/blocks/store.ts'

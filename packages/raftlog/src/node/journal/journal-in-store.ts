@@ -1,4 +1,4 @@
-import { checkOption, OPTION_TYPES } from '@leastwise/base'
+import { checkOption, isStoreSilent, OPTION_TYPES } from '@leastwise/base'
 import {
   type AppStateRecord,
   type BlockState,
@@ -54,6 +54,7 @@ function renamed(store: Store, name: string): Store {
     read: async (_, from) => await store.read(name, from),
     append: async (_, index, record) => await store.append(name, index, record),
     trim: async (_, before) => await store.trim?.(name, before),
+    ...(store.pollMs === undefined ? {} : { pollMs: store.pollMs }),
   }
 }
 
@@ -90,6 +91,7 @@ function createCommitQueue(
       return events
     }
     await state.commit(decide).catch((error: unknown) => {
+      if (isStoreSilent(error)) for (const waiting of queue.splice(0)) batch.push(waiting)
       for (const waiting of batch) refusals.set(waiting, error)
     })
     for (const waiting of batch)

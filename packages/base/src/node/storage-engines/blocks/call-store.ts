@@ -1,9 +1,16 @@
+import { keepAsyncContext } from '../../../async/keep-context.ts'
 import { isBytes } from '../../../realms.ts'
+import type { SerialQueue } from '../../../serial-queue.ts'
+import { markStoreSilent } from '../../../silent-store.ts'
+import { reasonOfStoreFailure } from './failure-reason.ts'
 import type { Block } from './open-block.ts'
+import { DEFAULT_POLL_MS, pollMsOf } from './poll-interval.ts'
 import type { Store, StoredRecord } from './store.ts'
 
 // Limit (Certificates): time for a call of a `store` | $ | `STORE_FAILED`
 const STORE_TIMEOUT_MS = 30_000
+// Limit (Certificates): time for the next call, if a `store` has not answered | $ | all waiting calls give `STORE_FAILED`
+const SECOND_TIMEOUT_MS = 10_000
 
 /** The methods of a {@link Store} for one block. Each call ends in time, with a checked result or `STORE_FAILED`. */
 export interface BlockStore {
@@ -19,25 +26,47 @@ const isInOrder = (records: readonly Partial<StoredRecord>[], from: number): boo
     return Number.isSafeInteger(index) && isNext && isBytes(record)
   })
 
-export function callStore({ name, Refusal }: Block, store: Store): BlockStore {
+interface StoreCalls extends BlockStore {
+  readonly pollMs: number
+  /** Like the queue of the block. A job fails at once if the store has fallen silent while the job waited. */
+  readonly inTurn: SerialQueue
+}
+
+export function callStore({ name, Refusal, inTurn }: Block, store: Store): StoreCalls {
+  const inOpeningContext = keepAsyncContext()
+  let limitMs = STORE_TIMEOUT_MS
+  let silence: Error | null = null
   const failed = (method: string, problem: string, cause?: unknown): Error =>
     new Refusal('STORE_FAILED', `store.${method} ${problem}`, { cause })
-  const call = async <Result>(method: string, run: () => Promise<Result> | undefined): Promise<Result | undefined> => {
+  const call = async <Result>(method: string, run: () => Promise<Result>): Promise<Result> => {
+    const allowedMs = limitMs
     let timer: NodeJS.Timeout | undefined
+    let timeout: Error | undefined
+    limitMs = STORE_TIMEOUT_MS
     try {
-      return await new Promise<Result | undefined>((resolve, reject) => {
+      return await new Promise<Result>((resolve, reject) => {
         // The timer is real, because a clock for tests may stand still.
-        timer = setTimeout(() => reject(new Error('no answer in 30 seconds')), STORE_TIMEOUT_MS)
-        Promise.resolve(run()).then(resolve, reject)
+        timer = setTimeout(() => reject((timeout = new Error(`no answer in ${allowedMs / 1000} seconds`))), allowedMs)
+        inOpeningContext(run).then(resolve, reject)
       })
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : 'no reason given'
-      throw failed(method, `has failed (${reason}); check the store, and try again`, cause)
+      const error = failed(method, `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`, cause)
+      if (timeout !== undefined && allowedMs === STORE_TIMEOUT_MS) limitMs = SECOND_TIMEOUT_MS
+      else if (timeout !== undefined) silence = markStoreSilent(error)
+      throw error
     } finally {
       clearTimeout(timer)
     }
   }
   return {
+    pollMs: pollMsOf(store) ?? DEFAULT_POLL_MS,
+    inTurn: async (job) => {
+      const before = silence
+      return await inTurn(async () => {
+        if (silence !== null && silence !== before) throw silence
+        return await job()
+      })
+    },
     read: async (from) => {
       const records: unknown = await call('read', async () => await store.read(name, from))
       if (Array.isArray(records) && isInOrder(records, from)) return records as readonly StoredRecord[]

@@ -14,9 +14,6 @@ import {
   tagOf,
 } from './store-records.ts'
 
-/** The pause between two reads for the changes of other processes. */
-const POLL_MS = 400
-
 /** Opens the state of a block in a store that other processes may write too. It creates the state if it is missing. */
 export async function openStateInStore<State, Event>(
   block: Block,
@@ -126,12 +123,12 @@ export async function openStateInStore<State, Event>(
   const poll = (): void => {
     const read = async (): Promise<void> => {
       const wasFailing = isFailing
-      await block.inTurn(readToEnd).catch((error: unknown) => {
+      await calls.inTurn(readToEnd).catch((error: unknown) => {
         if (!wasFailing && block.isOpen()) process.emitWarning(error as Error)
       })
       poll()
     }
-    if (block.isOpen() && rollback === null) setTimeout(() => void read(), POLL_MS).unref()
+    if (block.isOpen() && rollback === null) setTimeout(() => void read(), calls.pollMs).unref()
   }
   // No other process writes the state of an identity.
   if (name !== 'identity') poll()
@@ -140,7 +137,7 @@ export async function openStateInStore<State, Event>(
     state: () => state,
     commit: async (decide) => {
       block.checkOpen()
-      return await block.inTurn(async () => {
+      return await calls.inTurn(async () => {
         await readToEnd()
         for (;;) {
           const events = decide(state)
@@ -150,7 +147,7 @@ export async function openStateInStore<State, Event>(
         }
       })
     },
-    rewrite: async (decide) => await block.inTurn(async () => await replace(keptWrapper, decide)),
+    rewrite: async (decide) => await calls.inTurn(async () => await replace(keptWrapper, decide)),
     rewrap,
     listen: changed.listen,
     currentUntil: () => (rollback === null ? (isFailing ? readAt : Infinity) : -Infinity),

@@ -19,8 +19,8 @@ export interface Store {
   /** Deletes the records before this index, the oldest first. A manager requires this method. */
   readonly trim?: (name: string, before: number) => Promise<void>
   /**
-   * The pause between two reads of an idle manager, block or journal, in milliseconds. A longer pause saves queries. A
-   * change of another process then arrives up to this much later.
+   * The pause between two reads of an idle manager, block or journal, in milliseconds: 10 to 60,000, and 400 by default.
+   * A longer pause saves queries. A change of another process, such as an eviction, then arrives up to this much later.
    */
   readonly pollMs?: number
 }

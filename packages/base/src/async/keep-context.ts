@@ -1,0 +1,28 @@
+/** Runs a function in the async context in which {@link keepAsyncContext} was called. */
+export type InKeptContext = <Result>(run: () => Promise<Result>) => Promise<Result>
+
+/**
+ * Keeps the present async context for later calls of the host's code. An ORM may find an open transaction in the
+ * context of a caller, and would put our query into it.
+ *
+ * Each function runs in the continuation of a promise from the kept context. `AsyncLocalStorage.snapshot` would not do:
+ * it runs the function on the caller's stack, where the package `cls-hooked` still finds the transaction.
+ */
+export function keepAsyncContext(): InKeptContext {
+  const waiting: (() => void)[] = []
+  let wake = (): void => undefined
+  const arm = (): void => {
+    void new Promise<void>((resolve) => {
+      wake = resolve
+    }).then(() => {
+      arm()
+      for (const start of waiting.splice(0)) start()
+    })
+  }
+  arm()
+  return async (run) =>
+    await new Promise((resolve, reject) => {
+      waiting.push(() => void Promise.resolve().then(run).then(resolve, reject))
+      wake()
+    })
+}
