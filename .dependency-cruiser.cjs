@@ -65,7 +65,7 @@ const STORE_ARROWS = {
   replicas: ['disk', 'shared'],
   postgres: ['shared'],
   disk: ['shared'],
-  host: ['shared'],
+  host: ['replicas', 'shared'],
   shared: [],
 }
 

@@ -6,7 +6,7 @@ import { recognizeCopiesOf } from '@leastwise/base'
 export const ETCD_LOG_ERROR_CODES = [
   // The store did not answer. Nothing was changed. Cause: The store or the network is down, or etcd has no majority.
   // Remedy: **etcd:** check that most members run. **PostgreSQL:** check the address, and that the primary and its
-  // synchronous standby run. **Your own store:** the message names the method, and `cause` has its error. Then try again.
+  // synchronous standby run. **Your own store:** the message names the method and the database's reason. Then try again.
   'ETCD_UNREACHABLE',
   // The login to the store failed. Cause: A wrong password, root certificate or name, or an expired certificate. If the
   // certificates of etcd name another host, `--etcd-name` is missing. Remedy: **etcd:** check the roots, names and

@@ -23,13 +23,13 @@ const [KEY, NEXT_KEY] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)]
 const SIGHTINGS = [{ nodeId: WORKER, host: 'db-1', heardAt: 1_795_262_400_000 }]
 
 /** A manager with one worker, whose file is in memory. */
-async function setUp(stored: Uint8Array | null = null) {
+async function setUp(stored: Uint8Array | null = null, isShared = false) {
   const clock = manualClock()
   const store = await openStore(memoryLog())
   const { orders, identity, nodeId: self } = await createNewCluster(clock.now())
   const admission = { nodeId: WORKER, role: 'worker', csr: 'csr', publicKeyHash: WORKER, now: clock.now() } as const
   await store.commit(() => [...orders, { part: 'membership', command: { type: 'admit', ...admission } }])
-  const disk = { bytes: stored, writes: 0, isFull: false, privateKey: KEY }
+  const disk = { bytes: stored, writes: 0, isFull: false, delayMs: 0, privateKey: KEY }
   const announced: ManagerAnnouncement[] = []
   const presence = createPresenceTracker(clock.now, (id) => nodeOf(store.state().membership, id) !== null)
   const saver = await loadLastSeenRecords({
@@ -37,11 +37,12 @@ async function setUp(stored: Uint8Array | null = null) {
     announce: (announcement) => announced.push(announcement),
     keys: { identity: () => ({ ...identity, privateKey: disk.privateKey }) },
     file: {
+      isShared,
       read: () => Promise.resolve(disk.bytes),
-      write: (bytes) => {
-        if (disk.isFull) return Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }))
+      write: async (bytes) => {
+        if (disk.delayMs > 0) await clock.sleep(disk.delayMs, new AbortController())
+        if (disk.isFull) throw Object.assign(new Error('full'), { code: 'ENOSPC' })
         Object.assign(disk, { bytes, writes: disk.writes + 1 })
-        return Promise.resolve()
       },
     },
   })
@@ -125,6 +126,38 @@ describe('last-seen records of nodes', () => {
     disk.isFull = false
     await clock.advance(60_000)
     expect(onDisk()).toMatchObject([{ host: 'db-1' }])
+  })
+})
+
+describe('last-seen records in the database of replicas', () => {
+  it('are written once a minute and at shutdown, however often a node reconnects', async () => {
+    const { clock, presence, disk, onDisk, close } = await setUp(null, true)
+    presence.named(WORKER, 'db-1')
+    for (let round = 0; round < 25; round += 1) {
+      presence.set(WORKER, round % 2 === 0 ? 'ready' : 'down')
+      await clock.advance(5000)
+    }
+    expect(disk.writes).toBe(2)
+    await close()
+    expect(onDisk()).toEqual([{ nodeId: WORKER, host: 'db-1', heardAt: clock.now() }])
+  })
+
+  it('keep a node that another replica has saved after this one has started', async () => {
+    const { clock, presence, disk, onDisk } = await setUp(null, true)
+    disk.bytes = encryptLastSeenRecords(SIGHTINGS, [KEY])
+    await clock.advance(60_000)
+    expect([onDisk(), presence.seen(WORKER).host]).toEqual([SIGHTINGS, 'db-1'])
+  })
+
+  it('report no failure for a slow write, which delays a shutdown by three seconds at most', async () => {
+    const { clock, presence, disk, announced, close } = await setUp(null, true)
+    disk.delayMs = 9000
+    presence.set(WORKER, 'ready')
+    presence.named(WORKER, 'db-1')
+    await clock.advance(70_000)
+    expect([disk.writes, announced]).toEqual([1, []])
+    await Promise.all([close(), clock.advance(3000)])
+    expect(disk.writes).toBe(1)
   })
 })
 

@@ -14,6 +14,7 @@ describe('the warning audit-overflowing', () => {
       const context = {
         store: { state: () => state },
         presence: { fleet: { waiting: () => [], removed: () => [] } },
+        engine: {},
         now: () => now,
       }
       return listStateWarnings(context as never, [], now).some(({ kind }) => kind === 'audit-overflowing')

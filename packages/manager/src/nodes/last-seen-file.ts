@@ -15,6 +15,8 @@ import type { LastNodeContact } from '../state/presence-tracker.ts'
  * file does not exist, and `write(null)` deletes the file.
  */
 export interface LastSeenFile {
+  /** True for a row in the database of replicas. They all write that row, and each write costs the host. */
+  readonly isShared?: boolean
   readonly read: () => Promise<Uint8Array | null>
   /** Replaces the content atomically. */
   readonly write: (bytes: Uint8Array | null) => Promise<void>

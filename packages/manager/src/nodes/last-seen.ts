@@ -1,4 +1,4 @@
-import { createSerialQueue } from '@leastwise/base'
+import { createDeadline, createSerialQueue, whenAborted } from '@leastwise/base'
 import { createJob } from '@leastwise/contract'
 import { listNodes } from '@leastwise/identity/internal'
 import type { ManagerIdentity, ManagerKeys } from '../keys/manager-keys.ts'
@@ -14,6 +14,8 @@ import {
 const SAVE_INTERVAL_MS = 60_000
 /** Changes within this time share one write. In a large cluster the time is longer: one millisecond for each node. */
 const WRITE_DEBOUNCE_MS = 500
+/** A stop or a new certificate waits this long for the database of replicas. The write itself goes on. */
+const SHARED_PATIENCE_MS = 3000
 
 export interface LastSeenOptions
   extends Pick<ManagerComponents, 'announce' | 'nodeId' | 'now' | 'presence' | 'sleep' | 'store'> {
@@ -31,18 +33,28 @@ export interface LastSeenSaver {
    * identity. The key of `next` can then also decrypt the file.
    */
   readonly save: (next?: ManagerIdentity) => Promise<void>
-  /** Saves after each change and once a minute, and a last time when the signal fires. Heartbeats cause no write. */
+  /**
+   * Saves once a minute, and a last time when the signal fires. A file on disk is also saved after each change.
+   * Heartbeats cause no write.
+   */
   readonly run: (signal: AbortSignal) => Promise<void>
+}
+
+/** Takes the stored contacts of the nodes of which this manager knows nothing. */
+function recallUnknown({ keys, nodeId: self, presence }: LastSeenOptions, stored: Uint8Array | null): void {
+  for (const { nodeId, ...sighting } of stored === null
+    ? []
+    : decryptLastSeenRecords(stored, keys.identity().privateKey)) {
+    const { host, heardAt } = presence.seen(nodeId)
+    if (nodeId !== self && host === null && heardAt === null) presence.recall(nodeId, sighting)
+  }
 }
 
 /** Loads the host names and times of last contact from the previous run, and returns the object that saves them. */
 export async function loadLastSeenRecords(options: LastSeenOptions): Promise<LastSeenSaver> {
   const { file, keys, nodeId: self, now, presence, sleep, store } = options
   const stored = await file.read().catch(() => new Uint8Array(0))
-  for (const { nodeId, ...sighting } of stored === null
-    ? []
-    : decryptLastSeenRecords(stored, keys.identity().privateKey))
-    if (nodeId !== self) presence.recall(nodeId, sighting)
+  recallUnknown(options, stored)
 
   const inTurn = createSerialQueue()
   let nextKey: Uint8Array | null = null
@@ -62,7 +74,10 @@ export async function loadLastSeenRecords(options: LastSeenOptions): Promise<Las
       return nodeId === self || (host === null && heardAt === null) ? [] : [{ nodeId, host, heardAt, ...kind }]
     })
   }
+  const hasUnknownNode = (): boolean => collect().length < listNodes(store.state().membership).length - 1
   const write = async (): Promise<void> => {
+    // A node may have come and gone at another replica shortly before this one started.
+    if (file.isShared === true && hasUnknownNode()) recallUnknown(options, await file.read())
     const sightings = collect()
     count = sightings.length
     const { privateKey } = keys.identity()
@@ -76,10 +91,12 @@ export async function loadLastSeenRecords(options: LastSeenOptions): Promise<Las
   }
   const save: LastSeenSaver['save'] = async (next) => {
     if (hasEnded) return
-    await inTurn(async () => {
+    const saving = inTurn(async () => {
       nextKey = next?.privateKey ?? nextKey
       await write().then(job.succeeded, job.failed)
     })
+    using patience = file.isShared === true ? createDeadline(undefined, SHARED_PATIENCE_MS, { sleep }) : null
+    await (patience === null ? saving : Promise.race([saving, whenAborted(patience.signal)]))
   }
   return {
     save,
@@ -98,7 +115,7 @@ export async function loadLastSeenRecords(options: LastSeenOptions): Promise<Las
         }
       }
       // Both loops end only when the signal aborts.
-      await Promise.allSettled([refresh(), follow()])
+      await Promise.allSettled(file.isShared === true ? [refresh()] : [refresh(), follow()])
       const last = save()
       hasEnded = true
       await last

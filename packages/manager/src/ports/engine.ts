@@ -84,6 +84,12 @@ export interface LogEngine {
   readonly erase: (options: { readonly snapshot: SnapshotSource }) => Promise<void>
   /** Makes a small write to a shared store, to find out whether the store takes writes. Absent for a log on disk. */
   readonly probeWrite?: () => Promise<void>
+  /**
+   * Present if the host's store has `pollMs`. While the polls are on time, routine reads and test writes can be left out.
+   */
+  readonly polling?: { readonly intervalMs: number; readonly isOnTime: () => boolean }
+  /** Tells why the host's store does not delete old records; null if it does. */
+  readonly trimFailure?: () => string | null
   /** Present for a log on disk, which recovers by itself. */
   readonly writeFailure?: WriteFailure
   /** Whether only the current managers can read future log entries. */

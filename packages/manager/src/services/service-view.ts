@@ -47,7 +47,7 @@ const SOURCE_RESTRICTIONS_POLL_MS = 5000
 
 /** The information that a manager has in addition to the log. */
 export interface ServiceViewInputs extends PlacementInputs {
-  readonly presence: NodePresenceLookup & Pick<PresenceTracker, 'isCurrent'>
+  readonly presence: NodePresenceLookup & Pick<PresenceTracker, 'isCurrent' | 'lagMs'>
   readonly times: NodeConnectionTimes
   readonly now: () => number
 }
@@ -138,7 +138,7 @@ function computeMsUntilEachNodeIsLost(
     const leftMs =
       awayMs === null ? Math.max(lostAfterMs, RECONNECT_GRACE_MS) - times.msSinceReset() : lostAfterMs - awayMs
     const knownInMs = presence.isCurrent() ? -Infinity : RECONNECT_GRACE_MS
-    left.set(copy.nodeId, Math.max(left.get(copy.nodeId) ?? knownInMs, leftMs + graceMs))
+    left.set(copy.nodeId, Math.max(left.get(copy.nodeId) ?? knownInMs, leftMs + graceMs + (presence.lagMs ?? 0)))
   }
   return left
 }

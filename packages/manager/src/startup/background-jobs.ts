@@ -72,7 +72,7 @@ function listBackgroundJobs(parts: BackgroundJobComponents): readonly Background
     { name: 'presence-cleanup', run: ({ signal }) => forgetPresenceOfRemovedNodes({ store, presence, signal }) },
     { name: 'signing-retries', run: ({ signal }) => issuing.run(signal) },
     { name: 'expired-entries', run: ({ signal }) => removeExpiredEntries({ ...clock, store, announce }, signal) },
-    { name: 'absent-nodes', run: (job) => removeAbsentNodes({ store, presence, clock, hasUrl }, job) },
+    { name: 'absent-nodes', run: (job) => removeAbsentNodes({ store, presence, clock, hasUrl, engine }, job) },
     { name: 'log-lag', run: ({ signal }) => parts.logLag.run(signal) },
     { name: 'eviction-list', run: ({ signal }) => parts.pushing.run(signal) },
     { name: 'erasure', run: ({ signal }) => parts.eraser.run(signal) },

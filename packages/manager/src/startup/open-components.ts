@@ -16,7 +16,7 @@ import type { ManagerSettings } from '../settings/manager-settings.ts'
 import { announceRemovalsAndTaskEnds } from '../state/announce-ends.ts'
 import { currentRootCertificate, requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'
-import { createPresenceTracker } from '../state/presence-tracker.ts'
+import { createPresenceTracker, type PresenceTracker } from '../state/presence-tracker.ts'
 import type { UnlockedManager } from '../stores/disk/unlock-manager.ts'
 import { configureJwtIssuer } from '../tasks/identities/change-task-keys.ts'
 import { createManagerClock } from './manager-clock.ts'
@@ -98,7 +98,8 @@ export async function openLocalManagerComponents(opened: UnlockedManager, option
   }
   const intermediate = issueFrom === 'intermediate' ? createManagerIssuer({ nodeId, store, keys, now, announce }) : null
   const issuing = createCertificateIssuing({ store, now, rootSigner: signer, intermediate, signal, onPutOff })
-  const presence = createPresenceTracker(now, (id) => nodeOf(store.state().membership, id) !== null)
+  const isMember = (id: string): boolean => nodeOf(store.state().membership, id) !== null
+  const presence: PresenceTracker = { ...createPresenceTracker(now, isMember), lagMs: engine.polling?.intervalMs ?? 0 }
   presence.named(nodeId, hostname())
   const file = opened.sightingsFile
   const sightings = await loadLastSeenRecords({ nodeId, store, keys, presence, file, now, sleep, announce })

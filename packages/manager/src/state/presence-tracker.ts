@@ -34,6 +34,8 @@ export interface PresenceReport {
 export interface PresenceTracker {
   /** When this manager began to observe connections. */
   readonly startedAt: number
+  /** The `pollMs` of the host's store. A node may be connected to another replica for this long before it is known here. */
+  readonly lagMs?: number
   /** What nodes have reported after a restore, to this manager and to the others. */
   readonly fleet: FleetReports
   /** Returns the node's connection state; undefined if no manager has seen the node yet. */

@@ -4,6 +4,7 @@ import { EtcdLogError } from '../errors.ts'
 import { isPassing, leadsNoLonger } from '../log-refusals.ts'
 import type { Leadership } from '../shared-log.ts'
 import type { KeyValueStore } from './etcd.ts'
+import { watchPatienceMs } from './watch-patience.ts'
 
 /** The default duration of a leader's lease, in milliseconds. */
 // Limit (A log of your own): lease of a leader in etcd | 2 seconds to 10 minutes; $ unless set | `RangeError`
@@ -16,8 +17,6 @@ export const MAX_LEADERSHIP_TTL_MS = 600_000
 const SAFE_PART = 0.8
 const RENEWALS = 4
 const PAUSE_MS = 250
-// A watch that says nothing is not believed for longer.
-const LOOK_AGAIN_MS = 15_000
 
 /** What a campaign works with. */
 export interface CampaignParts {
@@ -68,7 +67,7 @@ async function takeOrWait(parts: CampaignParts, signal: AbortSignal): Promise<Wo
   const { etcd, clock, key } = parts
   const seen = await etcd.range({ key }, { signal })
   if (seen.kvs.length === 0) return await take(parts, signal)
-  using waiting = createDeadline(signal, LOOK_AGAIN_MS, clock)
+  using waiting = createDeadline(signal, watchPatienceMs(etcd), clock)
   try {
     for await (const { events } of etcd.watch({ key }, seen.revision + 1n, { signal: waiting.signal })) {
       if (events.some(({ kind }) => kind === 'delete')) return null

@@ -100,6 +100,15 @@ export interface CallOptions {
 export interface EtcdClient extends AsyncDisposable {
   /** The name of the store in error messages, such as `etcd` or `PostgreSQL`. The default is "the store". */
   readonly storeName?: string
+  /** Present if the client reads its store at a pace that the host has chosen. The log then makes few routine reads. */
+  readonly polling?: {
+    /** A watch may yield a change this much later. */
+    readonly intervalMs: number
+    /** Whether the client's own reads and renewals of leases succeed in time. */
+    readonly isOnTime: () => boolean
+  }
+  /** Tells why the client cannot delete the history that `compact` has given up. Null if it can. */
+  readonly compactionFailure?: () => string | null
   readonly range: (request: RangeRequest, options: CallOptions) => Promise<RangeAnswer>
   /**
    * Sends a transaction once. The client never repeats it, because only the caller can find out whether it was applied.

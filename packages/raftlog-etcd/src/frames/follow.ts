@@ -1,6 +1,7 @@
 import { equalBytes, type JoinedSignal, joinSignals } from '@leastwise/base'
 import { EtcdLogError } from '../errors.ts'
 import type { WatchAnswer } from '../etcd/etcd.ts'
+import { watchPatienceMs } from '../etcd/watch-patience.ts'
 import type { ChainEnd } from '../head/head-record.ts'
 import { rolledBack } from '../log-refusals.ts'
 import type { KnownHead, LogView } from '../log-view.ts'
@@ -8,8 +9,6 @@ import type { FollowStep } from '../shared-log.ts'
 import { loadSnapshot } from '../snapshots/maintenance.ts'
 import { readFrames } from './frame-reader.ts'
 
-/** A silent watch is not believed for longer: the head is read again. */
-export const RECHECK_MS = 15_000
 const PAUSE_MS = 500
 
 /** The settings of one call of `follow`. */
@@ -94,7 +93,7 @@ function watchHead(view: LogView, following: Following): HeadWatch {
     })
     try {
       // The end of the watch ends this wait as well, so it needs no signal but its own.
-      const idle = clock.sleep(RECHECK_MS, { signal: waiting.signal }).then(() => null)
+      const idle = clock.sleep(watchPatienceMs(etcd), { signal: waiting.signal }).then(() => null)
       const enough = Promise.race([idle, learned])
       enough.catch(() => undefined)
       const next = await pending(enough)

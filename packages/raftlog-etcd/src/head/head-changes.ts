@@ -32,10 +32,14 @@ export interface HeadPlan {
 const FIRST_PAUSE_MS = 50
 const LONGEST_PAUSE_MS = 1000
 
+/** The words of the client's error, without its remedy. */
+const reasonOf = (cause: unknown): string =>
+  cause instanceof EtcdLogError ? ` (${cause.message.replace(/; [^;]*$/, '')})` : ''
+
 const silent = ({ parts }: LogView, cause: unknown): EtcdLogError =>
   new EtcdLogError(
     'APPEND_UNKNOWN',
-    `${storeNameOf(parts.etcd)} did not say whether the change was made, and it may still be; read the log again before deciding`,
+    `${storeNameOf(parts.etcd)} did not say whether the change was made, and it may still be${reasonOf(cause)}; read the log again before deciding`,
     { cause },
   )
 
@@ -64,12 +68,18 @@ function pauses({ parts: { clock, patienceMs } }: LogView, signal: AbortSignal):
  * made, or what `plan` throws.
  */
 export async function changeHead(view: LogView, plan: HeadPlan, signal: AbortSignal): Promise<KnownHead> {
-  return await view.inTurn(async () => await change(view, plan, signal))
+  // The wait for earlier changes counts, because they may have waited for the same silent store.
+  const pause = pauses(view, signal)
+  return await view.inTurn(async () => await change(view, plan, pause, signal))
 }
 
-async function change(view: LogView, { plan, happened }: HeadPlan, signal: AbortSignal): Promise<KnownHead> {
+async function change(
+  view: LogView,
+  { plan, happened }: HeadPlan,
+  pause: () => Promise<boolean>,
+  signal: AbortSignal,
+): Promise<KnownHead> {
   await using turn = view.parts.beginChange?.()
-  const pause = pauses(view, signal)
   let head: KnownHead | null = view.head()
   let attempt: Attempt | null = null
   // Why the fate of the attempt is unknown.

@@ -23,7 +23,7 @@ export interface LogLagMonitor {
 }
 
 interface LogLagMonitorOptions {
-  readonly engine: Pick<LogEngine, 'kind'>
+  readonly engine: Pick<LogEngine, 'kind' | 'polling'>
   readonly store: Pick<ClusterStore, 'upToDate'>
   readonly clock: SteadyClock
   /** Authorizes all open connections again. */
@@ -48,7 +48,8 @@ export function createLogLagMonitor({ engine, store, clock, recheck }: LogLagMon
       for (;;) {
         const read = { hasSucceeded: false }
         // The read is not awaited, because the lag must also grow while the database never answers.
-        store.upToDate().then(
+        const reading = engine.polling?.isOnTime() === true ? Promise.resolve() : store.upToDate()
+        reading.then(
           () => {
             read.hasSucceeded = true
             lagMs = 0

@@ -19,11 +19,14 @@ const MAX_NORMAL_CHECK_DELAY_MS = 10_000
  */
 export const REMOVALS_PER_LOG_ENTRY = 100
 const ABSENCES_PER_LOG_ENTRY = 2000
+/** The time from a read of the store until the reports of the other replicas are applied. */
+const REPORT_DELAY_MS = 1000
 
 export interface RemoveAbsentNodesOptions extends Pick<ManagerComponents, 'presence' | 'store'> {
   readonly clock: SteadyClock
   /** Whether the manager has the option `url`. */
   readonly hasUrl?: boolean
+  readonly engine?: Pick<ManagerComponents['engine'], 'polling'>
 }
 
 function* inBatches<Item>(items: readonly Item[], size: number): Generator<readonly Item[], void, void> {
@@ -67,11 +70,17 @@ export async function removeAbsentNodes(options: RemoveAbsentNodesOptions, job: 
     const before = clock.now()
     const passedMs = await sleepAndMeasure(clock, CHECK_INTERVAL_MS, signal)
     try {
-      await store.upToDate()
+      const isPolled = options.engine?.polling?.isOnTime() === true
+      if (!isPolled) await store.upToDate()
       follow()
       if (!presence.isCurrent() || Math.abs(clock.now() - before - passedMs) > MAX_NORMAL_CHECK_DELAY_MS)
         counts.interrupt()
-      else await commitAbsenceChanges(options, counts, counts.count(store.state(), passedMs, clock.now()))
+      else {
+        const changes = counts.count(store.state(), passedMs, clock.now())
+        // The node may have connected to another replica since the last poll.
+        if (isPolled && changes.due.length > 0) await store.upToDate().then(() => clock.sleep(REPORT_DELAY_MS, job))
+        await commitAbsenceChanges(options, counts, changes)
+      }
       job.succeeded()
     } catch (error) {
       counts.interrupt()

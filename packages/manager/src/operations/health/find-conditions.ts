@@ -39,7 +39,7 @@ export function findZonesNotReady(
   parts: Pick<ManagerComponents, 'nodeId' | 'now' | 'presence' | 'store'>,
   startedAt: number,
 ): readonly Condition[] {
-  const now = parts.now()
+  const [now, lagMs] = [parts.now(), parts.presence.lagMs ?? 0]
   const ready = new Set<string | undefined>()
   const others = new Map<string | undefined, number>()
   for (const { nodeId, role, zone, admittedAt } of listNodes(parts.store.state().membership)) {
@@ -53,8 +53,8 @@ export function findZonesNotReady(
     if (parts.presence.seen(nodeId).takesNoTasks === true) continue
     const since =
       state === 'unknown'
-        ? Math.max(startedAt, admittedAt) + CONNECT_GRACE_MS
-        : Math.min(now, parts.presence.seen(nodeId).heardAt ?? now)
+        ? Math.max(startedAt, admittedAt) + CONNECT_GRACE_MS + lagMs
+        : Math.min(now + lagMs, (parts.presence.seen(nodeId).heardAt ?? now - lagMs) + lagMs)
     others.set(zone, Math.max(others.get(zone) ?? since, since))
   }
   return [...others].flatMap(([zone, since]): readonly Condition[] => {

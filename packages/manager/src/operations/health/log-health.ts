@@ -65,6 +65,8 @@ export function createLogHealth(parts: Pick<ManagerComponents, 'engine' | 'now' 
   }
   return {
     check: async (by) => {
+      if (by === 'background' && (unreachable ?? unwritable) === null && engine.polling?.isOnTime() === true)
+        return true
       const [before, at] = [unreachable, now()]
       const failure = await within(
         READ_TIMEOUT_MS[by],

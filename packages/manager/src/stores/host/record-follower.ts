@@ -1,9 +1,11 @@
+import { randomBytes } from 'node:crypto'
 import { createNotifier, equalBytes, type Notifier } from '@leastwise/base'
 import type { StoredRecord } from '@leastwise/base/node'
 import { RaftLogError } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
+import { LAST_SEEN_ROW_KEY, WRITE_PROBE_ROW_KEY } from '../replicas/rows.ts'
 import { KeyTable, type RowChange } from './key-table.ts'
-import { decodeRecord, type RecordContent } from './record-format.ts'
+import { decodeRecord, encodeRecord, type RecordContent } from './record-format.ts'
 import { type StoreCalls, storeFailed } from './store-calls.ts'
 
 /** How long former values stay readable in memory. */
@@ -26,6 +28,10 @@ function findBase(records: readonly StoredRecord[]): number {
   return newest === undefined ? 0 : (baseOf(newest) ?? 0)
 }
 
+/** Whether a quiet process repeats this record by itself: it renews leases, tests the store or saves the last contacts. */
+const isHeartbeat = ({ steps }: RecordContent): boolean =>
+  steps.every((step) => step.kind === 'put' && [WRITE_PROBE_ROW_KEY, LAST_SEEN_ROW_KEY].includes(step.key))
+
 /** This process's copy of the state in a store. Only one call of `read` or `apply` may run at a time. */
 export class RecordFollower {
   table: KeyTable = new KeyTable(0)
@@ -47,6 +53,8 @@ export class RecordFollower {
   readonly #calls: StoreCalls
   readonly #now: () => number
   #last: Uint8Array | null = null
+  /** The last record that is more than a heartbeat. */
+  #lastChange: StoredRecord | null = null
   #rollback: Error | null = null
   #failures = 0
 
@@ -63,8 +71,10 @@ export class RecordFollower {
       // Most reads give up early, because a lost answer blocks all calls. A process that is far behind needs longer.
       const mayBeLong = this.lastRead === null || this.#failures % 3 === 2
       // The last known record is read again, because it proves that the store has not gone back.
-      const records = await this.#calls.read(Math.max(this.table.index, 0), mayBeLong)
-      this.#take(records)
+      const answer = await this.#calls.read(Math.max(this.table.index, 0), mayBeLong)
+      const hasGoneBack = this.#hasGoneBack(answer)
+      const records = hasGoneBack ? await this.#replaceLostHeartbeats() : answer
+      this.#take(records, hasGoneBack)
       this.lastRead = { beganAt, endedAt: this.#now() }
       this.failure = null
       this.#failures = 0
@@ -83,6 +93,7 @@ export class RecordFollower {
     const { table, heardAt } = this
     const [changes, appliedAt] = [table.apply(content, stored.record.length), this.#now()]
     this.#last = stored.record
+    if (!isHeartbeat(content)) this.#lastChange = stored
     for (const id of heardAt.keys()) if (!table.leases.has(id)) heardAt.delete(id)
     for (const { id, owner } of table.leases.values())
       if (owner === content.writer || !heardAt.has(id)) heardAt.set(id, appliedAt)
@@ -104,22 +115,49 @@ export class RecordFollower {
     return this.history.slice(this.history.findLastIndex((each) => each.revision < revision) + 1)
   }
 
-  #take(records: readonly StoredRecord[]): void {
-    const [known, [first]] = [this.table.index, records]
-    if (
-      this.#last !== null &&
-      (first === undefined || (first.index === known && !equalBytes(first.record, this.#last)))
-    ) {
-      // A record that the store has cut short is damaged, and no rollback.
-      if (first !== undefined) decodeRecord(first)
-      this.#rollback = new EtcdLogError('LOG_ROLLED_BACK', 'the store has lost records; restore its newest state')
-      throw this.#rollback
+  #hasGoneBack([first]: readonly StoredRecord[]): boolean {
+    if (this.#last === null) return false
+    if (first === undefined) return true
+    if (first.index !== this.table.index || equalBytes(first.record, this.#last)) return false
+    // A record that the store has cut short is damaged, and no rollback.
+    decodeRecord(first)
+    return true
+  }
+
+  /**
+   * Goes on only if the store still has the last known change. A new read alone would hide a rollback, because a later
+   * snapshot of another process covers the gap in the log. Empty records fill the lost indexes, so that no revision is
+   * used twice.
+   *
+   * @returns all records of the store.
+   */
+  async #replaceLostHeartbeats(): Promise<readonly StoredRecord[]> {
+    const [change, known] = [this.#lastChange, this.table.index]
+    const empty = { writer: randomBytes(8).toString('hex'), count: 0, steps: [] }
+    for (let lastBefore = -1; ; ) {
+      const records = await this.#calls.read(0, true)
+      const found = records.find(({ index }) => index === change?.index)
+      if (change === null || found === undefined || !equalBytes(found.record, change.record)) {
+        this.#rollback = new EtcdLogError('LOG_ROLLED_BACK', 'the store has lost records; restore its newest state')
+        throw this.#rollback
+      }
+      const last = records.at(-1)?.index ?? -1
+      if (last > known) return records
+      if (last <= lastBefore)
+        throw storeFailed('store.read lacks the newest records; never read from a replica that lags')
+      lastBefore = last
+      for (let index = last + 1; index <= known + 1; index += 1)
+        if (!(await this.#calls.append({ index, record: encodeRecord(index, empty) }))) break
     }
+  }
+
+  #take(records: readonly StoredRecord[], hasGoneBack: boolean): void {
+    const [known, [first]] = [this.table.index, records]
     const end = (records.at(-1)?.index ?? known) + 1
     const countFrom = (start: number): number =>
       records.length - 1 - records.findLastIndex(({ index }) => index < start)
     const isComplete = (start: number): boolean => countFrom(start) === end - start
-    const isBehind = !isComplete(known + 1)
+    const isBehind = hasGoneBack || !isComplete(known + 1)
     const start = isBehind ? findBase(records) : known + 1
     if (!isComplete(start)) {
       const message = 'the store lacks records of "manager"; let read return each record, or restore a backup'

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { asError, type Clock, createSerialQueue, equalBytes, readMonotonic } from '@leastwise/base'
+import { asError, type Clock, equalBytes, readMonotonic } from '@leastwise/base'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
+import { createCallQueue, type Turn } from './call-queue.ts'
 import { type KeyTable, sizeOfRow } from './key-table.ts'
 import type { RecordFollower } from './record-follower.ts'
 import { encodeRecord, PART_BYTES, type Step } from './record-format.ts'
@@ -71,7 +72,7 @@ function fitIntoRecord(
 export function createRecordWriter(calls: StoreCalls, copy: RecordFollower, clock: Clock): RecordWriter {
   const id = randomBytes(8).toString('hex')
   const now = (): number => readMonotonic(clock)
-  const inTurn = createSerialQueue()
+  const queue = createCallQueue(clock, calls.answeredAt)
   const gaps = GAPS.map((gap) => ({ ...gap, busySince: 0 }))
   let [count, callMs, provenAt, wroteAt] = [0, 0, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
   const isReadAfter = (time: number): boolean => copy.lastRead !== null && copy.lastRead.beganAt > time
@@ -115,12 +116,12 @@ export function createRecordWriter(calls: StoreCalls, copy: RecordFollower, cloc
     id,
     provenAt: () => provenAt,
     refresh: async (since) => {
-      await inTurn(async () => isReadAfter(since) || (await copy.read()))
+      await queue.run(async () => isReadAfter(since) || (await copy.read()))
     },
     write: async (plan, signal, since = now()) => {
       const begun = new Map<Uint8Array, number>()
       /** Returns the result of the write, or the time to wait before the next attempt. */
-      const attempt = async (): Promise<boolean | number> => {
+      const attempt = async (turn: Turn): Promise<boolean | number> => {
         signal.throwIfAborted()
         if (copy.failure !== null || now() - (copy.lastRead?.endedAt ?? -Infinity) > MAX_UNREAD_MS) await copy.read()
         let planned = plan(copy.table)
@@ -132,17 +133,19 @@ export function createRecordWriter(calls: StoreCalls, copy: RecordFollower, cloc
         const waitMs = pauseMs()
         if (waitMs > 0) return waitMs
         const { steps, uploaded } = fitIntoRecord(planned, copy.table, begun)
+        turn.signal.throwIfAborted()
+        turn.mayHaveWritten = true
         if (!(await append(steps))) return 0
         if (uploaded === null || steps[0]?.kind !== 'part') return true
         begun.set(uploaded, steps[0].upload)
         return 0
       }
       for (;;) {
-        const result = await inTurn(attempt)
+        const result = await queue.run(attempt)
         if (typeof result === 'boolean') return result
         if (result > 0) await clock.sleep(Math.ceil(result), { signal })
       }
     },
-    idle: async () => await inTurn(() => undefined),
+    idle: queue.idle,
   }
 }

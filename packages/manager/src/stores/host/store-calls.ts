@@ -1,6 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { awaitUnlessAborted, type Clock, createDeadline, isBytes } from '@leastwise/base'
-import type { Store, StoredRecord } from '@leastwise/base/node'
+import {
+  awaitUnlessAborted,
+  type Clock,
+  createDeadline,
+  type InKeptContext,
+  isBytes,
+  readMonotonic,
+} from '@leastwise/base'
+import { reasonOfStoreFailure, type Store, type StoredRecord } from '@leastwise/base/node'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 
 const NAME = 'manager'
@@ -8,8 +15,6 @@ const NAME = 'manager'
 const SHORT_CALL_MS = 10_000
 // Limit (The log): time for a `trim` of a manager's `store`, for its first read, and for each third read during a failure | $ | `ETCD_UNREACHABLE`
 const LONG_CALL_MS = 30_000
-/** The message of a driver may quote a whole statement. */
-const MAX_REASON_CHARS = 200
 
 /** A store with all methods that a manager needs. */
 export type ManagerStore = Store & Required<Pick<Store, 'trim'>>
@@ -20,6 +25,8 @@ export interface StoreCalls {
   readonly read: (from: number, mayBeLong: boolean) => Promise<readonly StoredRecord[]>
   readonly append: (stored: StoredRecord) => Promise<boolean>
   readonly trim: (before: number) => Promise<void>
+  /** The time of the store's last answer or error; null before the first one. */
+  readonly answeredAt: () => number | null
 }
 
 /** The error of a call that has changed nothing. */
@@ -34,22 +41,30 @@ const isAscending = (records: readonly (Partial<StoredRecord> | null)[], from: n
       isBytes(each?.record),
   )
 
-export function createStoreCalls(store: ManagerStore, clock: Clock, closed: AbortSignal): StoreCalls {
-  const call = async (method: keyof StoreCalls, limitMs: number, run: () => Promise<unknown>): Promise<unknown> => {
+export function createStoreCalls(
+  store: ManagerStore,
+  clock: Clock,
+  closed: AbortSignal,
+  inContext: InKeptContext,
+): StoreCalls {
+  let answeredAt: number | null = null
+  const call = async (method: string, limitMs: number, run: () => Promise<unknown>): Promise<unknown> => {
     // A synchronous database must not keep the timers and sockets of the process waiting.
     await nextTurn()
     closed.throwIfAborted()
     using deadline = createDeadline(closed, limitMs, clock)
     try {
-      return await awaitUnlessAborted(run(), deadline.signal)
+      return await awaitUnlessAborted(inContext(run), deadline.signal)
     } catch (cause) {
-      const { message } = Object(cause) as { readonly message?: unknown }
-      const told = typeof message === 'string' ? message.slice(0, MAX_REASON_CHARS) : 'no reason given'
-      const reason = deadline.signal.aborted && !closed.aborted ? `no answer in ${limitMs / 1000} seconds` : told
+      const isLate = deadline.signal.aborted && !closed.aborted
+      const reason = isLate ? `no answer in ${limitMs / 1000} seconds` : reasonOfStoreFailure(cause)
       throw storeFailed(`store.${method} has failed (${reason}); check the store, and try again`, cause)
+    } finally {
+      if (!deadline.signal.aborted) answeredAt = readMonotonic(clock)
     }
   }
   return {
+    answeredAt: () => answeredAt,
     read: async (from, mayBeLong) => {
       const records = await call(
         'read',

@@ -1,4 +1,5 @@
-import { type Store, systemClock } from '@leastwise/base/node'
+import { keepAsyncContext } from '@leastwise/base'
+import { pollMsOf, type Store, systemClock } from '@leastwise/base/node'
 import { checkArgument } from '@leastwise/contract'
 import type { RollbackAnchor } from '@leastwise/raftlog/internal'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
@@ -15,7 +16,7 @@ interface StoreOptions {
 /**
  * Replaces the option `store` of `openManager` or `restoreManager` with the log of replicas in that store.
  *
- * @throws TypeError if the store lacks a method.
+ * @throws TypeError if the store lacks a method, and RangeError for a wrong `pollMs`.
  */
 export function withStoreAsLog<Options extends StoreOptions>(
   call: string,
@@ -25,9 +26,11 @@ export function withStoreAsLog<Options extends StoreOptions>(
   for (const name of ['read', 'append', 'trim'] as const)
     checkArgument(call, `store.${name}`, store?.[name], 'a function')
   if (anchor !== undefined) checkArgument(call, 'anchor.advance', anchor.advance, 'a function')
+  pollMsOf(store ?? {})
+  const inOpeningContext = keepAsyncContext()
   const log: ReplicaLog = {
     kind: 'replicas',
-    connect: () => createKeyValueClient(store as ManagerStore, systemClock),
+    connect: () => createKeyValueClient(store as ManagerStore, systemClock, inOpeningContext),
     clusterId: null,
     rollbackAnchor: anchor ?? null,
     acceptRollback: acceptRollback ?? null,

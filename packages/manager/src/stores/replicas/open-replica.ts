@@ -1,3 +1,4 @@
+import { keepAsyncContext } from '@leastwise/base'
 import { ClusterError, errorCodeOf } from '@leastwise/contract'
 import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 import { createNewCluster } from '../../founding/new-cluster.ts'
@@ -90,8 +91,10 @@ async function openReplicaLog(
       : error
   })
   const epoch = (head?.epoch ?? 1) + (head !== null && isAccepted ? 1 : 0)
+  // The anchor may be in a database of the host too.
+  const inOpeningContext = keepAsyncContext()
   const remember = async (until: AbortSignal): Promise<void> => {
-    if (anchor !== null) await advanceAnchor(anchor, claimed, epoch, until)
+    if (anchor !== null) await inOpeningContext(async () => await advanceAnchor(anchor, claimed, epoch, until))
   }
   try {
     if ([wanted, head?.clusterId].some((id) => (id ?? claimed.clusterId) !== claimed.clusterId))

@@ -26,13 +26,16 @@ import {
   receivePresence,
 } from './replica-presence.ts'
 import { databaseRolledBackError, ROLLBACK_MARKER_ROW_KEY, writeRollbackMarker } from './rollback-marker.ts'
-import { replicaRowKey } from './rows.ts'
+import { LAST_SEEN_ROW_KEY, WRITE_PROBE_ROW_KEY } from './rows.ts'
 
 /**
  * The interval at which old row versions are deleted. A timer is needed because lists of connected nodes and task
  * output add rows without adding log entries.
  */
 const COMPACTION_INTERVAL_MS = 10_000
+/** With `pollMs`, the interval is this many polls if that is longer. */
+const POLLS_PER_COMPACTION = 10
+const MAX_COMPACTION_INTERVAL_MS = 120_000
 /** How long a stopping replica waits for a database that does not answer. */
 const SHUTDOWN_TIMEOUT_MS = 3000
 
@@ -42,9 +45,10 @@ async function runMaintenance(
   { store }: LeaderJobDependencies,
   signal: AbortSignal,
 ): Promise<void> {
+  const pollsMs = Math.min(POLLS_PER_COMPACTION * (client.polling?.intervalMs ?? 0), MAX_COMPACTION_INTERVAL_MS)
   for (;;) {
     const { revision } = await client.range({ key: ROLLBACK_MARKER_ROW_KEY }, { signal })
-    await systemClock.sleep(COMPACTION_INTERVAL_MS, { signal })
+    await systemClock.sleep(Math.max(COMPACTION_INTERVAL_MS, pollsMs), { signal })
     await client.compact(revision, { signal })
     await log.refresh({ signal })
     if (log.rotating) await log.rotateDek({ snapshot: store.snapshot, signal })
@@ -52,16 +56,29 @@ async function runMaintenance(
 }
 
 function openLastSeenRow(client: KeyValueStore, closing: AbortSignal): LastSeenFile {
-  const key = replicaRowKey('sightings')
+  const key = LAST_SEEN_ROW_KEY
   return {
+    isShared: true,
     read: async () => (await readRows(client, { key }, closing)).get(key) ?? null,
     write: async (value) => {
       const change = value === null ? ({ kind: 'delete', key } as const) : ({ kind: 'put', key, value } as const)
-      using patience = createDeadline(closing, SHUTDOWN_TIMEOUT_MS, systemClock)
-      await client.txn({ compare: [], success: [change] }, patience)
+      await client.txn({ compare: [], success: [change] }, { signal: closing })
     },
   }
 }
+
+/** The members of the engine that tell how the database works. */
+const healthOf = (
+  client: KeyValueStore,
+  signal: AbortSignal,
+): Pick<LogEngine, 'polling' | 'probeWrite' | 'trimFailure'> => ({
+  ...(client.polling === undefined ? {} : { polling: client.polling }),
+  trimFailure: () => client.compactionFailure?.() ?? null,
+  probeWrite: async () => {
+    const probe = { kind: 'put', key: WRITE_PROBE_ROW_KEY, value: Uint8Array.of(0) } as const
+    await client.txn({ compare: [], success: [probe] }, { signal })
+  },
+})
 
 /** Wraps a store, so that `judge` converts each error of a write or a read. */
 function withErrorMapping(store: ClusterStore, judge: (error: unknown) => unknown): ClusterStore {
@@ -184,10 +201,7 @@ export function createReplicaComponents(
       await replaceEntriesWithSnapshot(log, snapshot, closed)
     },
     isPrivate: () => true,
-    probeWrite: async () => {
-      const probe = { kind: 'put', key: replicaRowKey('write-probe'), value: Uint8Array.of(0) } as const
-      await client.txn({ compare: [], success: [probe] }, closing)
-    },
+    ...healthOf(client, closed),
     sharePresence: async (work, { signal }) => {
       keys.shared.onChange(work.presence.repeat)
       const jobs: readonly RestartedJob<[]>[] = [

@@ -22,6 +22,9 @@ const CIPHERTEXT_OFFSET = SALT_BYTES + 16
 
 export const replicaRowKey = (path: string): string => `/leastwise-replicas/${path}`
 
+export const WRITE_PROBE_ROW_KEY: string = replicaRowKey('write-probe')
+export const LAST_SEEN_ROW_KEY: string = replicaRowKey('sightings')
+
 /** The range of all keys below a path. The range ends at '0', which is the character after '/'. */
 export const replicaKeyRange = (path: string): Required<KeyRange> => ({
   key: replicaRowKey(`${path}/`),

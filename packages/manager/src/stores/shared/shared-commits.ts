@@ -38,6 +38,20 @@ interface DecidedCommit {
 const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
 
 /**
+ * Rejects the commands of a failed batch. If the store was silent, the commands that wait fail too. Otherwise they would
+ * wait through a second series of time limits.
+ */
+function rejectAll(batch: readonly Waiting[], queue: Waiting[], error: unknown): void {
+  for (const { reject } of batch) reject(error)
+  let cause = error
+  while (cause instanceof EtcdLogError && cause.cause instanceof EtcdLogError) cause = cause.cause
+  if (!(cause instanceof EtcdLogError && cause.cause instanceof DOMException && cause.cause.name === 'TimeoutError'))
+    return
+  const unsent = new EtcdLogError('ETCD_UNREACHABLE', cause.message, { cause: cause.cause, notApplied: true })
+  for (const { reject } of queue.splice(0)) reject(unsent)
+}
+
+/**
  * Returns the `commit` function of a shared store. That function turns batches of commands into events, and appends the
  * events to the log.
  */
@@ -128,7 +142,7 @@ export function createSharedLogCommitter(
     while (queue.length > 0) {
       const batch = queue.splice(0, MAX_FRAME_ENTRIES)
       await settle(batch).catch((error: unknown) => {
-        for (const { reject } of batch) reject(reader.broken() ?? error)
+        rejectAll(batch, queue, reader.broken() ?? error)
       })
     }
     working = false

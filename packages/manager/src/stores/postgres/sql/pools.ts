@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
+import { awaitUnlessAborted, createDeadline, keepAsyncContext } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
@@ -148,8 +148,10 @@ const borrowFromDriverPool = (pool: DriverPool): ConnectionPool => ({
 })
 
 function borrowThroughQuery(pool: PostgresPool): ConnectionPool {
+  // The function may belong to an ORM, which would put the query into a transaction of the caller.
+  const inOpeningContext = keepAsyncContext()
   const connection: Connection = {
-    query: async (text, values) => await pool.query(text, values),
+    query: async (text, values) => await inOpeningContext(async () => await pool.query(text, values)),
     socket: undefined,
     ageMs: () => 0,
     release: () => undefined,

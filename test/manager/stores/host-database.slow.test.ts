@@ -1,0 +1,164 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { systemClock } from '@leastwise/base/node'
+import type { Store } from '@leastwise/identity/node'
+import { memoryAnchor } from '@leastwise/raftlog/parts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { replicasIn, secretNames, untilReady } from '../../support/replicas.ts'
+import { testStore } from '../../support/test-store.ts'
+import { until } from '../../support/until.ts'
+
+function setUp() {
+  const table = testStore()
+  const store = { read: vi.fn(table.store.read), append: vi.fn(table.store.append), trim: vi.fn(table.store.trim) }
+  return { ...table, real: table.store, store, ...replicasIn({ options: () => ({ store }) }) }
+}
+
+/** Lets the manager's timers run ten times as fast. */
+function hurry(): void {
+  const { sleep } = systemClock
+  const beganAt = Date.now()
+  vi.spyOn(systemClock, 'sleep').mockImplementation(async (ms, options) => await sleep(ms / 10, options))
+  vi.spyOn(systemClock, 'now').mockImplementation(() => beganAt + 10 * (Date.now() - beganAt))
+  vi.spyOn(systemClock as Required<typeof systemClock>, 'monotonic').mockImplementation(() => 10 * performance.now())
+  onTestFinished(() => void vi.restoreAllMocks())
+}
+
+describe('a manager in the database of its host', () => {
+  it('calls the store and the anchor in the async context of its opening, and never in that of a caller', async () => {
+    const { open, real, joinWorker } = setUp()
+    const [context, seen] = [new AsyncLocalStorage<string>(), new Set<string | undefined>()]
+    const noting = <Methods extends object>(methods: Methods): Methods =>
+      Object.fromEntries(
+        Object.entries(methods).map(([name, method]: [string, (...given: unknown[]) => unknown]) => [
+          name,
+          (...given: unknown[]) => {
+            seen.add(context.getStore())
+            return method(...given)
+          },
+        ]),
+      ) as Methods
+    const manager = await context.run('opening', open, { store: noting(real), anchor: noting(memoryAnchor()) })
+    await context.run('transaction', async () => {
+      await manager.secrets.create({ name: 'db', value: 'heron' })
+      await manager.secrets.remove('db')
+      await manager.nodes.evict((await joinWorker(manager)).id)
+      await manager.status()
+      await manager.close()
+    })
+    expect([...seen]).toEqual(['opening'])
+  })
+
+  it('goes on and starts again after the loss of a test write', async () => {
+    const { open, save, rows } = setUp()
+    const manager = await open()
+    await manager.secrets.create({ name: 'db', value: 'heron' })
+    for await (const { event } of manager.events()) if (event === 'leading') break
+    const lose = async (): Promise<boolean> => {
+      const [restore, { length }] = [save(), rows.get('manager')!]
+      await manager.status()
+      const added = rows.get('manager')!.slice(length)
+      const isProbe = added.length > 0 && added.every(({ record }) => Buffer.from(record).includes('write-probe'))
+      if (isProbe) restore()
+      return isProbe
+    }
+    await until('a lost test write', lose)
+    await manager.secrets.create({ name: 'mail', value: 'egret' })
+    await manager.close()
+    expect(secretNames(await open())).toEqual(['db', 'mail'])
+  })
+
+  it('stops if a lost eviction is covered by the snapshot of a new process', async () => {
+    const { open, real, save, joinWorker } = setUp()
+    let isCutOff = false
+    const read: Store['read'] = async (...given) =>
+      await (isCutOff ? Promise.reject(new Error('no route')) : real.read(...given))
+    const manager = await open({ store: { ...real, read } })
+    await manager.secrets.create({ name: 'db', value: 'heron' })
+    const node = await joinWorker(manager)
+    await node.close()
+    const restore = save()
+    await manager.nodes.evict(node.id)
+    for (let count = 0; count < 30; count += 1) await manager.status()
+    isCutOff = true
+    await manager.sync().catch(() => undefined)
+    restore()
+    await (await open()).secrets.remove('db')
+    isCutOff = false
+    await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
+  })
+
+  it('fails all waiting calls together while the store is silent, and works again afterwards', async () => {
+    const { open, store, real } = setUp()
+    const manager = await open()
+    store.read.mockImplementation(async () => await new Promise(() => undefined))
+    void manager.sync().catch(() => undefined)
+    await until('an unanswered read', () => store.read.mock.settledResults.at(-1)?.type === 'incomplete')
+    await systemClock.sleep(1100, new AbortController())
+    hurry()
+    const codes: unknown[] = []
+    for (const name of ['a', 'b', 'c']) {
+      manager.secrets.create({ name, value: 'x' }).catch((error: unknown) => codes.push(Object(error)))
+      await systemClock.sleep(1000, new AbortController())
+    }
+    await until('the first failure', () => codes.length > 0)
+    expect(codes).toHaveLength(3)
+    expect(codes).toMatchObject(codes.map(() => ({ code: 'ETCD_UNREACHABLE' })))
+    store.read.mockImplementation(real.read)
+    await until('an answer', async () => (await manager.sync().catch(() => false)) !== false)
+    expect(secretNames(manager)).toEqual([])
+  })
+
+  it('names the reason of a refused write in the message and in status, with no word of etcd', async () => {
+    const { open, store } = setUp()
+    const manager = await open()
+    const cause = new Error('cannot execute INSERT in a read-only transaction')
+    store.append.mockRejectedValue(new Error('Failed query: insert into records values ($1)\nparams: 1,2', { cause }))
+    const { conditions } = await manager.status()
+    expect(conditions).toMatchObject([
+      { kind: 'log-unwritable', reason: expect.stringContaining(cause.message) as string },
+    ])
+    hurry()
+    const error = (await manager.tokens.create({ role: 'worker' }).catch((thrown: unknown) => thrown)) as Error
+    expect(error).toMatchObject({ code: 'APPEND_UNKNOWN', message: expect.stringContaining(cause.message) as string })
+    expect(`${error.message} ${conditions?.[0]?.reason}`).not.toMatch(/etcd|insert into/i)
+  })
+
+  it('warns of a failing trim, until a trim succeeds', async () => {
+    const { open, store, real } = setUp()
+    const manager = await open()
+    const warnings = async () => (await manager.status()).cluster?.warnings
+    for (const name of ['a', 'b']) await manager.secrets.create({ name, value: 'x' })
+    store.trim.mockRejectedValue(new Error('permission denied'))
+    await expect(manager.secrets.remove('a')).rejects.toThrowCode('ERASING_DELAYED')
+    const some = ['store.trim has failed (permission denied)']
+    expect(await warnings()).toContainEqual({ kind: 'trim-failing', count: 1, some })
+    store.trim.mockImplementation(real.trim)
+    await manager.secrets.remove('b')
+    expect(await warnings()).toEqual([])
+  })
+
+  it('refuses a wrong pollMs before its first call', async () => {
+    const { open, store } = setUp()
+    await expect(open({ store: { ...store, pollMs: 60_001 } })).rejects.toThrow(RangeError)
+    await expect(open({ store: { ...store, pollMs: '5000' as never } })).rejects.toThrow('store.pollMs must be')
+    expect(store.read).not.toHaveBeenCalled()
+  })
+
+  it('with a long pollMs, raises no alarm for a worker at another replica, and makes no routine calls', async () => {
+    const { open, store, real, joinWorker } = setUp()
+    const [quiet, other] = [await open({ store: { ...store, pollMs: 30_000 } }), await open({ store: real })]
+    const events: string[] = []
+    void (async () => {
+      for await (const { event } of quiet.events()) events.push(event)
+    })().catch(() => undefined)
+    await quiet.sync()
+    const node = await joinWorker(other)
+    hurry()
+    await untilReady(quiet, node)
+    store.read.mockClear()
+    store.append.mockClear()
+    await until('two heartbeats', () => store.append.mock.calls.length >= 2)
+    expect(store.read.mock.calls.length).toBeLessThan(15)
+    expect(events.filter((event) => ['condition-began', 'leading-ended'].includes(event))).toEqual([])
+  })
+})
