@@ -204,6 +204,7 @@ export const FAULTS = {
     }
     Object.assign(manager, { hasLostFiles: true, mustRefuse: new Set() })
     fleet.evicted.clear()
+    fleet.hasLostGrants = true
     if (needsBackup(fleet, manager)) rmSync(machine.directory, { recursive: true, force: true })
     else copyDirectory(snapshotOf(manager), machine.directory)
     await fleet.start(manager, { backup: snapshotOf(manager) })

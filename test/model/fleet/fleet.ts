@@ -6,7 +6,7 @@ export const HOUR_MS = 3_600_000
 const UNLOCK_KEY = `SWMKEY-1-${Buffer.alloc(32, 7).toString('base64').slice(0, -1)}`
 
 export interface Shape {
-  /** `cluster` runs `openManager`, `openNode` and `openAgent`. `blocks` runs `openCa` and `openIdentity`. */
+  /** `cluster` runs `openManager`, `openNode` and `openAgent`. `blocks` runs `openCa` and the other blocks. */
   readonly kind: 'cluster' | 'blocks'
   /** One manager with a directory, or two replicas with a database. */
   readonly managers: 1 | 2
@@ -61,6 +61,8 @@ export class Fleet {
   isThorough = false
   rotations = 0
   needsNewRoot = false
+  /** Whether a manager was restored in this round of faults. */
+  hasLostGrants = false
   /** The largest error of a clock in this round of faults. */
   clockErrorMs = 0
   readonly world: World
@@ -102,10 +104,17 @@ export class Fleet {
     Object.assign(member, { nodeId, mustRefuse: new Set() })
   }
 
+  #onTaskStopped({ machine, nodeId }: Member): void {
+    this.world.note(machine.name, 'stops its task')
+    const hasCause = this.stolen.has(nodeId) || this.hasLostGrants
+    if (!hasCause) this.world.fail('task', `${machine.name} has stopped its task for no cause`)
+  }
+
   #onReport(member: Member, report: Report): void {
     if (report.kind === 'served') this.#onServed(member, report.nodeId, report.proof)
     else if (report.kind === 'ended') this.#end(member, report)
     else if (report.kind === 'asks-for-token') void this.#bringToken(member.machine)
+    else if (report.kind === 'task-stopped') this.#onTaskStopped(member)
     else if (report.kind === 'certified') member.notAfter = report.notAfter
     // The manual asks for a correct clock first, and then for another rotation.
     else if (report.kind === 'root-from-future') this.needsNewRoot ||= member.machine.clockOffsetMs === 0
@@ -179,7 +188,8 @@ export class Fleet {
     if (failure === undefined) this.needsNewRoot = false
   }
 
-  async found(): Promise<void> {
+  /** @param tmpfs - A directory in memory, for the task of the first node of the blocks. */
+  async found(tmpfs: string): Promise<void> {
     const { world, shape } = this
     const database = shape.managers === 2 ? world.add('database') : undefined
     if (database !== undefined) await world.boot(database, 'database.database')
@@ -199,7 +209,11 @@ export class Fleet {
         this.add('agent1', 'agent', { managers: byUrl, asksForTokens: true }),
         this.add('agent2', 'agent', { managers: byPort }),
       )
-    } else this.nodes.push(...['node1', 'node2'].map((name) => this.add(name, 'agent', { managers: [BALANCER] })))
+    } else
+      this.nodes.push(
+        this.add('node1', 'agent', { managers: [BALANCER], tmpfs }),
+        this.add('node2', 'agent', { managers: [BALANCER] }),
+      )
     for (const node of this.nodes) {
       node.options['token'] = await this.invite()
       await this.start(node)

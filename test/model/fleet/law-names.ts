@@ -1,6 +1,8 @@
 /** The names of the laws. `CONTRIBUTING.md` states each law. */
-export const LAWS_OF_BLOCKS = ['eviction', 'identity', 'recovery', 'remedy', 'renewal'] as const
+const SHARED_LAWS = ['eviction', 'identity', 'recovery', 'remedy', 'renewal'] as const
+/** Only a node of the blocks has a task that runs all the time. */
+export const LAWS_OF_BLOCKS = [...SHARED_LAWS, 'task'] as const
 /** Only a cluster has proofs and `status`. */
-export const LAWS_OF_CLUSTER = [...LAWS_OF_BLOCKS, 'proof-once', 'proof-time', 'status'] as const
+export const LAWS_OF_CLUSTER = [...SHARED_LAWS, 'proof-once', 'proof-time', 'status'] as const
 
-export type Law = (typeof LAWS_OF_CLUSTER)[number]
+export type Law = (typeof LAWS_OF_BLOCKS | typeof LAWS_OF_CLUSTER)[number]

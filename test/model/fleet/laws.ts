@@ -66,6 +66,23 @@ export async function attack(fleet: Fleet): Promise<void> {
   await Promise.all([replayProofs(fleet), ...thieves.map(async (thief) => await tryCalls(fleet, thief))])
 }
 
+/** Gives the task of a node of the blocks a new value, and looks at its file. Returns what does not work. */
+async function trySecret(fleet: Fleet, { machine, nodeId }: Member): Promise<string[]> {
+  const { world } = fleet
+  const given = world.now
+  const { failure } = await world.call(fleet.anyManager().machine, 'giveSecret', nodeId, String(given))
+  if (failure !== undefined) return [`a secret: ${failure.code}`]
+  for (const pauseMs of [500, 1000, 4000]) {
+    await world.sleep(pauseMs)
+    // Another probe may have given a later value.
+    if (Number((await world.call<string>(machine, 'readSecret')).value) >= given) {
+      world.exercised.add('task')
+      return []
+    }
+  }
+  return [`the task of ${machine.name} lacks the new value of its secret`]
+}
+
 /** Each node calls the managers and the next node, and the worker runs a task. Returns what does not work. */
 export async function probe(fleet: Fleet): Promise<string[]> {
   const nodes = fleet.nodes.filter((node) => fleet.isUp(node))
@@ -75,6 +92,7 @@ export async function probe(fleet: Fleet): Promise<string[]> {
       const { failure } = await fleet.world.call(fleet.anyManager().machine, 'runTask', nodeId)
       return failure === undefined ? [] : [`a task: ${failure.code}`]
     })
+  for (const node of nodes) if ('tmpfs' in node.options) tasks.push(trySecret(fleet, node))
   const down = fleet.members.filter((member) => !fleet.isUp(member)).map(({ machine }) => `${machine.name} is not open`)
   const failed = await Promise.all([...tasks, ...nodes.map(async (node) => await tryCalls(fleet, node))])
   return [...down, ...failed.flat()]
@@ -172,6 +190,7 @@ export async function settle(fleet: Fleet): Promise<void> {
     if (!wasBroken && !fleet.isThorough) break
   }
   fleet.clockErrorMs = 0
+  fleet.hasLostGrants = false
   for (const member of fleet.members) {
     for (const id of fleet.evicted) member.mustRefuse.add(id)
     Object.assign(member, { mayLoseIdentity: false, hasLostFiles: false, isMissingInBackup: false })

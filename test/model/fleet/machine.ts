@@ -41,6 +41,7 @@ export type Report =
   | { kind: 'served'; nodeId: string; proof?: string }
   | { kind: 'asks-for-token' }
   | { kind: 'root-from-future' }
+  | { kind: 'task-stopped' }
   | { kind: 'certified'; notAfter: number }
   | ({ kind: 'ended' } & Failure)
 

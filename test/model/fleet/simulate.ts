@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { cause, FAULTS, type FaultName, takeSnapshot } from './faults.ts'
 import { Fleet, type Shape } from './fleet.ts'
@@ -52,13 +52,20 @@ export interface Run {
   readonly exercised: ReadonlySet<Law>
 }
 
+/** The names of a machine's directories follow from its seed, so runs at the same time must not share a parent. */
+function temporaryTmpfs(): { readonly path: string } & Disposable {
+  const path = mkdtempSync('/dev/shm/fleet-')
+  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true, maxRetries: 5 }) }
+}
+
 /** Runs one seed. If a law is broken, the error names a file with the history. */
 export async function simulate(seed: number, rounds: readonly Round[], { endsQuietly = true } = {}): Promise<Run> {
+  using tmpfs = temporaryTmpfs()
   await using world = new World(seed)
   const fleet = new Fleet(world, shapeOf(seed))
   try {
     await world.run(async () => {
-      await fleet.found()
+      await fleet.found(tmpfs.path)
       await settle(fleet)
       for (const member of fleet.members) await takeSnapshot(fleet, member)
       for (const round of rounds) {

@@ -10,7 +10,7 @@ import {
   OPTION_TYPES,
   saysEvicted,
 } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock, systemDigest } from '@leastwise/base/node'
 import { checkUser } from '../../reference.ts'
 import type { PlaceSecretsOptions } from '../place-secrets.ts'
 import { decodeAnswer } from './answer.ts'
@@ -121,6 +121,8 @@ export async function receiveSecrets(options: ReceiveSecretsOptions): Promise<'e
   const report = createReporter(onError)
   const tasks = createTaskRuns({ run: (task) => signal.aborted || run(task), place, report })
   const backoff = createBackoff({ firstMs: 200, maxMs: 5000 })
+  // Each node has its own pace, so that a fleet does not return at one moment.
+  const spread = 0.5 + (systemDigest.sha256(Buffer.from(identity.nodeId))[0] ?? 0) / 512
   const isEvicted = (): boolean => identity.isEvicted === true
   const isOver = (): boolean => signal.aborted || isEvicted()
   let after = ''
@@ -157,7 +159,7 @@ export async function receiveSecrets(options: ReceiveSecretsOptions): Promise<'e
         // One lost connection is normal, and is not worth a warning.
         failures += 1
         if (!isOver() && (onError !== undefined || failures > 1)) report(error)
-        pauseMs = backoff.next() * (0.5 + Math.random() / 2)
+        pauseMs = backoff.next() * spread
       }
       if (!isOver()) await clock.sleep(Math.max(0, pauseMs), { signal }).catch(() => undefined)
     }
