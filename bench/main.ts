@@ -20,6 +20,7 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   trust: async () => (await import('./trust/trust.ts')).trust,
   secrets: async () => (await import('./secrets/secrets.ts')).secrets,
   sealed: async () => (await import('./secrets/sealed.ts')).sealed,
+  blocks: async () => (await import('./secrets/blocks.ts')).blocks,
   scale: async () => (await import('./scale/scale.ts')).scale,
   floor: async () => (await import('./scale/floor.ts')).floor,
   storm: async () => (await import('./scale/storm.ts')).storm,
