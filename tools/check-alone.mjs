@@ -113,7 +113,7 @@ function checkLinks(home) {
 
 function checkFirstProgram(name, project) {
   for (const other of SINGLE_PACKAGES) if (other !== name) install(other, project)
-  const [, program] = /^```js.*\n([\s\S]+?)^```/m.exec(read(root, 'README.md'))
+  const [, program] = /^## The manager\n[\s\S]+?^```js.*\n([\s\S]+?)^```/m.exec(read(root, 'README.md'))
   const cwd = mkdtempSync(join(project, 'hello-'))
   writeFileSync(
     join(cwd, 'hello.mjs'),

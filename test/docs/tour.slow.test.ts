@@ -48,8 +48,10 @@ describe('a program in', () => {
       .map(({ text }) => ({ page, text })),
   )
 
-  it.each(programs)('$page runs in an empty directory and says hello', async ({ text }) => {
+  it.each(programs)('$page runs in an empty directory, and prints what the page says', async ({ text }) => {
     const page = ['```js hello.mjs', text, '```', '```sh', 'node hello.mjs', '```'].join('\n')
-    expect(await runHere(page)).toMatch(/^hello.*\n$/)
+    expect(await runHere(page)).toMatch(
+      text.includes('openManager') ? /^hello.*\n$/ : /^\[ 'bill has read 4242', 'evicted' \]\n$/,
+    )
   })
 })
