@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { until } from '../support/until.ts'
-import { buildExample, EXAMPLE_FILES } from '../support/whole-orchestrator.ts'
+import { buildExample } from '../support/whole-orchestrator.ts'
 import {
   type Answer,
   command,
@@ -33,19 +33,7 @@ function seeded(seed: number): (below: number) => number {
   }
 }
 
-describe('the size of examples/whole-orchestrator', () => {
-  it('is at most 300 lines and 25 names from leastwise, without its tests', () => {
-    const sources = [...EXAMPLE_FILES].filter(([name]) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
-    const text = sources.map(([, source]) => source).join('')
-    const imports = [...text.matchAll(/^import (?:type )?\{ (.+) \} from 'leastwise.*'$/gm)]
-    expect(imports).toHaveLength(text.match(/'leastwise/g)!.length)
-    expect(text.split('\n').length).toBeLessThanOrEqual(300)
-    const names = imports.flatMap(([, list]) => list!.replaceAll('type ', '').split(', '))
-    expect(new Set(names).size).toBeLessThanOrEqual(25)
-  })
-})
-
-describePeer('examples/whole-orchestrator on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+describePeer('a host on the blocks with gRPC and PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   let postgres: TestPostgres
   let built: string
   beforeAll(async () => {

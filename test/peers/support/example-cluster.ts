@@ -18,7 +18,7 @@ export interface Answer {
   readonly nodes: readonly CaNode[]
 }
 
-/** A process of `examples/whole-orchestrator`, which can be started again. */
+/** A process of `test/scenario/whole-orchestrator`, which can be started again. */
 export interface ExampleProcess {
   /** The output since the last start. */
   readonly lines: () => readonly string[]
