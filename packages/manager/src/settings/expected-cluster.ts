@@ -1,8 +1,17 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { ClusterError } from '@leastwise/contract'
 import { RaftLogError } from '@leastwise/raftlog/internal'
 import type { AnyManagerOptions } from './manager-options.ts'
 
 type ExpectedCluster = Pick<AnyManagerOptions, 'clusterId'>
+
+/** Warns of a new cluster beside a CA of the blocks. A program may run both in one place, so this is no error. */
+export const warnOfSecondCluster = (place: string): void =>
+  process.emitWarning(
+    `${place} holds a CA of openCa, and openManager founds another cluster beside it, without its nodes, evictions and secrets; there is no move between the two, so let each machine join the manager with a new token`,
+    { code: 'LEASTWISE_SECOND_CLUSTER' },
+  )
 
 /**
  * Call this before a cluster is founded in an empty directory.
@@ -15,6 +24,7 @@ export function checkMayFoundCluster({ clusterId }: ExpectedCluster, directory: 
       'LOG_MISSING',
       `${directory} holds no cluster, and the cluster ${clusterId} is expected; check the path and its volume, or restore a backup`,
     )
+  if (existsSync(join(directory, 'ca.state'))) warnOfSecondCluster(directory)
 }
 
 /** @throws ClusterError `CLUSTER_EXISTS` if the option `clusterId` names another cluster than the stored one. */

@@ -9,6 +9,8 @@ export interface ReplicaLog {
    * `ownKeys` are keys that only the caller's cluster has. They help to find that cluster in the database.
    */
   readonly connect: (options?: { readonly mustExist?: boolean; readonly ownKeys?: readonly string[] }) => KeyValueStore
+  /** Called before an empty database gets a new cluster. It never rejects. */
+  readonly beforeFounding?: (signal: AbortSignal) => Promise<void>
   /** The cluster that the database must hold. With null, an empty database gets a new cluster. */
   readonly clusterId: string | null
   /** The rollback anchor, which records the position of the log outside the database; null for none. */

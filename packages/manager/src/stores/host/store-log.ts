@@ -1,7 +1,8 @@
-import { keepAsyncContext } from '@leastwise/base'
+import { awaitUnlessAborted, createDeadline, keepAsyncContext } from '@leastwise/base'
 import { pollMsOf, type Store, systemClock } from '@leastwise/base/node'
 import { checkArgument } from '@leastwise/contract'
 import type { RollbackAnchor } from '@leastwise/raftlog/internal'
+import { warnOfSecondCluster } from '../../settings/expected-cluster.ts'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
 import { createKeyValueClient } from './key-value-client.ts'
 import type { ManagerStore } from './store-calls.ts'
@@ -11,6 +12,15 @@ interface StoreOptions {
   readonly log?: object
   readonly anchor?: RollbackAnchor
   readonly acceptRollback?: number
+}
+
+/** A store that does not answer fails the founding a moment later, with its own error. */
+const LOOK_FOR_CA_MS = 5000
+
+async function warnIfHoldsCa(store: Store, signal: AbortSignal): Promise<void> {
+  using deadline = createDeadline(signal, LOOK_FOR_CA_MS, systemClock)
+  const holdsCa = async (): Promise<boolean> => (await store.read('ca', 0)).length > 0
+  if (await awaitUnlessAborted(holdsCa(), deadline.signal).catch(() => false)) warnOfSecondCluster('the store')
 }
 
 /**
@@ -31,6 +41,7 @@ export function withStoreAsLog<Options extends StoreOptions>(
   const log: ReplicaLog = {
     kind: 'replicas',
     connect: () => createKeyValueClient(store as ManagerStore, systemClock, inOpeningContext),
+    beforeFounding: async (signal) => await warnIfHoldsCa(store as ManagerStore, signal),
     clusterId: null,
     rollbackAnchor: anchor ?? null,
     acceptRollback: acceptRollback ?? null,

@@ -61,7 +61,7 @@ const ROLLBACK_ERROR_CODES = ['LOG_ROLLED_BACK', 'LOG_UNCONFIRMED', 'ROSTER_NOT_
  */
 async function openReplicaLog(
   client: KeyValueStore,
-  { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback }, isVisitor }: ReplicaSettings,
+  { log: { clusterId: wanted, rollbackAnchor: anchor, acceptRollback, beforeFounding }, isVisitor }: ReplicaSettings,
   keys: readonly [ReplicaKey, ...ReplicaKey[]],
   founding: NewClusterSettings,
 ): Promise<OpenedReplicaLog & Pick<ReplicaDependencies, 'remember'>> {
@@ -80,6 +80,7 @@ async function openReplicaLog(
   if (!hasClusterClaim(claim)) {
     if (wanted !== null || head !== null || isVisitor) throw noClusterError()
     if (mark !== null) await removeRollbackMarker(client, signal)
+    await beforeFounding?.(signal)
     await createClusterInDatabase(client, first, founding)
     claim = await readClusterClaim(client, signal)
     if (!hasClusterClaim(claim)) throw databaseRolledBackError(readRollbackMarker(claim), client)
