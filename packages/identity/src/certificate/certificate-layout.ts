@@ -1,6 +1,16 @@
 import { type PublicKeyPlace, readSignatureAlgorithm, type SignatureAlgorithm, skipPublicKey } from '../algorithms.ts'
-import { ascend, type DerReader, descend, fault, finish, openDer, type Refusal, skipContent } from '../der/reader.ts'
-import { explicit, SEQUENCE } from '../der/tags.ts'
+import {
+  ascend,
+  type DerReader,
+  descend,
+  fault,
+  finish,
+  openDer,
+  peekTag,
+  type Refusal,
+  skipContent,
+} from '../der/reader.ts'
+import { explicit, INTEGER, SEQUENCE } from '../der/tags.ts'
 import { readSmallInteger, readTime, skipBitString, skipInteger } from '../der/values.ts'
 import type { AltName } from './alt-names.ts'
 import { type ExtensionsLayout, readExtensions } from './extensions.ts'
@@ -39,6 +49,8 @@ export interface Layout {
   critical: readonly string[] | null
 }
 
+const WITH_EXTENSIONS = 'make it again with basic constraints'
+
 /** Validates the DER of a whole certificate, and returns the offsets of its fields. */
 export function readLayout(der: Uint8Array<ArrayBuffer>): Layout {
   const reader = openDer(der, CERTIFICATE_REFUSAL)
@@ -59,6 +71,7 @@ export function readLayout(der: Uint8Array<ArrayBuffer>): Layout {
   const subject = readName(reader)
   const key = skipPublicKey(reader, 'CERTIFICATE_UNSUPPORTED')
   // The unique identifiers [1] and [2] are forbidden (RFC 5280 section 4.1.2.8). So the extensions must come next.
+  if (reader.at === reader.end) throw fault(reader, 'has no extensions', WITH_EXTENSIONS)
   const afterExtensions = descend(reader, explicit(3))
   const extensions = readExtensions(reader)
   ascend(reader, afterExtensions)
@@ -107,6 +120,8 @@ function sameBytes(der: Uint8Array, left: number, leftEnd: number, right: number
 }
 
 function readVersion(reader: DerReader): void {
+  // Version 1 has no field for the version.
+  if (peekTag(reader) === INTEGER) throw fault(reader, 'has the version 1, without extensions', WITH_EXTENSIONS)
   const outer = descend(reader, explicit(0))
   if (readSmallInteger(reader) !== VERSION_3) throw fault(reader, 'has a version other than 3')
   ascend(reader, outer)
@@ -118,7 +133,11 @@ function skipSerial(reader: DerReader): number {
   const first = reader.bytes[start] ?? 0
   const magnitudeAt = first === 0 ? start + 1 : start
   if (first >= 0x80 || magnitudeAt === reader.at || reader.at - start > MAX_SERIAL_BYTES) {
-    throw fault(reader, 'has a serial number that is not positive or longer than 20 bytes')
+    throw fault(
+      reader,
+      'has a serial number that is not positive or longer than 20 bytes',
+      'make it again with another one',
+    )
   }
   return magnitudeAt
 }

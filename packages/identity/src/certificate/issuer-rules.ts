@@ -50,47 +50,59 @@ export const maySign = ({ keyUsage }: Certificate): boolean => keyUsage === null
 // - intermediates | if they name extended usages, all that are asked for | `PEER_ISSUER_UNFIT`
 // - roots | self-issued; no extended usages; an authority key identifier only for their own key, without issuer and serial number | `PEER_ISSUER_UNFIT`
 /**
- * Returns why a certificate cannot be an issuer, or null if it can (RFC 5280 sections 4.2 and 6.1.4). The result
- * completes a sentence that begins with "the certificate".
+ * Returns each reason why a certificate cannot be an issuer (RFC 5280 sections 4.2 and 6.1.4). A reason completes a
+ * sentence that begins with "the certificate".
  *
  * An issuer must be a CA with critical basic constraints, may sign certificates, and has a subject. It has no unknown
  * critical extension, and marks its other extensions as RFC 5280 requires.
  */
-export function authorityProblem(certificate: Certificate): string | null {
+function authorityProblems(certificate: Certificate): string[] {
   const { critical, nameConstraints } = certificate
-  if (!certificate.isCa) return 'is not of a CA'
-  if (!maySign(certificate)) return 'has a key usage that does not allow certificate signing'
-  if (!critical.includes(BASIC_CONSTRAINTS)) return 'does not mark its basic constraints as critical'
-  if (certificate.unknownCritical.length > 0) return 'has a critical extension that is not understood'
+  if (!certificate.isCa) return ['is not of a CA']
+  const problems: string[] = []
+  if (!maySign(certificate)) problems.push('has a key usage that does not allow certificate signing')
+  if (!critical.includes(BASIC_CONSTRAINTS)) problems.push('does not mark its basic constraints as critical')
+  if (certificate.unknownCritical.length > 0) problems.push('has a critical extension that is not understood')
   if (isWronglyCritical(critical) || critical.includes(SUBJECT_ALT_NAME))
-    return 'marks a key identifier or a name as critical'
+    problems.push('marks a key identifier or a name as critical')
   if (nameConstraints !== null && !critical.includes(NAME_CONSTRAINTS))
-    return 'does not mark its name constraints as critical'
-  return certificate.subject.attributes.length > 0 ? null : 'has no name'
+    problems.push('does not mark its name constraints as critical')
+  if (certificate.subject.attributes.length === 0) problems.push('has no name')
+  return problems
 }
+
+/** All reasons stand in one message, so that a user has to make the certificate again only once. */
+const inOneSentence = (problems: readonly string[]): string | null =>
+  problems.length === 0 ? null : problems.join(', and ')
+
+/** Returns why a certificate cannot be an issuer, or null if it can. */
+export const authorityProblem = (certificate: Certificate): string | null =>
+  inOneSentence(authorityProblems(certificate))
 
 export const isAuthority = (certificate: Certificate): boolean => authorityProblem(certificate) === null
 
 /**
  * Returns why a certificate cannot be a root, or null if it can. In addition to {@link authorityProblem}, a root must
- * be self-issued, must have no extended key usage, and must not name another issuer's key. The validity period is not
- * checked.
+ * be self-issued, must have no extended key usage, and must name no more than its own key as that of its issuer. The
+ * validity period is not checked.
  */
 export function rootProblem(root: Certificate, { keyIdentifiers }: PathRules): string | null {
   const { subjectKeyId, authorityKeyId, authorityKeyIdForm } = root
-  const ownId =
-    authorityKeyIdForm === 'none' ||
-    (authorityKeyIdForm === 'key' &&
-      authorityKeyId !== null &&
-      subjectKeyId !== null &&
-      equalBytes(authorityKeyId, subjectKeyId))
   if (!isSelfIssued(root)) return 'was issued by another CA, so that it is no root'
-  const problem = authorityProblem(root)
-  if (problem !== null) return problem
-  if (root.extKeyUsage !== null) return 'has an extended key usage, which a root must not have'
-  if (!ownId) return 'has an authority key identifier that is not its own subject key identifier'
-  return subjectKeyId !== null || keyIdentifiers === 'optional' ? null : 'has no subject key identifier'
+  const problems = authorityProblems(root)
+  if (root.extKeyUsage !== null) problems.push('has an extended key usage, which a root must not have')
+  if (authorityKeyIdForm === 'other')
+    problems.push('has an issuer and a serial number, or no key, in its authority key identifier')
+  if (authorityKeyId !== null && (subjectKeyId === null || !equalBytes(authorityKeyId, subjectKeyId)))
+    problems.push('has an authority key identifier that is not its own subject key identifier')
+  if (subjectKeyId === null && keyIdentifiers !== 'optional') problems.push('has no subject key identifier')
+  return inOneSentence(problems)
 }
+
+/** The remedy for a root that another tool has made. What the root has issued stays valid, because its key stays. */
+export const SIGN_ROOT_AGAIN: string =
+  'sign the root again with its own key: openssl x509 -in ROOT -signkey KEY -sha256 -preserve_dates -clrext -extfile FILE, ' +
+  'where FILE has the three lines basicConstraints=critical,CA:true keyUsage=critical,keyCertSign,cRLSign subjectKeyIdentifier=hash'
 
 export const isFitRoot = (root: Certificate, now: number, rules: PathRules): boolean =>
   isWithin(root, now) && rootProblem(root, rules) === null

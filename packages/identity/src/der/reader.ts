@@ -23,11 +23,8 @@ export interface DerReader {
 const MAX_DEPTH = 16
 
 /** Creates the error for a malformed document. `problem` describes the fault, and becomes part of the message. */
-export function fault(reader: DerReader, problem: string): IdentityError {
-  return new IdentityError(
-    reader.refusal.code,
-    `${reader.refusal.document} ${problem}; send strict DER of that structure`,
-  )
+export function fault(reader: DerReader, problem: string, remedy = 'send strict DER of that structure'): IdentityError {
+  return new IdentityError(reader.refusal.code, `${reader.refusal.document} ${problem}; ${remedy}`)
 }
 
 /** Creates a DER reader for all of `bytes`. */

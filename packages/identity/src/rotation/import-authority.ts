@@ -1,7 +1,14 @@
 import { checkComparableTime, equalBytes } from '@leastwise/base'
 import { checkRootKey } from '../argument-checks.ts'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
-import { authorityProblem, isFitIntermediate, isSelfIssued, NODE_RULES } from '../certificate/issuer-rules.ts'
+import {
+  authorityProblem,
+  isFitIntermediate,
+  isSelfIssued,
+  NODE_RULES,
+  rootProblem,
+  SIGN_ROOT_AGAIN,
+} from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
 import { atTime, inWords } from '../duration.ts'
 import { IdentityError } from '../errors.ts'
@@ -34,8 +41,8 @@ export interface ImportOptions {
 /** A root and one intermediate. A node's chain has room for only one intermediate beside a cross-signed root. */
 const MAX_IMPORTED = 2
 
-const unfit = (problem: string): IdentityError =>
-  new IdentityError('AUTHORITY_UNFIT', `the imported certificate ${problem}; ask its issuer for one that fits`)
+const unfit = (problem: string, remedy = 'ask its issuer for one that fits'): IdentityError =>
+  new IdentityError('AUTHORITY_UNFIT', `the imported certificate ${problem}; ${remedy}`)
 
 /**
  * Validates a root or an intermediate that was created elsewhere, so that a cluster can be created with it or rotated
@@ -106,9 +113,11 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
 }
 
 function checkProfile(certificate: Certificate, depth: number): void {
-  const problem = authorityProblem(certificate)
+  const problem =
+    authorityProblem(certificate) ?? (certificate.subjectKeyId === null ? 'has no subject key identifier' : null)
+  if (problem !== null && isSelfIssued(certificate))
+    throw unfit(rootProblem(certificate, {}) ?? problem, SIGN_ROOT_AGAIN)
   if (problem !== null) throw unfit(problem)
-  if (certificate.subjectKeyId === null) throw unfit('has no subject key identifier')
   if (certificate.pathLength !== null && certificate.pathLength < depth) throw unfit('has no room for what is below it')
 }
 

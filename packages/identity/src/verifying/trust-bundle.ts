@@ -1,6 +1,6 @@
 import { equalBytes } from '@leastwise/base'
 import { type Certificate, couldSign, MAX_CERTIFICATE_BYTES, readCertificate } from '../certificate/certificate.ts'
-import { rootProblem } from '../certificate/issuer-rules.ts'
+import { isSelfIssued, rootProblem, SIGN_ROOT_AGAIN } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
 import type { Refusal } from '../der/reader.ts'
 import { atTime } from '../duration.ts'
@@ -92,7 +92,7 @@ export async function verifyTrustBundleRoots(
         `root ${index + 1} of ${bundle.roots.length} in the trust bundle ${problem}; ${remedy}`,
       )
     const problem = rootProblem(root, { keyIdentifiers: 'optional' })
-    if (problem !== null) throw refused(problem)
+    if (problem !== null) throw refused(problem, isSelfIssued(root) ? SIGN_ROOT_AGAIN : undefined)
     if (!isWithin(root, options.now))
       throw refused(
         `is valid from ${atTime(root.notBefore)} to ${atTime(root.notAfter)}, and it is ${atTime(options.now)}`,
