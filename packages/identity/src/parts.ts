@@ -142,33 +142,6 @@ export {
   stragglersOf,
 } from './extras/phased-rotation/stragglers.ts'
 export { comesFromRoots, isRootVouchedFor } from './extras/phased-rotation/vouched-root.ts'
-export { type PlanRecoveryOptions, planRecovery, type RecoveryPlan } from './extras/recovery/plan-recovery.ts'
-export {
-  type ProvenRecovery,
-  type ProveRecoveryOptions,
-  proveRecovery,
-  type RecoveryRequest,
-} from './extras/recovery/prove-recovery.ts'
-export {
-  DEFAULT_RECOVERY_GRACE_MS,
-  listRecoveryClaims,
-  MAX_RECOVERY_GRACE_MS,
-  RECOVERY_APPROVAL_MS,
-  type Recoveries,
-  type RecoveryClaim,
-  type RecoveryCommand,
-  type RecoveryEvent,
-  recoveries,
-  recoveryClaimOf,
-  recoveryEvents,
-} from './extras/recovery/recoveries.ts'
-export {
-  createRecoveryChallenges,
-  RECOVERY_CHALLENGE_BYTES,
-  RECOVERY_CHALLENGE_TTL_MS,
-  type RecoveryChallenges,
-} from './extras/recovery/recovery-challenge.ts'
-export { type RecoveryStatement, signRecovery, verifyRecovery } from './extras/recovery/recovery-statement.ts'
 export {
   DEFAULT_BATCH_SIZE,
   DEFAULT_BATCH_SPACING_MS,
@@ -300,6 +273,33 @@ export type {
   SyncSignatureVerifier,
   VerificationKey,
 } from './ports.ts'
+export { type PlanRecoveryOptions, planRecovery, type RecoveryPlan } from './recovery/plan-recovery.ts'
+export {
+  type ProvenRecovery,
+  type ProveRecoveryOptions,
+  proveRecovery,
+  type RecoveryRequest,
+} from './recovery/prove-recovery.ts'
+export {
+  DEFAULT_RECOVERY_GRACE_MS,
+  listRecoveryClaims,
+  MAX_RECOVERY_GRACE_MS,
+  RECOVERY_APPROVAL_MS,
+  type Recoveries,
+  type RecoveryClaim,
+  type RecoveryCommand,
+  type RecoveryEvent,
+  recoveries,
+  recoveryClaimOf,
+  recoveryEvents,
+} from './recovery/recoveries.ts'
+export {
+  createRecoveryChallenges,
+  RECOVERY_CHALLENGE_BYTES,
+  RECOVERY_CHALLENGE_TTL_MS,
+  type RecoveryChallenges,
+} from './recovery/recovery-challenge.ts'
+export { type RecoveryStatement, signRecovery, verifyRecovery } from './recovery/recovery-statement.ts'
 export {
   MAX_SLEEP_MS,
   MIN_RENEWAL_SPACING_MS,

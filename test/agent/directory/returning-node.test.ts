@@ -5,7 +5,7 @@ import { addKeyLink, hasKeyLink, parseCertificateChain, readListedRemovals } fro
 import { createNodeKey, openKeyFile, systemVerifier } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { openSignedLists } from '../../../packages/agent/src/directory/signed-lists.ts'
-import { isLinked } from '../../../packages/identity/src/extras/recovery/key-links.ts'
+import { isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
 import { readOfferedLists } from '../../../packages/swarm/src/node/client/session/eviction-offers.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import facts from '../../vectors/cluster/returning-node/facts.json' with { type: 'json' }

@@ -1,8 +1,8 @@
 // The request of an expired node of the blocks, with its key links.
 import { ok } from 'node:assert'
 import { createReturnRequest, returnClaimOf } from '../../../packages/identity/src/blocks/return-request.ts'
-import { addKeyLink, isLinked } from '../../../packages/identity/src/extras/recovery/key-links.ts'
 import { systemVerifier } from '../../../packages/identity/src/node/keys/signer.ts'
+import { addKeyLink, isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
 import { CLUSTER_ID, fixedSigner, NOW } from '../pki.ts'
 import { anyFormat, isSame, type Targets } from '../target.ts'
 

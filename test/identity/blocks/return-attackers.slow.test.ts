@@ -14,7 +14,7 @@ import {
 import { createCsr, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { createReturnRequest, returnClaimOf } from '../../../packages/identity/src/blocks/return-request.ts'
-import { addKeyLink } from '../../../packages/identity/src/extras/recovery/key-links.ts'
+import { addKeyLink } from '../../../packages/identity/src/recovery/key-links.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { post } from './host.ts'
 import { HOUR_MS, noPeer, openWorld } from './return-support.ts'
@@ -163,7 +163,7 @@ describe('ca.renew against attackers', () => {
   ])('a malicious worker loses the race of its return with %s', async (_what, code, change) => {
     const key = createNodeKey()
     let duringSigning = async (): Promise<unknown> => await Promise.resolve()
-    const sign: LocalSigner['sign'] = async (bytes) => await duringSigning().then(async () => await key.sign(bytes))
+    const sign = async (bytes: Uint8Array) => await duringSigning().then(() => key.sign(bytes))
     const ca = await memoryCa({ key: { keyType: key.keyType, publicKey: key.publicKey, sign } })
     const own = await member(ca)
     duringSigning = async () => await change(ca, own.nodeId)

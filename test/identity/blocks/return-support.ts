@@ -48,9 +48,9 @@ export async function openWorld(options: Pick<CaOptions, 'graceMs'> = {}) {
     at = memoryStore(),
     grant: ReturnType<typeof newGrant> & { lifetimeMs?: number } = newGrant(),
   ) => {
-    let me: Identity | undefined
+    let expiresAt = (): number => 0
     const failures: Error[] = []
-    me = closedAtEnd(
+    const me = closedAtEnd(
       await openIdentity({
         store: at,
         clock,
@@ -59,7 +59,7 @@ export async function openWorld(options: Pick<CaOptions, 'graceMs'> = {}) {
         renew: async (csr) => {
           server.requests.push(csr)
           if (server.isDown) throw new Error('down')
-          const isValid = me !== undefined && me.expiresAt >= clock.now()
+          const isValid = expiresAt() >= clock.now()
           const answer = await server.ca.renew(csr, isValid ? () => grant : noPeer)
           if (server.losesAnswers) throw new Error('lost')
           return answer
@@ -67,6 +67,7 @@ export async function openWorld(options: Pick<CaOptions, 'graceMs'> = {}) {
         onRenewalFailed: (error) => void failures.push(error),
       }),
     )
+    expiresAt = () => me.expiresAt
     return { me, store: at, failures }
   }
   return {

@@ -16,7 +16,7 @@ describe('an expired worker of the blocks', () => {
     const { clock, server, worker, outage } = await openWorld()
     const { me, failures } = await worker()
     for (let hours = 0; hours < 12; hours += 1) await outage(HOUR_MS, me)
-    expect(failures.at(-1)).toMatchObject({ code: 'IDENTITY_EXPIRED', message: expect.stringContaining('(down)') })
+    expect(failures.at(-1)).toMatchObject({ code: 'IDENTITY_EXPIRED', cause: { message: 'down' } })
     await clock.advance(0)
     await clock.advance(20_000)
     await until('the return', () => me.expiresAt > clock.now())

@@ -38,7 +38,8 @@ const zones = new WeakMap<NodeRecord, Zone | undefined>()
 /** Reads the zone from the node's last certificate. A field of an event would be lost in a snapshot of release 0.6. */
 function zoneOf(node: NodeRecord): Zone | undefined {
   if (!zones.has(node)) {
-    const [leaf] = node.certificate ? parseCertificateChain(node.certificate) : []
+    const chain = node.certificate ?? ''
+    const [leaf] = chain === '' ? [] : parseCertificateChain(chain)
     zones.set(node, leaf && certifiedZone(leaf).zone)
   }
   return zones.get(node)

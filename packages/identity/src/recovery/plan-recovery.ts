@@ -1,8 +1,8 @@
-import { IdentityError } from '../../errors.ts'
-import type { EvictionBook } from '../../eviction/eviction-book.ts'
-import type { MembershipCommand } from '../../membership/membership-events.ts'
-import type { Membership } from '../../membership/membership-state.ts'
-import type { LiveCertificate, NodeRecord } from '../../membership/node-record.ts'
+import { IdentityError } from '../errors.ts'
+import type { EvictionBook } from '../eviction/eviction-book.ts'
+import type { MembershipCommand } from '../membership/membership-events.ts'
+import type { Membership } from '../membership/membership-state.ts'
+import type { LiveCertificate, NodeRecord } from '../membership/node-record.ts'
 import { isRepeated, lastCertificateOf, type ProvenRecovery, recoverableNode } from './prove-recovery.ts'
 import { type Recoveries, type RecoveryCommand, recoveryClaimOf } from './recoveries.ts'
 

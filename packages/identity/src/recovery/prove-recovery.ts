@@ -1,12 +1,12 @@
-import type { Certificate } from '../../certificate/certificate.ts'
-import { IdentityError } from '../../errors.ts'
-import { type EvictionBook, findEviction } from '../../eviction/eviction-book.ts'
-import { parseCsr, verifyCsr } from '../../issuing/csr.ts'
-import { isEvicted, type Membership, nodeOf } from '../../membership/membership-state.ts'
-import type { ClusterId, NodeId } from '../../membership/node-identity.ts'
-import type { NodeRecord } from '../../membership/node-record.ts'
-import type { Digest, SignatureVerifier } from '../../ports.ts'
-import { parseCertificateChain } from '../../verifying/chain.ts'
+import type { Certificate } from '../certificate/certificate.ts'
+import { IdentityError } from '../errors.ts'
+import { type EvictionBook, findEviction } from '../eviction/eviction-book.ts'
+import { parseCsr, verifyCsr } from '../issuing/csr.ts'
+import { isEvicted, type Membership, nodeOf } from '../membership/membership-state.ts'
+import type { ClusterId, NodeId } from '../membership/node-identity.ts'
+import type { NodeRecord } from '../membership/node-record.ts'
+import type { Digest, SignatureVerifier } from '../ports.ts'
+import { parseCertificateChain } from '../verifying/chain.ts'
 import { isLinked } from './key-links.ts'
 import type { RecoveryChallenges } from './recovery-challenge.ts'
 import { verifyRecovery } from './recovery-statement.ts'
@@ -97,7 +97,9 @@ export function recoverableNode(membership: Membership, nodeId: string): NodeRec
  * evicted.
  */
 export function lastCertificateOf(node: NodeRecord, serial: string, evictions: EvictionBook | undefined): Certificate {
-  const leaf = node.certificate ? parseCertificateChain(node.certificate)[0] : undefined
+  // The record of a CA of release 0.4 has an empty text.
+  const chain = node.certificate ?? ''
+  const leaf = chain === '' ? undefined : parseCertificateChain(chain)[0]
   if (leaf === undefined || node.serial !== serial || leaf.serial !== serial) throw superseded()
   if (evictions !== undefined && isRefused(evictions, serial))
     throw new IdentityError('NODE_EVICTED', 'the last certificate of this node was evicted; join again as a new node')

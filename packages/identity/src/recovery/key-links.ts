@@ -1,6 +1,6 @@
 import { concatBytes, equalBytes } from '@leastwise/base'
-import { signatureAlgorithmOf } from '../../algorithms.ts'
-import type { SignatureVerifier, Signer, VerificationKey } from '../../ports.ts'
+import { signatureAlgorithmOf } from '../algorithms.ts'
+import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
 // Table (key links):
 // - links | The links follow each other, the oldest first. A node keeps the last 16.
