@@ -77,6 +77,14 @@ const WITH_STORES = ['identity', 'manager', 'raftlog', 'tokens']
 /** The first call of a ready-made store loads its code. */
 const STORE_JOB = "assert.deepEqual(await node.postgresStore({ query: () => [] }).read('ca', 0), [])"
 
+/** What each of the four small packages has for the tests of its host. */
+const TOOLS = `await node.checkStore(node.memoryStore())
+    await node.createManualClock().advance(1)
+    assert.match(node.generateUnlockKey(), /^SWMKEY-1-/)`
+
+/** The pages that each of the four small packages needs. */
+const PAGES = ['blocks/directories.md', 'blocks/stores.md', 'reference/errors.md', 'reference/limits.md']
+
 const read = (...path) => readFileSync(join(...path), 'utf8')
 
 /** It is the only installed package, and its list has each library that its code names, in the tested version. */
@@ -130,6 +138,8 @@ function check(name, project) {
   install(name, project)
   if (isSingle) checkSingle(name, project)
   checkLinks(join(project, 'node_modules/@leastwise', name))
+  for (const page of isSingle ? [] : PAGES)
+    assert.ok(existsSync(join(project, 'node_modules/@leastwise', name, 'docs', page)), `${name} lacks ${page}`)
   const { exports, bin = {} } = JSON.parse(
     readFileSync(join(project, 'node_modules/@leastwise', name, 'package.json'), 'utf8'),
   )
@@ -163,7 +173,7 @@ function check(name, project) {
     for (const subpath of ['internal', 'node/internal'])
       await assert.rejects(import('@leastwise/${name}/' + subpath), { code: 'ERR_PACKAGE_PATH_NOT_EXPORTED' })`
   const stores = WITH_STORES.includes(name) ? STORE_JOB : ''
-  writeFileSync(join(project, 'job.js'), `${imports}${head}\n${stores}\n${JOBS[name]}`)
+  writeFileSync(join(project, 'job.js'), `${imports}${head}\n${stores}\n${isSingle ? '' : TOOLS}\n${JOBS[name]}`)
   run(process.execPath, 'job.js')
   for (const command of Object.keys(bin)) execFileSync(join(project, 'node_modules/.bin', command), ['--help'])
   if (isSingle) checkFirstProgram(name, project)

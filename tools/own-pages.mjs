@@ -6,11 +6,14 @@ import { join, posix } from 'node:path'
 const CODE_OR_LINK = /^```[\s\S]*?^```|!?\[((?:`[^`\n]*`|[^[\]`\n])*)\]\((?!\w+:|#)([^)#\s]+)(#[^)\s]*)?\)/gm
 
 const INSTALL = 'docs/blocks/one-package.md'
+/** Each block refers to these pages for its codes, its limits and its attackers. */
+const SHARED = ['errors', 'limits', 'threat-model'].map((page) => `docs/reference/${page}.md`)
+const SMALL_IMPORT = /from 'leastwise\/(?=(identity|tokens|raftlog|secrets)[/'])/g
 const OTHER_PAGES = '\nThe other pages of the manual are in the folder `docs` of the package `leastwise`.\n'
 
 /**
- * Returns the text of each page by its path in the tarball: the README, the pages that it links to, and the reference
- * of the package's exports. A link to any other page becomes plain text.
+ * Returns the text of each page by its path in the tarball: the README, the pages that it links to, the pages that
+ * its blocks need, and the reference of the package's exports. A link to any other page becomes plain text.
  */
 export function ownPages(root, name) {
   const readme = `packages/${name}/README.md`
@@ -25,8 +28,14 @@ export function ownPages(root, name) {
   // The set grows during the iteration.
   for (const page of reference)
     for (const target of linksOf(page)) if (/^docs\/api\/(calls|types)\//.test(target)) reference.add(target)
-  const topics = linksOf(readme).filter((target) => /^docs\/.+\.md$/.test(target))
-  const places = new Map([[readme, 'README.md'], ...[INSTALL, ...topics, ...reference].map((page) => [page, page])])
+  const manualLinksOf = (page) => linksOf(page).filter((target) => /^docs\/.+\.md$/.test(target))
+  const isOfBlock = (page) => page.startsWith('docs/blocks/') && page !== INSTALL
+  const topics = manualLinksOf(readme)
+  const blocks = new Set(topics.filter(isOfBlock))
+  const needed = [...blocks].flatMap(manualLinksOf)
+  for (const page of blocks) for (const target of manualLinksOf(page).filter(isOfBlock)) blocks.add(target)
+  const all = [INSTALL, ...SHARED, ...topics, ...needed, ...blocks, ...reference]
+  const places = new Map([[readme, 'README.md'], ...all.map((page) => [page, page])])
 
   const relink = (page) =>
     read(page).replaceAll(CODE_OR_LINK, (all, words, path, anchor = '') => {
@@ -35,7 +44,9 @@ export function ownPages(root, name) {
       if (place === undefined) return words
       return `[${words}](${posix.relative(posix.dirname(places.get(page)), place)}${anchor})`
     })
-  const pages = Object.fromEntries([...places].map(([page, place]) => [place, relink(page)]))
+  const pages = Object.fromEntries(
+    [...places].map(([page, place]) => [place, relink(page).replaceAll(SMALL_IMPORT, "from '@leastwise/")]),
+  )
   const titled = pages['README.md'].replace(/^# leastwise\//, '# @leastwise/')
   return { ...pages, 'README.md': titled.replaceAll("from 'leastwise/", "from '@leastwise/") + OTHER_PAGES }
 }
