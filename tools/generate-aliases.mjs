@@ -47,18 +47,19 @@ const isSymbol = ({ type, initializer }) =>
 function exportOf(element, specifier) {
   const name = element.name.text
   const { valueDeclaration: value } = checker.getAliasedSymbol(checker.getSymbolAtLocation(element.name))
-  const passOn = `{ ${name} } from './parts.ts'`
+  // The hover of an alias shows only this comment, so the link leads to the text of the name.
+  const tag = `/** @deprecated Import {@link parts.${name}} from \`${specifier}\`. */`
+  const passOn = (keyword) => `${keyword} {\n  ${tag}\n  ${name},\n} from './parts.ts'`
   // An alias of an interface breaks `declare module`, and an alias of a class breaks narrowing by `instanceof`.
-  if (value === undefined || ts.isTypeOnlyExportDeclaration(element)) return { plain: `export type ${passOn}` }
-  if (ts.isClassDeclaration(value) || ts.getJSDocDeprecatedTag(value)) return { plain: `export ${passOn}` }
-  const tag = `/** @deprecated Import it from \`${specifier}\`. */`
+  if (value === undefined || ts.isTypeOnlyExportDeclaration(element)) return passOn('export type')
+  if (ts.isClassDeclaration(value) || ts.getJSDocDeprecatedTag(value)) return passOn('export')
   // A user's declaration files must be able to name the symbol itself.
   // `export *` from two entry points compiles only if a name that both have is one declaration.
-  if (isSymbol(value) || passedOn.has(name)) return { tagged: `export {\n  ${tag}\n  ${name},\n} from './parts.ts'` }
+  if (isSymbol(value) || passedOn.has(name)) return passOn('export')
   // With `typeof`, the type of `let limit = MAX_NODES` would be that one number.
   if (ts.isVariableDeclaration(value) && value.type === undefined && ts.isLiteralExpression(value.initializer))
-    return { tagged: `${tag}\nexport const ${name} = ${value.initializer.getText()}` }
-  return { tagged: `${tag}\nexport const ${name}: typeof parts.${name} = parts.${name}` }
+    return `${tag}\nexport const ${name} = ${value.initializer.getText()}`
+  return `${tag}\nexport const ${name}: typeof parts.${name} = parts.${name}`
 }
 
 for (const { specifier, folder } of entries) {
@@ -69,8 +70,7 @@ for (const { specifier, folder } of entries) {
     .map((element) => exportOf(element, specifier))
   const paragraphs = [
     "// `npm run generate` writes this file from parts.ts and index.ts.\nimport * as parts from './parts.ts'",
-    others.flatMap(({ plain }) => plain ?? []).join('\n'),
-    ...others.flatMap(({ tagged }) => tagged ?? []),
+    ...others,
   ]
   writePage(posix.join(folder, 'deprecated.ts'), `${paragraphs.join('\n\n')}\n`)
 }

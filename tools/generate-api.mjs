@@ -128,7 +128,7 @@ ${listEntryPoints(writer, fronts)}
 
 ### Their parts
 
-A host that keeps its own state needs these. The entry points above export the same names, and mark their functions and constants as deprecated there.
+A host that keeps its own state needs these. The entry points above export the same names, and mark them as deprecated there.
 
 ${listEntryPoints(writer, parts)}
 

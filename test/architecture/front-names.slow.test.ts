@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import ts from 'typescript'
 import { describe, expect, it } from 'vitest'
-import { ROOT } from './repository.ts'
+import { ROOT, readText } from './repository.ts'
 
 const ENTRIES = ['identity', 'raftlog', 'secrets', 'tokens'].flatMap((name) => [
   `@leastwise/${name}`,
@@ -58,24 +58,55 @@ const editor = ts.createLanguageService({
   realpath: ts.sys.realpath!,
 })
 
-/** The names that an editor offers between the braces of an import, and does not strike through. */
-function offeredBy(entry: string): string[] {
-  const file = join(ROOT, `test/editor-${ENTRIES.indexOf(entry)}.ts`)
-  const { entries } = editor.getCompletionsAtPosition(file, 'import { '.length, {})!
-  return entries.filter(({ kindModifiers }) => kindModifiers?.includes('deprecated') !== true).map(({ name }) => name)
+const IN_BRACES = 'import { '.length
+const fileOf = (entry: string): string => join(ROOT, `test/editor-${ENTRIES.indexOf(entry)}.ts`)
+
+/** The names that an editor offers between the braces of an import, and does or does not strike through. */
+const offeredBy = (entry: string, isStruck = false): string[] =>
+  editor
+    .getCompletionsAtPosition(fileOf(entry), IN_BRACES, {})!
+    .entries.filter(({ kindModifiers = '' }) => kindModifiers.includes('deprecated') === isStruck)
+    .map(({ name }) => name)
+
+/** The file in which the link of a struck name ends. */
+function linkOf(entry: string, name: string): string | undefined {
+  const { tags = [] } = editor.getCompletionEntryDetails(fileOf(entry), IN_BRACES, name, {}, undefined, {}, undefined)!
+  const parts = tags.filter((tag) => tag.name === 'deprecated').flatMap(({ text = [] }) => text)
+  return (parts.find(({ kind }) => kind === 'linkName') as ts.JSDocLinkDisplayPart | undefined)?.target.fileName
 }
 
 const load = async (specifier: string): Promise<object> => (await import(specifier)) as object
 
 describe('the main entry points of the four small packages', () => {
-  it('offer at most 130 values that are not deprecated', async () => {
-    const values: string[] = []
+  it('offer at most 130 different values that are not deprecated', async () => {
+    const values = new Map<unknown, string>()
     for (const entry of ENTRIES) {
       const loaded = await load(entry)
-      values.push(...offeredBy(entry).filter((name) => name in loaded))
+      for (const name of offeredBy(entry)) if (name in loaded) values.set(Reflect.get(loaded, name), name)
     }
-    expect(values).toEqual(expect.arrayContaining(['openCa', 'openJournal', 'placeSecrets', 'openJoinTokens']))
-    expect(values.length).toBeLessThanOrEqual(130)
+    expect([...values.values()]).toEqual(
+      expect.arrayContaining([
+        ...['openCa', 'openJournal', 'placeSecrets', 'openJoinTokens'],
+        ...['parseCertificate', 'parseTrustBundle', 'parseSpiffeId', 'verifyBackup', 'ageWrapper', 'fileAnchor'],
+      ]),
+    )
+    expect(values.size).toBeLessThanOrEqual(130)
+  })
+
+  it.each(ENTRIES)('%s strikes each name through that its list lacks, with a link to its text', (entry) => {
+    const list = readText(join(entry.replace(/^@leastwise\/(\w+)/, 'packages/$1/src'), 'index.ts'))
+    // An editor does not strike an interface that the program has augmented.
+    const isExpected = (name: string): boolean =>
+      list.split(/\W/).includes(name) || CONSUMER.includes(`interface ${name} `)
+    expect(offeredBy(entry).filter((name) => !isExpected(name))).toEqual([])
+    const struck = offeredBy(entry, true)
+    expect(struck).not.toEqual([])
+    expect(struck.filter((name) => /deprecated\.d\.ts$|^$/.test(linkOf(entry, name) ?? ''))).toEqual([])
+  })
+
+  it.each(ENTRIES.filter((entry) => entry.endsWith('/node')))('%s has the tools for tests', (entry) => {
+    const tools = ['checkStore', 'createManualClock', 'generateUnlockKey', 'memoryStore']
+    expect(offeredBy(entry)).toEqual(expect.arrayContaining(tools))
   })
 
   it.each(ENTRIES)('%s has the same values as its parts', async (entry) => {

@@ -2,7 +2,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileS
 import { createServer } from 'node:https'
 import { dirname, join } from 'node:path'
 import { openNode } from '@leastwise/cluster'
-import type { IsolationLevel } from '@leastwise/secrets/node'
+import type { IsolationLevel } from '@leastwise/secrets/node/parts'
 import { expect, it } from 'vitest'
 import { checkJwtFileIsPrivate, listJwtDirectoriesToHide } from '../../packages/agent/src/settings/jwt-file.ts'
 import type { JoinRuleAnswer } from '../../packages/contract/src/answers/join-rules.ts'

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Certificate, SignatureAlgorithm, Signer } from '@leastwise/identity'
+import type { Certificate, SignatureAlgorithm, Signer } from '@leastwise/identity/parts'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../../packages/identity/src/algorithms.ts'
 import { explicit, SET, UTF8_STRING } from '../../packages/identity/src/der/tags.ts'
 import {

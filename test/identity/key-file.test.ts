@@ -10,7 +10,6 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import type { KeyWrapper } from '@leastwise/identity'
 import {
   clearWrapper,
   type KeyFile,
@@ -19,6 +18,7 @@ import {
   MAX_KEY_FILE_BYTES,
   openKeyFile,
 } from '@leastwise/identity/node/parts'
+import type { KeyWrapper } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { tempDir } from '../support/temp-dir.ts'

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import type { Files } from '@leastwise/identity/node'
+import type { Files } from '@leastwise/identity/node/parts'
 
 interface Inode {
   bytes: Uint8Array<ArrayBuffer>

@@ -1,13 +1,13 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { inspect } from 'node:util'
+import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
   IdentityError,
   type SignatureAlgorithm,
   type SignatureVerifier,
   verifyCsr,
-} from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 
 const DATA = new TextEncoder().encode('what is signed')

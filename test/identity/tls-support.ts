@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { type ConnectionOptions, connect, createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
-import type { TlsIdentity } from '@leastwise/identity/node'
+import type { TlsIdentity } from '@leastwise/identity/node/parts'
 import { onTestFinished } from 'vitest'
 import type { TestNode } from '../support/test-authority.ts'
 

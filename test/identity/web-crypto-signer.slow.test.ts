@@ -1,5 +1,6 @@
 import { createPublicKey, webcrypto } from 'node:crypto'
 import { inspect } from 'node:util'
+import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createCsr,
   IdentityError,
@@ -12,8 +13,7 @@ import {
   selfSignedRoot,
   verifyPeer,
   webCryptoSigner,
-} from '@leastwise/identity'
-import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
+} from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

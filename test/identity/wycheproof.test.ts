@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
-import type { SignatureAlgorithm } from '@leastwise/identity'
 import { systemVerifier } from '@leastwise/identity/node'
+import type { SignatureAlgorithm } from '@leastwise/identity/parts'
 import { webVerifier } from '@leastwise/identity/web'
 import { describe, expect, it } from 'vitest'
 

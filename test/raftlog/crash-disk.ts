@@ -1,5 +1,5 @@
-import type { AppendHandle, KeyStore, LogFiles, WriteAhead } from '@leastwise/raftlog'
 import { RaftLogError } from '@leastwise/raftlog'
+import type { AppendHandle, KeyStore, LogFiles, WriteAhead } from '@leastwise/raftlog/parts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 interface Inode {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type HardState, memoryLog, type SealedLog } from '@leastwise/raftlog'
+import { type HardState, memoryLog, type SealedLog } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { crashDisk } from './crash-disk.ts'
 import { createOn, openOn, text, utf8 } from './log-support.ts'

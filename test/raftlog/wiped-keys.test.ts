@@ -1,5 +1,5 @@
-import { clearWrapper, type DataKeyCache, type KeyWrapper } from '@leastwise/raftlog'
 import { dataKeyCache } from '@leastwise/raftlog/node/parts'
+import { clearWrapper, type DataKeyCache, type KeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { commitLoop } from '../../packages/raftlog/src/commit-loop.ts'
 import { manualClock } from '../support/manual-clock.ts'

@@ -1,4 +1,4 @@
-import { type AssignedTask, type AssignmentSet, createHold, Secret, SecretsError } from '@leastwise/secrets'
+import { type AssignedTask, type AssignmentSet, createHold, Secret, SecretsError } from '@leastwise/secrets/parts'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 

@@ -1,5 +1,5 @@
-import type { HeldEvictions } from '@leastwise/identity'
 import { systemClock, systemRandom } from '@leastwise/identity/node'
+import type { HeldEvictions } from '@leastwise/identity/parts'
 import type {
   AgentEvent,
   AssignmentSet,

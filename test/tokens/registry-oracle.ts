@@ -1,4 +1,4 @@
-import type { Id, Role, TokenCommand, TokenErrorCode, TokenHash, TokenRecord } from '@leastwise/tokens'
+import type { Id, Role, TokenCommand, TokenErrorCode, TokenHash, TokenRecord } from '@leastwise/tokens/parts'
 
 // A model of the registry that is as simple as possible: one list, which is changed in place and searched in order.
 

@@ -15,12 +15,13 @@ export { type PeerIdentity, type VerifyPeerOptions, verifyPeer } from './verifyi
 export { type Authorizer, allowRoles } from './verifying/authorizer.ts'
 
 // Read and write certificates and ids
-export type { Certificate } from './certificate/certificate.ts'
+export { type Certificate, parseCertificate } from './certificate/certificate.ts'
+export { parseTrustBundle, type TrustBundle } from './verifying/trust-bundle.ts'
 export { formatCertificateChain, parseCertificateChain } from './verifying/chain.ts'
 export { type ClusterId, type NodeId, parseClusterId, parseNodeId, type Role } from './membership/node-identity.ts'
 
 // Accept the workloads of other SPIFFE trust domains
-export { parseTrustDomain, type TrustDomain } from './spiffe/spiffe-id.ts'
+export { parseSpiffeId, parseTrustDomain, type SpiffeId, type TrustDomain } from './spiffe/spiffe-id.ts'
 export { type Federation, federatedRoots, federationOf } from './extras/spiffe/federation.ts'
 export { inTrustDomain } from './extras/spiffe/authorizers.ts'
 

@@ -13,9 +13,11 @@ export { combineShares, splitUnlockKey } from './extras/key-wrappers/unlock-shar
 
 // Back up a log
 export { type BackupOptions, type BackupReceipt, createBackup } from './extras/backup/create-backup.ts'
+export { type VerifiedBackup, type VerifyBackupOptions, verifyBackup } from './extras/backup/verify-backup.ts'
 
 // Errors and ports
 export { RAFT_LOG_ERROR_CODES, RaftLogError, type RaftLogErrorCode } from './errors.ts'
+export type { RollbackAnchor } from './anchor/rollback-anchor.ts'
 export type { CipherSuite, Clock, KeyStore, KeyWrapper, RandomSource } from './ports.ts'
 
 // The other names of `parts.ts`, for programs that import them from here

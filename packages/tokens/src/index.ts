@@ -3,6 +3,7 @@
 // Join tokens
 export { type JoinToken, type ParsedJoinToken, parseJoinToken } from './join-token.ts'
 export { TokenSecret } from './token-secret.ts'
+export type { Redemption, TokenRecord } from './registry/registry-state.ts'
 export type { Role } from './role.ts'
 
 // Unlock keys and ids

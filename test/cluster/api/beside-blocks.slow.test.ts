@@ -10,13 +10,13 @@ it.each(['directory', 'store'])('a manager warns only when it founds a cluster i
   const newHome = () => (kind === 'store' ? { store: memoryStore(), unlockKey } : { directory: tempDir(), unlockKey })
   const warningsOfStart = async (home: ReturnType<typeof newHome>): Promise<unknown[]> => {
     warning.mockClear()
-    await (await openManager({ ...home, listen: '127.0.0.1:0' } as Parameters<typeof openManager>[0])).close()
+    await (await openManager({ ...home, listen: '127.0.0.1:0' })).close()
     return warning.mock.calls.filter(([message]) => String(message).includes('openCa'))
   }
   expect(await warningsOfStart(newHome())).toEqual([])
 
   const home = newHome()
-  await using ca = await openCa(home as Parameters<typeof openCa>[0])
+  await using ca = await openCa(home)
   expect(await warningsOfStart(home)).toEqual([
     [expect.stringContaining('no move'), { code: 'LEASTWISE_SECOND_CLUSTER' }],
   ])

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import type { KeyWrapper } from '@leastwise/identity'
 import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node/parts'
+import type { KeyWrapper } from '@leastwise/identity/parts'
 import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
 import {

@@ -8,7 +8,7 @@ import {
   systemRandom,
   systemVerifier,
   type TlsIdentity,
-} from '@leastwise/identity/node'
+} from '@leastwise/identity/node/parts'
 import {
   createCsr,
   formatCertificateChain,

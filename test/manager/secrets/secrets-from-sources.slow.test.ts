@@ -1,5 +1,5 @@
 import { createTestbed } from '@leastwise/cluster/testing'
-import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets'
+import { Secret, type SecretReader, SecretsError } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { leasingSource } from '../../support/leasing-source.ts'
 import { until } from '../../support/until.ts'

@@ -78,6 +78,16 @@ const DOCUMENT: DerText = {
  *   above {@link MAX_CERTIFICATE_BYTES}, `CERTIFICATE_UNSUPPORTED` if the key type or the signature algorithm is not
  *   accepted.
  * @see RFC 5280 section 4.1
+ *
+ * @example
+ * ```ts
+ * import { parseCertificate } from 'leastwise/identity'
+ * import { memoryStore, openCa } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ store: memoryStore() })
+ * const { isCa, notAfter } = parseCertificate(ca.trustBundle)
+ * assert.ok(isCa && notAfter > Date.now())
+ * ```
  */
 export function parseCertificate(input: string | Uint8Array): Certificate {
   return readCertificate(readDocument(input, DOCUMENT))

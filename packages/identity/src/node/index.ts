@@ -7,7 +7,13 @@ export type { CaRootOptions } from '../blocks/ca/ca-root.ts'
 
 // The identity of a machine
 export { openIdentity } from '../blocks/open-identity.ts'
-export type { Identity, IdentityOptions } from '../blocks/identity/identity-types.ts'
+export type {
+  CaIdentityOptions,
+  Identity,
+  IdentityOptions,
+  IdentityRequestOptions,
+  JoiningIdentityOptions,
+} from '../blocks/identity/identity-types.ts'
 export type { IdentityClients } from '../blocks/identity/identity-clients.ts'
 
 // Private keys
@@ -16,8 +22,9 @@ export { createNodeKey, exportPrivateKey, type LocalSigner, openSigner, systemVe
 // The SPIFFE identity of a TLS peer
 export { type SvidTrust, svidOf } from './extras/spiffe/svid-of.ts'
 
-// Ports
-export { memoryStore, type Store, systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
+// Unlock keys and ports
+export { generateUnlockKey, memoryStore, type Store } from '@leastwise/base/node'
+export { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
 
 // Stores in your database
 export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'

@@ -3,6 +3,7 @@
 export {
   checkStore,
   createManualClock,
+  generateUnlockKey,
   type ManualClock,
   memoryStore,
   mongoStore,

@@ -71,6 +71,14 @@ export function parseTrustDomain(text: string): TrustDomain {
  *
  * @throws {@link IdentityError} `SPIFFE_ID_MALFORMED` if the ID is invalid, or longer than {@link MAX_SPIFFE_ID_BYTES}.
  * @see SPIFFE-ID sections 2.1 to 2.4
+ *
+ * @example
+ * ```ts
+ * import { parseSpiffeId } from 'leastwise/identity'
+ *
+ * assert.equal(parseSpiffeId('spiffe://prod.example/billing'), 'spiffe://prod.example/billing')
+ * assert.throws(() => parseSpiffeId('https://prod.example/billing'), { code: 'SPIFFE_ID_MALFORMED' })
+ * ```
  */
 export function parseSpiffeId(text: string): SpiffeId {
   checkString('SPIFFE ID', text)

@@ -45,6 +45,16 @@ const REFUSAL: Refusal = { code: 'TRUST_BUNDLE_MALFORMED', document: 'trust bund
  * @throws {@link IdentityError} `TRUST_BUNDLE_MALFORMED` if the format is wrong, `TRUST_BUNDLE_TOO_LARGE` above
  *   {@link MAX_TRUST_BUNDLE_BYTES} or {@link MAX_TRUST_BUNDLE_ROOTS}, `CERTIFICATE_MALFORMED`, `CERTIFICATE_TOO_LARGE`
  *   or `CERTIFICATE_UNSUPPORTED` if a block is not an accepted certificate.
+ *
+ * @example
+ * ```ts
+ * import { parseTrustBundle } from 'leastwise/identity'
+ * import { memoryStore, openCa } from 'leastwise/identity/node'
+ *
+ * await using ca = await openCa({ store: memoryStore() })
+ * const { roots } = parseTrustBundle(ca.trustBundle) // for `verifyPeer`
+ * assert.equal(roots.length, 1)
+ * ```
  */
 export function parseTrustBundle(pem: string | Uint8Array): TrustBundle {
   if (pem.length > MAX_TRUST_BUNDLE_BYTES) throw tooLarge()

@@ -16,6 +16,10 @@ export { type PassphraseWrapperOptions, passphraseWrapper } from './extras/key-w
 // Backups in files
 export { readBackupFile, writeBackupFile } from './extras/backup/backup-file.ts'
 export { type RestoreLogOptions, restoreLog } from './extras/backup/restore-log.ts'
+export { type AgeWrapperOptions, ageWrapper } from './extras/backup/age.ts'
+
+// Notice a rollback
+export { fileAnchor } from './extras/anchors/file-anchor.ts'
 
 // Unlock keys and ports
 export { generateUnlockKey, systemClock, systemRandom } from '@leastwise/base/node'

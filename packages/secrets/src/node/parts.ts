@@ -1,6 +1,13 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
-export { checkStore, createManualClock, type ManualClock, memoryStore, type Store } from '@leastwise/base/node'
+export {
+  checkStore,
+  createManualClock,
+  generateUnlockKey,
+  type ManualClock,
+  memoryStore,
+  type Store,
+} from '@leastwise/base/node'
 export { wipeAbandonedRoots } from './abandoned-roots.ts'
 export { openSecrets } from './blocks/open-secrets.ts'
 export { type ReceiveSecretsOptions, receiveSecrets } from './blocks/receive-secrets.ts'

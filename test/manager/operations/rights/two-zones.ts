@@ -1,6 +1,6 @@
 import { parseNodeId, parseZone, type Role } from '@leastwise/identity/parts'
 import { parseSecretName } from '@leastwise/secrets/parts'
-import type { TokenHash } from '@leastwise/tokens'
+import type { TokenHash } from '@leastwise/tokens/parts'
 import { decideCluster, emptyCluster, evolveCluster } from '../../../../packages/manager/src/state/cluster-decider.ts'
 import type {
   ClusterEvent,

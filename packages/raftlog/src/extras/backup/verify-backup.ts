@@ -39,6 +39,20 @@ export interface VerifyBackupOptions {
  *
  * @throws {@link RaftLogError} `BACKUP_MALFORMED`, `BACKUP_TRUNCATED`, `BACKUP_NOT_AUTHENTIC`, `KEYS_WRONG`, or
  *   `RECORD_UNSUPPORTED_VERSION`.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper, createBackup, unlockKeyWrapper, verifyBackup } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, nodeCipherSuite as suite, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const ids = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
+ * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })
+ * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom)
+ * const backup = createBackup(log, { ...ids, wrapper, suite, random: systemRandom, now: Date.now() })
+ *
+ * const { proven } = await verifyBackup(backup, { suite, wrapper }) // or a result of `readBackupFile`
+ * assert.equal(proven, 'all')
+ * ```
  */
 export async function verifyBackup(
   source: AsyncIterable<Uint8Array>,

@@ -11,6 +11,14 @@ import { headFile } from './head-file.ts'
  * @param path - The path of the file. Its directory must exist.
  * @returns The anchor. Its methods can also reject with `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL` or
  *   `LOG_FAILED`.
+ *
+ * @example
+ * ```ts
+ * import { fileAnchor } from 'leastwise/raftlog/node'
+ *
+ * const anchor = fileAnchor('head') // for `openManager({ log: { anchor } })`; use a path on another disk
+ * assert.equal(await anchor.read(), null) // No log has used it yet.
+ * ```
  */
 export function fileAnchor(path: string): RollbackAnchor {
   const file = headFile(path, MAX_HEAD_BYTES)

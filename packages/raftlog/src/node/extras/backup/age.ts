@@ -66,6 +66,19 @@ async function load(): Promise<AgeLibrary> {
  *   invalid, or if only some recipients are post-quantum.
  * @throws RangeError if there is no recipient, identity or passphrase, or if there are both recipients and a
  *   passphrase.
+ *
+ * @example
+ * ```ts
+ * import { generateIdentity, identityToRecipient } from 'age-encryption'
+ * import { ageWrapper, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const identity = await generateIdentity() // Keep it away from the machine that makes backups.
+ * const wrapper = ageWrapper({ recipients: [await identityToRecipient(identity)] }) // for `createBackup`
+ *
+ * const wrapped = await wrapper.wrap(systemRandom.bytes(32))
+ * assert.equal(await wrapper.unwrap(wrapped), null)
+ * assert.equal((await ageWrapper({ identities: [identity] }).unwrap(wrapped))?.length, 32)
+ * ```
  */
 export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {
   const { recipients = [], identities = [], passphrase } = options
