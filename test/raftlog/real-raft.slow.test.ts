@@ -68,8 +68,14 @@ it("the adapter of the manual loses no committed write under etcd's Raft, while 
   const propose = (value: string): void => void [...running.values()][proposals++ % running.size]!.send({ value })
   /** Proposes a value again and again, until a node has applied it. */
   const write = async (value: string): Promise<void> => {
+    let [nextTry, pause] = [0, 50]
     const isDone = (): boolean => {
-      if (!committed.includes(value)) propose(value)
+      // Each repetition is one more entry in the log, so a fixed pace would flood slow nodes.
+      if (!committed.includes(value) && performance.now() >= nextTry) {
+        propose(value)
+        pause = Math.min(2 * pause, 1000)
+        nextTry = performance.now() + pause
+      }
       return committed.includes(value) || faults.length > 0
     }
     await expect.poll(isDone, PATIENCE).toBe(true)
