@@ -1,27 +1,26 @@
 import { execFile } from 'node:child_process'
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
+import { formerRelease, lacksFormerRelease } from './support/former-release.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { startPostgres } from './support/postgres.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from './support/user-project.ts'
 
 const PROGRAM = 'ordinary-work.mjs'
-const formerPackage = process.env['FORMER_PACKAGE'] ?? ''
-const lack = formerPackage === '' ? 'FORMER_PACKAGE names no tarball of the last release' : lacksPackage()
 
-describePeer('a deploy that is rolled back', lack, () => {
+describePeer('a deploy that is rolled back', lacksFormerRelease() ?? lacksPackage(), () => {
   let projects = ''
   beforeAll(async () => {
     projects = mkdtempSync(join(tmpdir(), 'lw-'))
-    await installProject(join(projects, 'former'), ['pg'], resolve(formerPackage))
+    await installProject(join(projects, 'former'), ['pg'], await formerRelease())
     await installProject(join(projects, 'next'), ['pg'])
     for (const name of ['former', 'next'])
       copyFileSync(join(import.meta.dirname, 'support', PROGRAM), join(projects, name, PROGRAM))
-  }, BUILD_LIMIT_MS)
+  }, 2 * BUILD_LIMIT_MS)
   afterAll(() => {
     rmSync(projects, { recursive: true, force: true })
   })
