@@ -38,7 +38,7 @@ const needsIsolation = (path: string): boolean =>
 /**
  * The name of a test file says when it runs:
  *
- * - `NAME.test.ts` takes two seconds at most. `npm test` runs only these.
+ * - `NAME.test.ts` takes one processor second at most. `npm test` runs only these.
  * - `NAME.slow.test.ts` takes longer.
  * - `NAME.long.test.ts` only calculates, and has no deadlines. CI runs it on one version of Node, at a low priority.
  * - `NAME.timed.test.ts` measures time or memory, so it gets a process of its own.
@@ -86,10 +86,11 @@ class LongestFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    setupFiles: ['test/support/matchers.ts'],
+    setupFiles: ['test/support/matchers.ts', 'test/support/processor-time.ts'],
     reporters: [
       'minimal',
       './tools/closing-line.mjs',
+      './tools/file-times.mjs',
       './tools/defences-ran.mjs',
       ...(isRecorded ? [new RecordFiredChecks()] : []),
     ],

@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { LONGEST } from './tools/tiers.mjs'
 import { fromBuild, fromSources } from './vitest.config.ts'
 
 // Node gets these conditions too. With `import` among them, `require` in the package pg would load an ES module.
@@ -21,26 +22,11 @@ const WITH_INTERNALS = [
 /** These mostly wait for the timers of a Docker engine, so CI runs other checks beside them. */
 const WITH_DOCKER = 'test/peers/docker-*.test.ts'
 
-/** The files that take about a minute or more. `scale` keeps both processors busy, so it does not run beside the demo. */
-const LONGEST = [
-  'etcd-orchestrator',
-  'postgres-replicas',
-  'next-and-nest',
-  'deployment',
-  'docker-rotation',
-  'etcd-roles',
-  'docker-must-do',
-  'etcd-host-api',
-  'docker-join',
-  'etcd-cluster',
-  'scale',
-]
-
 /** A fresh clone has no durations, and Vitest then sorts by size. A small file that takes long would run last, alone. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
-    const first = LONGEST.flatMap((name) => sorted.filter(({ moduleId }) => moduleId.endsWith(`/${name}.test.ts`)))
+    const first = LONGEST.flatMap((name) => sorted.filter(({ moduleId }) => moduleId.endsWith(name)))
     const internals = sorted.filter(({ project }) => project.name === 'internals')
     return [...new Set([...first, ...internals, ...sorted])]
   }
@@ -48,8 +34,14 @@ class LongestFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    setupFiles: ['test/support/matchers.ts'],
-    reporters: ['default', './tools/closing-line.mjs', './tools/skipped-peers.mjs', './tools/defences-ran.mjs'],
+    setupFiles: ['test/support/matchers.ts', 'test/support/processor-time.ts'],
+    reporters: [
+      'default',
+      './tools/closing-line.mjs',
+      './tools/file-times.mjs',
+      './tools/skipped-peers.mjs',
+      './tools/defences-ran.mjs',
+    ],
     // Node 20 parses the extra certificates at each start of a process, and only npm needs them.
     env: { NODE_EXTRA_CA_CERTS: '', REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '' },
     // They mostly wait. With a third worker, the demo misses its deadlines on two processors.

@@ -3,6 +3,7 @@
 //
 //   node tools/setup.mjs                 install and build everything
 //   node tools/setup.mjs examples bench  install, and build only these projects and what they refer to
+//   node tools/setup.mjs --bundles       install, and build only the JavaScript of the packages, for the quick tests
 
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -30,6 +31,7 @@ const stampFile = join(state, 'built.json')
 const bundler = join(root, 'tools', 'bundle.mjs')
 const projects = process.argv.slice(2)
 const target = projects.join(' ') || 'all'
+const areBundlesEnough = target === '--bundles'
 
 /** Of a failed command's output: the first lines name the cause, the rest repeats it. */
 const MAX_LINES = 40
@@ -208,8 +210,11 @@ function stamps() {
 }
 
 function built() {
-  const stamp = stamps()[target]
-  return stamp !== undefined && stamp.inputs === digest(inputFiles()) && stamp.outputs === digest(outputFiles())
+  // Each build makes the bundles.
+  const known = Object.entries(stamps()).filter(([name]) => areBundlesEnough || name === target)
+  if (known.length === 0) return false
+  const now = { inputs: digest(inputFiles()), outputs: digest(outputFiles()) }
+  return known.some(([, stamp]) => stamp.inputs === now.inputs && stamp.outputs === now.outputs)
 }
 
 /**
@@ -241,7 +246,7 @@ function build() {
   const inputs = digest(inputFiles()) // before, so that what is edited meanwhile counts as not built yet
   mendOutputs()
   const tsc = join(root, 'node_modules', 'typescript-native', 'bin', 'tsc')
-  run('the build (tsc -b)', [process.execPath, tsc, '-b', ...projects])
+  if (!areBundlesEnough) run('the build (tsc -b)', [process.execPath, tsc, '-b', ...projects])
   run('the build (bundles)', [process.execPath, bundler])
   const fresh = `${stampFile}.${process.pid}`
   writeFileSync(fresh, JSON.stringify({ ...stamps(), [target]: { inputs, outputs: digest(outputFiles()) } }))

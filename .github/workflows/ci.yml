@@ -1,23 +1,25 @@
-# Runs the four parts of .ci/run side by side. This workflow is checked with actionlint, and has not run on GitHub yet.
+# Runs the tiers of .ci/run. This workflow is checked with actionlint, and has not run on GitHub yet.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 3 * * *'
+  workflow_dispatch:
+    inputs:
+      tier:
+        type: choice
+        options: [rest, deep]
 
 permissions:
   contents: read
 
 jobs:
   check:
-    name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        part: [sources, tests, peers, release]
+    timeout-minutes: 90
     # The peers are Debian's packages. Their tests make namespaces and mounts, and start a Docker daemon.
     container:
       image: node:20-bookworm
@@ -25,11 +27,13 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
+          # The test of the way back builds the last release from its commit.
+          fetch-depth: 0
           persist-credentials: false
-      - if: matrix.part == 'peers'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run "$PART"
+      - run: .ci/run ${TIER:+"$TIER"}
         env:
-          PART: ${{ matrix.part }}
+          TIER: ${{ github.event_name == 'schedule' && 'rest' || inputs.tier }}
+          CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
