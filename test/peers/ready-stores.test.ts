@@ -223,7 +223,9 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
 })
 
 type Call = (...given: readonly unknown[]) => Promise<unknown>
-type MongoDb = { readonly collection: (name: string) => Record<'countDocuments' | 'insertMany' | 'replaceOne', Call> }
+interface MongoDb {
+  readonly collection: (name: string) => Record<'countDocuments' | 'insertMany' | 'replaceOne', Call>
+}
 interface MongoClient {
   readonly db: (name: string, options?: object) => MongoDb & MongoHandle
   readonly close: () => Promise<void>

@@ -79,10 +79,9 @@ export {
   mongoStore,
   mysqlStore,
   postgresStore,
-  type ReadyStore,
   redisStore,
   sqliteStore,
 } from './storage-engines/stores/ready-stores.ts'
-export type { SqlStoreOptions, StoreOptions } from './storage-engines/stores/store-options.ts'
+export type { ReadyStore, SqlStoreOptions, StoreOptions } from './storage-engines/stores/store-options.ts'
 export { storeTables } from './storage-engines/stores/store-tables.ts'
 export { generateUnlockKey } from './unlock-key.ts'

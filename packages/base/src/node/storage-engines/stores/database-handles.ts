@@ -7,7 +7,9 @@ type Method = (...given: never) => unknown
  * give `{ query(sql, parameters) }`.
  */
 export type SqlHandle =
-  | { readonly query: Method }
+  | { readonly query: (sql: string, parameters: (Uint8Array | number | string)[]) => unknown }
+  | { readonly getConnection: Method }
+  | { readonly authenticate: Method }
   | { readonly raw: Method }
   | { readonly unsafe: Method }
   | { readonly $client: object }

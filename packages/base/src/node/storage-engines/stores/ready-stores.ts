@@ -1,5 +1,5 @@
 // These functions only check their arguments. The code of the stores is loaded by the first call of a store.
-import { memoryStore, type Store } from '../blocks/store.ts'
+import { memoryStore } from '../blocks/store.ts'
 import {
   hasMethod,
   isSequelizeInMemory,
@@ -12,11 +12,8 @@ import {
   type SqliteHandle,
 } from './database-handles.ts'
 import type * as Engines from './engines/store-engines.ts'
-import { readPrefix, readSqlPrefix, type SqlStoreOptions, type StoreOptions } from './store-options.ts'
+import { type ReadyStore, readPrefix, readSqlPrefix, type SqlStoreOptions, type StoreOptions } from './store-options.ts'
 import { type SqlDialect, storeTables } from './store-tables.ts'
-
-/** A {@link Store} in your database, which always has `trim`. It has nothing to close: close the database after its users. */
-export type ReadyStore = Store & Required<Pick<Store, 'trim'>>
 
 function checkPlace(name: string, index: number): void {
   if (typeof name !== 'string' || !/^[\w.-]{1,100}$/.test(name))
@@ -47,13 +44,19 @@ function sqlStore(dialect: SqlDialect, database: SqlDatabase, options: SqlStoreO
 }
 
 /**
- * A {@link Store} in PostgreSQL. Give it a pool of `pg` or `postgres`, or your Knex, Sequelize, Drizzle or TypeORM.
+ * Creates a `Store` in PostgreSQL. Give it a pool of `pg` or `postgres`, or your Knex, Sequelize, Drizzle or TypeORM.
  *
  * @throws TypeError for a single connection or a transaction.
  *
  * @example
- * ```js no-run needs PostgreSQL
- * const ca = await openCa({ store: postgresStore(pool), unlockKey })
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { postgresStore } from 'leastwise/stores'
+ * import type { Pool } from 'pg'
+ *
+ * export async function start(pool: Pool, unlockKey: string) {
+ *   return await openCa({ store: postgresStore(pool), unlockKey })
+ * }
  * ```
  */
 export function postgresStore(database: SqlHandle, options: SqlStoreOptions = {}): ReadyStore {
@@ -61,13 +64,19 @@ export function postgresStore(database: SqlHandle, options: SqlStoreOptions = {}
 }
 
 /**
- * A {@link Store} in MariaDB or MySQL. Give it a pool of `mysql2`, or your Knex, Sequelize, Drizzle or TypeORM.
+ * Creates a `Store` in MariaDB or MySQL. Give it a pool of `mysql2`, or your Knex, Sequelize, Drizzle or TypeORM.
  *
  * @throws TypeError for a single connection or a transaction.
  *
  * @example
- * ```js no-run needs MariaDB
- * const ca = await openCa({ store: mysqlStore(pool), unlockKey })
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { mysqlStore } from 'leastwise/stores'
+ * import type { Pool } from 'mysql2/promise'
+ *
+ * export async function start(pool: Pool, unlockKey: string) {
+ *   return await openCa({ store: mysqlStore(pool), unlockKey })
+ * }
  * ```
  */
 export function mysqlStore(database: SqlHandle, options: SqlStoreOptions = {}): ReadyStore {
@@ -85,12 +94,17 @@ function storeInMemory(handle: object, prefix: string): ReadyStore {
 }
 
 /**
- * A {@link Store} in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize, Drizzle
+ * Creates a `Store` in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize, Drizzle
  * or TypeORM. It also takes the path of a file that no other SQLite library of this process opens, on Node 22.13 or newer.
  *
  * @example
- * ```js no-run needs Node 22.13
- * const ca = await openCa({ store: sqliteStore(db), unlockKey })
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { type SqliteHandle, sqliteStore } from 'leastwise/stores'
+ *
+ * export async function start(db: SqliteHandle, unlockKey: string) {
+ *   return await openCa({ store: sqliteStore(db), unlockKey })
+ * }
  * ```
  */
 export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {}): ReadyStore {
@@ -100,11 +114,16 @@ export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {
 }
 
 /**
- * A {@link Store} in MongoDB. Give it a `Db` of the package `mongodb`. It needs no transaction and no index.
+ * Creates a `Store` in MongoDB. Give it a `Db` of the package `mongodb`. It needs no transaction and no index.
  *
  * @example
- * ```js no-run needs MongoDB
- * const ca = await openCa({ store: mongoStore(client.db('shop')), unlockKey })
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { type MongoHandle, mongoStore } from 'leastwise/stores'
+ *
+ * export async function start(db: MongoHandle, unlockKey: string) {
+ *   return await openCa({ store: mongoStore(db), unlockKey })
+ * }
  * ```
  */
 export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadyStore {
@@ -115,12 +134,17 @@ export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadySt
 }
 
 /**
- * A {@link Store} in Redis. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
+ * Creates a `Store` in Redis. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
  * `appendfsync always`, and must not evict keys.
  *
  * @example
- * ```js no-run needs Redis
- * const ca = await openCa({ store: redisStore(client), unlockKey })
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { type RedisHandle, redisStore } from 'leastwise/stores'
+ *
+ * export async function start(client: RedisHandle, unlockKey: string) {
+ *   return await openCa({ store: redisStore(client), unlockKey })
+ * }
  * ```
  */
 export function redisStore(client: RedisHandle, options: StoreOptions = {}): ReadyStore {

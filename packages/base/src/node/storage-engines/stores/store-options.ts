@@ -1,4 +1,8 @@
 import { checkOptions, OPTION_TYPES } from '../../../argument-checks.ts'
+import type { Store } from '../blocks/store.ts'
+
+/** A {@link Store} in your database, which always has `trim`. It has nothing to close: close the database after its users. */
+export type ReadyStore = Store & Required<Pick<Store, 'trim'>>
 
 /** The options of each ready-made store. */
 export interface StoreOptions {

@@ -1,4 +1,4 @@
-import type { ReadyStore } from '../ready-stores.ts'
+import type { ReadyStore } from '../store-options.ts'
 
 interface ErrorFields {
   readonly code?: unknown

@@ -1,6 +1,6 @@
 import type { StoredRecord } from '../../blocks/store.ts'
 import type { MongoHandle } from '../database-handles.ts'
-import type { ReadyStore } from '../ready-stores.ts'
+import type { ReadyStore } from '../store-options.ts'
 import { reasonOf } from './database-errors.ts'
 
 // Table (records in MongoDB):

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { StoredRecord } from '../../blocks/store.ts'
 import type { RedisHandle } from '../database-handles.ts'
-import type { ReadyStore } from '../ready-stores.ts'
+import type { ReadyStore } from '../store-options.ts'
 
 // Table (records in Redis):
 // - Redis | the member `INDEX ID BASE64` of the sorted set `block_records:NAME`, with the index as its score. `ID` is

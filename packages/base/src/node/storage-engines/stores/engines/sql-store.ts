@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { SqlDatabase } from '../database-handles.ts'
-import type { ReadyStore } from '../ready-stores.ts'
+import type { ReadyStore } from '../store-options.ts'
 import type { SqlDialect } from '../store-tables.ts'
 import { reasonOf } from './database-errors.ts'
 import { countOf, type RunStatement, rowsOf, toRunStatement } from './sql-libraries.ts'
