@@ -43,10 +43,12 @@ async function openFleet(size: number) {
   const jobs = {
     put: async (): Promise<void> => {
       const at = (count += 1) % size
-      await secrets.put(`s${at}`, VALUE + count)
+      await secrets.put(`s${at}`, `${VALUE}${count}`)
       wait(at, await waiting[at]!)
     },
-    assignments: async (): Promise<void> => void (await secrets.assignments(peerOf((count += 1)))),
+    assignments: async (): Promise<void> => {
+      await secrets.assignments(peerOf((count += 1)))
+    },
   }
   return { jobs, close: async () => await secrets.close().finally(ca.close) }
 }
@@ -123,7 +125,10 @@ async function* latency(directory: string, { sliceMs: tasks }: Effort): AsyncGen
     await Promise.all([secrets.grant({ taskId: 't', nodeId: identity.nodeId, files: { key: 'key' } }), started])
     times.push(performance.now() - began)
     costs.push(processorMs() - used)
-    await Promise.all([once(runs, 'ended').then(async () => await once(runs, 'asked')), secrets.release('t')])
+    await Promise.all([
+      once(runs, 'ended').then(async (): Promise<unknown> => await once(runs, 'asked')),
+      secrets.release('t'),
+    ])
   }
   stop.abort()
   await ended

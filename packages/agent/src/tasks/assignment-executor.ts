@@ -115,6 +115,12 @@ async function startWaitingTasks(
   await Promise.all(group)
 }
 
+/** Returns the tasks of an applied set, also the unchanged ones: the manager may have missed their last status. */
+function listedTasks(hold: Hold<TaskInSecretStore>, { changes }: ReturnType<typeof toSecretSet>): readonly Task[] {
+  const current = new Set(hold.tasks())
+  return changes.flatMap(({ item }) => ('task' in item && current.has(item.task) ? [item.task.task] : []))
+}
+
 export function createExecutor(options: TaskRunOptions): TaskExecutor {
   const { history, announce, clock } = options
   const hold = createHold<TaskInSecretStore>()
@@ -214,10 +220,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
       }
     })()
     for (const taskId of change.removed) remove(taskId)
-    // An unchanged task is taken again too, because the manager may have missed its last status.
-    const current = new Set(hold.tasks())
-    for (const { action, item } of held.changes)
-      if (action === 'update' && item.kind === 'task' && current.has(item.task)) take(item.task.task, setNumber)
+    for (const task of listedTasks(hold, held)) take(task, setNumber)
     for (const { id } of change.renewed ?? []) runs.renew(id)
     reportRefusedSecrets({ hold, reporter, announce }, set, change.refused ?? [])
     announce({ event: 'assigned', kind: set.kind, secrets: hold.size(), tasks: hold.tasks().length })

@@ -14,6 +14,24 @@ import {
   tagOf,
 } from './store-records.ts'
 
+interface PolledState {
+  readonly read: () => Promise<unknown>
+  readonly isFailing: () => boolean
+  readonly isOver: () => boolean
+}
+
+/** Reads the changes of other processes until the block closes. Only the first failure of a series gives a warning. */
+function poll(block: Block, pauseMs: number, polled: PolledState): void {
+  const read = async (): Promise<void> => {
+    const wasFailing = polled.isFailing()
+    await polled.read().catch((error: unknown) => {
+      if (!wasFailing && block.isOpen()) process.emitWarning(error as Error)
+    })
+    poll(block, pauseMs, polled)
+  }
+  if (block.isOpen() && !polled.isOver()) setTimeout(() => void read(), pauseMs).unref()
+}
+
 /** Opens the state of a block in a store that other processes may write too. It creates the state if it is missing. */
 export async function openStateInStore<State, Event>(
   block: Block,
@@ -120,18 +138,10 @@ export async function openStateInStore<State, Event>(
     else if (snapshot !== undefined && snapshot !== records[0]) await trim(snapshot.index)
   })
 
-  const poll = (): void => {
-    const read = async (): Promise<void> => {
-      const wasFailing = isFailing
-      await calls.inTurn(readToEnd).catch((error: unknown) => {
-        if (!wasFailing && block.isOpen()) process.emitWarning(error as Error)
-      })
-      poll()
-    }
-    if (block.isOpen() && rollback === null) setTimeout(() => void read(), calls.pollMs).unref()
-  }
+  const read = async (): Promise<unknown> => await calls.inTurn(readToEnd)
   // No other process writes the state of an identity.
-  if (name !== 'identity') poll()
+  if (name !== 'identity')
+    poll(block, calls.pollMs, { read, isFailing: () => isFailing, isOver: () => rollback !== null })
 
   return {
     state: () => state,
