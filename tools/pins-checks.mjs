@@ -33,6 +33,12 @@ export const AREAS = {
       (name) => `manager/src/server/${name}.ts`,
     ),
   ],
+  restores: [
+    'manager/src/nodes/restore',
+    'manager/src/secrets/lost-values.ts',
+    'manager/src/state/restore-marks.ts',
+    ...['detect-rollback', 'duplicated-identity', 'recovering'].map((name) => `manager/src/nodes/${name}.ts`),
+  ],
   admission: ['trust/src/admit', 'trust/src/verify', 'trust/src/sealed', 'trust/src/node/sealed', 'agent/src/sealed'],
 }
 

@@ -13,19 +13,28 @@ const [program, shown] = blocks(readFileSync(join(ROOT, 'docs/operations/restore
 const timeout = 400_000
 
 /** Runs the page's program, and compares its output with the page. */
-async function runDrill(variables: Readonly<Record<string, string>>): Promise<void> {
+async function runDrill(variables: Readonly<Record<string, string>>, ...words: readonly string[]): Promise<void> {
   const cwd = tempDir()
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(join(ROOT, 'packages/cluster'), join(cwd, 'node_modules/leastwise'))
-  writeFileSync(join(cwd, 'drill.mjs'), program!.text)
+  // In a checkout, the building blocks are packages of their own.
+  symlinkSync(join(ROOT, 'node_modules/@leastwise'), join(cwd, 'node_modules/@leastwise'))
+  writeFileSync(join(cwd, 'drill.mjs'), program!.text.replaceAll(/'leastwise\/(raftlog|trust)\//g, "'@leastwise/$1/"))
   const PATH = `${join(ROOT, 'node_modules/.bin')}${delimiter}${process.env['PATH']}`
   const env = { ...process.env, ...variables, PATH }
-  const { stdout } = await promisify(execFile)(process.execPath, ['drill.mjs'], { cwd, env, timeout })
-  expect(`$ node drill.mjs\n${stdout.replace(/after \d+ s/, 'after … s').trim()}`).toBe(shown!.text)
+  const { stdout } = await promisify(execFile)(process.execPath, ['drill.mjs', ...words], { cwd, env, timeout })
+  const command = ['node drill.mjs', ...words].join(' ')
+  expect(`\n${shown!.text}\n`.split('\n$ ').map((run) => run.trim())).toContain(
+    `${command}\n${stdout.replace(/after \d+ s/, 'after … s').trim()}`,
+  )
 }
 
 it('200 agents heal after the restore of a directory, with one command', { timeout }, async () => {
   await runDrill({})
+})
+
+it('200 agents heal after two replicas have gone back to a dump', { timeout }, async () => {
+  await runDrill({}, 'dump')
 })
 
 describePeer('200 agents after a restore into PostgreSQL', needs('initdb'), () => {

@@ -102,10 +102,24 @@ export function replicasContract(place: string, create: () => Promise<ReplicaDat
         for (const form of [text, Buffer.from(text).toString('hex')]) expect(dump).not.toContain(form)
     })
 
+    it('keep a pinned key in a renewal by another replica', async () => {
+      const { open } = replicasIn(await create())
+      const first = await open()
+      const key = await first.pinKey()
+      const { serial } = first.nodes.inspect(first.id)
+      await first.close()
+      const second = await open()
+      await second.settings.update({ nodeCertificateLifetimeMs: 86_400_000 })
+      await until('the renewal', () => ![serial, '-'].includes(second.nodes.inspect(second.id).serial))
+      expect(await second.pinKey()).toBe(key)
+      expect(await second.nodes.renew(second.id)).toMatchObject({ unpinned: true })
+      expect(await second.pinKey()).not.toBe(key)
+    })
+
     it('refuse the features that need a key file', async () => {
       const { open, directory } = replicasIn(await create())
       const manager = await open()
-      for (const refused of [manager.autolock.off, manager.pinKey, () => open({ issueFrom: 'intermediate' })])
+      for (const refused of [manager.autolock.off, () => open({ issueFrom: 'intermediate' })])
         await expect(refused()).rejects.toThrowCode('REPLICAS_UNSUPPORTED')
       await expect(open({ unlockKey: [] })).rejects.toThrowCode('KEYS_LOCKED')
       await (await openManager({ directory: join(directory, 'm'), listen: '127.0.0.1:0' })).close()

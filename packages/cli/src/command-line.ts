@@ -166,6 +166,7 @@ async function runOperatorCommand(
   const call = await (profile.waitsForStart ? retryWhileStarting(prepare) : prepare())
   const isFiltered = 'list' in call && call.filters.length > 0
   let [exitCode, hasBegun] = [0, false]
+  const note = (text: string): void => void streams.stderr.write(`${profile.command}: ${text}\n`)
   const tell = async (answer: never): Promise<void> => {
     if (command.isPrinted?.(answer, profile) === false) return
     const { pem, to } = command
@@ -177,7 +178,7 @@ async function runOperatorCommand(
       return
     }
     const notice = command.notice?.(escapeAnswerStrings(answer), profile, given) ?? null
-    if (notice !== null) streams.stderr.write(`${profile.command}: ${notice}\n`)
+    if (notice !== null) note(notice)
     const style = createOutputStyle(profile, streams.stdout, isFiltered)
     const text = show === 'json' ? toTerminalSafeJson(answer, 2) : show(escapeAnswerStrings(answer, pem), style)
     const advice = command.advice?.(escapeAnswerStrings(answer), style) ?? null
@@ -186,7 +187,8 @@ async function runOperatorCommand(
     if (advice !== null && !profile.isForScripts) streams.stderr.write(`\n${advice}\n`)
   }
   const ask = async (): Promise<void> => {
-    if ('parts' in call) for await (const part of call.parts(meant)) await tell(part as never)
+    if ('parts' in call)
+      for await (const part of call.parts(meant, (text) => note(escapeAnswerStrings(text)))) await tell(part as never)
     else if ('inParts' in call) for await (const part of streamFromManager(target, call)) await tell(part as never)
     else await tell(('list' in call ? await listFromManager(target, call) : await callManager(target, call)) as never)
   }

@@ -147,10 +147,11 @@ describe('after a restore', { timeout: 60_000 }, () => {
     await evict(1)
     await restore()
     await evict(2)
-    // The node has also reported the two evictions that the second restore has lost.
-    await eventually('the report', () => manager().nodes.evictions().nodes.length === others.length)
-    const { nodes } = manager().nodes.evictions()
-    expect(nodes.filter(({ reason }) => reason === 'removed by the operator')).toMatchObject([{ id: others[2]!.id }])
+    // The node has also reported the two evictions that the second restore has lost. A test copy could have signed them.
+    const suspended = () => manager().nodes.list({ state: 'suspended' })
+    await eventually('the report', () => suspended().length === 2)
+    expect(suspended()).toMatchObject([{ id: others[0]!.id }, { id: others[1]!.id }])
+    expect(manager().nodes.evictions().nodes).toMatchObject([{ id: others[2]!.id, reason: 'removed by the operator' }])
   })
 
   it('no number of a network key is used for a second key', async () => {

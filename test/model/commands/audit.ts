@@ -33,7 +33,7 @@ export async function checkAuditTrail({ openManager: manager }: System): Promise
         expect(replayed, 'a repeated record').not.toContain(item)
       if (/^(secret\/(create|import)|node\/(join|approve)|service\/apply)$/.test(operation)) replayed.add(item)
       if (!/^(secret|node|service)\/(rm|leave)$/.test(operation)) continue
-      const mayBeLost = operation === 'node/rm' && number > restoredFrom && !removed.has(item)
+      const mayBeLost = /^(node|secret)\/rm$/.test(operation) && number > restoredFrom && !removed.has(item)
       expect(replayed.delete(item) || mayBeLost, `the record that made ${item}`).toBe(true)
       removed.add(item)
     }

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
+import { until } from '../../support/until.ts'
 import { settle } from '../laws.ts'
 import { MACHINES, type Model, type ModelBackup } from '../model.ts'
 import { LISTEN, type System } from '../system.ts'
@@ -129,7 +130,7 @@ const loseJoin = (isApproved: boolean): Command =>
       system.testbed.openAgent({ directory: `late-${++model.counter}`, managers: [LISTEN], token }),
     )
     await restore.run(model, system)
-    const { nodes } = await system.manager()
+    const { nodes, tokens } = await system.manager()
     await system.until(() => {
       expect(nodes.waiting()).toMatchObject([{ id: late.id, zone: 'late' }])
     })
@@ -140,9 +141,41 @@ const loseJoin = (isApproved: boolean): Command =>
         expect(nodes.list({ zone: 'late' })).toMatchObject([{ id: late.id, state: 'ready' }])
       })
     }
+    // The removal of an unknown id revokes the tokens for one use that the restore has brought back.
+    for (const { id, state, maxUses } of isApproved ? [] : tokens.list())
+      if (state === 'live' && maxUses === 1 && model.tokens.has(id)) model.tokens.set(id, true)
     await system.drive(nodes.evict(late.id))
     expect([await system.drive(late.closed), nodes.waiting()]).toEqual(['evicted', []])
   })
+
+/** The law: a running program keeps a value that a restore has lost, until an operator ends it. */
+const loseSecret = command('back up, read a new secret, restore, and remove that secret', async (model, system) => {
+  await backUp(model, system)
+  const name = `lost-${++model.counter}`
+  const { token } = await (await system.manager()).tokens.create({ role: 'worker', zone: name })
+  const reader = await system.drive(system.testbed.openAgent({ directory: name, managers: [LISTEN], token }))
+  await (await system.manager()).secrets.import(`${name}=kept`, { grant: { zone: name } })
+  const read = async () => await system.drive(reader.secrets.get(name).then(String, () => 'ended'))
+  await read()
+  await restore.run(model, system)
+  const manager = await system.manager()
+  const warnings = async () => ((await manager.status()).cluster?.warnings ?? []).map(({ kind }) => kind)
+  await system.until(() => {
+    expect(manager.nodes.waiting()).toMatchObject([{ id: reader.id }])
+  })
+  await system.drive(manager.nodes.approve(reader.id))
+  await system.until(() => {
+    expect(manager.nodes.inspect(reader.id).state).toBe('ready')
+  })
+  await system.drive(until('the warning', async () => (await warnings()).includes('secrets-lost')))
+  expect(await warnings()).toContain('restored')
+  expect(await read()).toBe('kept')
+  await system.drive(manager.secrets.remove(name))
+  await system.drive(manager.dismissRestore())
+  for (const kind of ['restored', 'secrets-lost']) expect(await warnings()).not.toContain(kind)
+  await system.drive(manager.nodes.evict(reader.id))
+  await system.drive(reader.closed)
+})
 
 export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   fc.constant(
@@ -153,5 +186,6 @@ export const restoreCommands: readonly fc.Arbitrary<Command>[] = [
   fc.constant(restore),
   fc.constant(loseUpdates),
   fc.constant(loseVersions),
+  fc.constant(loseSecret),
   fc.boolean().map(loseJoin),
 ]

@@ -40,21 +40,28 @@ const MAX_JWT_FAILURES = 6
 const COMPARISON_PAUSES = { firstMs: 100, maxMs: 8000 }
 const REJOIN_PAUSES = { firstMs: 2000, maxMs: 15_000 }
 
+/** Returns the addresses that the option `managers` gives now, and then those of the node's start. */
+function listCurrentManagers({ findManagers }: Pick<NodeSettings, 'findManagers'>, member: Member): Member['managers'] {
+  const [first = member.managers[0], ...others] = new Set([...(findManagers?.() ?? []), ...member.managers])
+  return [first, ...others]
+}
+
 /**
  * Gets a running node a new identity with its option `token`. It waits for a manager without a time limit.
  *
  * @throws ClusterError `IDENTITY_LOST` if the node gets no token, or the manager refuses it. The reason of the signal.
  */
 export async function rejoinWithToken(
-  { announce, clock = systemClock, token: source }: NodeSettings,
+  settings: NodeSettings,
   member: Member,
   signal: AbortSignal,
 ): Promise<NodeCredentials> {
+  const { announce, clock = systemClock, token: source } = settings
   let token: string | undefined
   for (const pauses = createBackoff(REJOIN_PAUSES); ; )
     try {
       token ??= await source.obtain(signal)
-      return await member.joinWithToken({ addresses: member.managers, token, signal })
+      return await member.joinWithToken({ addresses: listCurrentManagers(settings, member), token, signal })
     } catch (cause) {
       signal.throwIfAborted()
       const code = errorCodeOf(cause) ?? 'INTERNAL'
@@ -78,15 +85,15 @@ export async function rejoinWithToken(
  * @throws an error that passes by itself, such as `MANAGER_UNREACHABLE`.
  */
 export async function tryToken(
-  { token: source }: NodeSettings,
+  settings: NodeSettings,
   member: Member,
   signal: AbortSignal,
   beforeSave: () => Promise<void>,
 ): Promise<NodeCredentials | null> {
   try {
     return await member.joinWithToken({
-      addresses: member.managers,
-      token: await source.obtain(signal),
+      addresses: listCurrentManagers(settings, member),
+      token: await settings.token.obtain(signal),
       signal,
       beforeSave,
     })

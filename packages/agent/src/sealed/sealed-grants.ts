@@ -70,6 +70,8 @@ export function createSealedGrants(
     return toStillSealed(secret)
   }
   const check = async (secret: AssignedSecret, refresh: () => Promise<void>): Promise<AssignedSecret> => {
+    // An item without a version only keeps a value that a restored manager has lost.
+    if (secret.labels[VERSION_LABEL] === undefined) return toStillSealed(secret)
     if (secret.labels[SEALED_LABEL] === undefined) {
       if (unsealed.has(secret.name.toLowerCase())) return secret
       secret.value.fill(0)

@@ -18,6 +18,8 @@ export interface GrantedSecret {
   readonly id: string
   /** The secret's name, in lower case. */
   readonly name: string
+  /** The name as the manager has sent it. */
+  readonly spelling: string
   /** The values by id: the current value, and during a rotation the other valid value. */
   readonly values: Map<string, { readonly value: Secret; readonly version: number }>
   readonly uptake: SecretUseTracker
@@ -82,6 +84,14 @@ export function changedSecretIdOf(change: AssignmentChange): string {
   return change.item.secret.id
 }
 
+/** Finds the spelling of a secret in memory. The other value of a rotation has none. */
+export const createSpellingLookup =
+  ({ find }: Pick<GrantedSecretStore, 'find'>) =>
+  (name: string): string | undefined => {
+    const secret = find(name)?.secret
+    return secret?.name === name ? secret.spelling : undefined
+  }
+
 export const isGrantedSecretChange = (change: AssignmentChange): boolean =>
   changedSecretIdOf(change).startsWith(NODE_READER_ID_PREFIX)
 
@@ -106,7 +116,7 @@ function createGrantedSecret(id: string, name: string, reporter: GrantedSecretSt
       if (versions.size > 0) reporter.taken(id, versions)
     },
   })
-  return { id, name, values, uptake, changed: createNotifier() }
+  return { id, name: name.toLowerCase(), spelling: name, values, uptake, changed: createNotifier() }
 }
 
 export function createGrantedSecretStore({
@@ -136,8 +146,7 @@ export function createGrantedSecretStore({
       if (!hasVersion(id, version)) reporter.refused(base, base, version, 'the sealed value is not the signed one')
       return
     }
-    const secret =
-      byId.get(stripRotationSuffix(id)) ?? createGrantedSecret(stripRotationSuffix(id), name.toLowerCase(), reporter)
+    const secret = byId.get(stripRotationSuffix(id)) ?? createGrantedSecret(stripRotationSuffix(id), name, reporter)
     // A sealed value was verified for its name. So an id must not lead it to a secret of another name.
     if (secret.name !== name.toLowerCase()) return
     byId.set(secret.id, secret)
@@ -170,7 +179,7 @@ export function createGrantedSecretStore({
     if (lost === undefined || held === undefined || !missing.includes(lost.id) || !Number.isSafeInteger(version)) return
     if (id !== stripRotationSuffix(id) || byId.has(id) || labels[SEALED_LABEL] !== undefined) return
     if (!id.startsWith(`${readerId}.`) || held.value.expose((own) => Buffer.compare(own, bytes) === 0)) return
-    const secret = createGrantedSecret(id, lost.name, reporter)
+    const secret = createGrantedSecret(id, name, reporter)
     // The value counts as the next version. So it is replaced by the next update, and by nothing older.
     secret.values.set(id, { value: held.value, version: version + 1 })
     lost.values.delete(lost.id)

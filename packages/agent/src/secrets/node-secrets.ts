@@ -9,14 +9,16 @@ import {
   NODE_READER_LABEL,
   validateOptions,
 } from '@leastwise/contract'
+import { EVICTION_MARGIN_MS } from '@leastwise/identity/internal'
 import { parseSecretName, type Secret } from '@leastwise/secrets/internal'
-import { type AskForSecrets, createSecretReportQueue, type Worker } from '@leastwise/swarm'
+import { type AskForSecrets, createSecretReportQueue, type NodeCredentials, type Worker } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
 import type { GrantAccess } from './granted-files.ts'
 import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
 import {
   createGrantedSecretStore,
+  createSpellingLookup,
   type GrantedSecret,
   type GrantedSecretStore,
   type GrantedValue,
@@ -50,10 +52,12 @@ export interface NodeSecretReader {
    */
   readonly wrap: (worker: Worker) => Worker
   /**
-   * Call it when the node has a new identity. The values stay until the first assignments of that identity. They are
-   * then requested again, so only the granted ones come back.
+   * Call it when the node has a new identity. The first assignments of that identity say which values stay: the granted
+   * ones, and those that a restore has lost.
    */
-  readonly changeIdentity: () => void
+  readonly changeIdentity: (former: Pick<NodeCredentials, 'nodeId' | 'notAfter'>) => void
+  /** Returns the field `formerId` of the node's work report. */
+  readonly formerId: () => string | undefined
   /**
    * Wipes the secret values at once, and then tells the manager that the node no longer reads them. Later reads of a
    * secret throw `reason`. Never rejects.
@@ -145,6 +149,12 @@ async function* watchValue(
   }
 }
 
+/** A manager forgets a removal some time after the certificate's end. It could then mistake the removal for a restore. */
+function toFormerId(former: Pick<NodeCredentials, 'nodeId' | 'notAfter'> | null, now: number): string | undefined {
+  if (former === null) return ''
+  return now < former.notAfter + EVICTION_MARGIN_MS ? former.nodeId : undefined
+}
+
 export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecretReaderOptions): NodeSecretReader {
   const readerId = NODE_READER_ID_PREFIX + createId(systemRandom)
   const closed = createSharedAbortController()
@@ -154,7 +164,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     add: (added) => reports?.add(added),
   })
   const values = createGrantedSecretStore({ readerId, reporter, announce })
-  const granted = createGrantedNames({ clock, hasValue: (name) => values.find(name) !== null, closed: closed.signal })
+  const granted = createGrantedNames({ clock, findSpelling: createSpellingLookup(values), closed: closed.signal })
   /** Notifies at each new session and each assignment set. */
   const received = createNotifier()
   const sealed = openSealed?.({
@@ -170,7 +180,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
   let link: { readonly ask: AskForSecrets; readonly request: (name: string) => Promise<SecretRequestOutcome> } | null =
     null
   let hasAsked = false
-  let isIdentityNew = false
+  let change: Pick<NodeCredentials, 'nodeId' | 'notAfter'> | null = null
   let lastFailure: Error | undefined
 
   /** Requests a secret from the manager once. Then waits a short time for the value to arrive, or for a new session. */
@@ -192,13 +202,11 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     await received.wait(retry.signal, isOver)
   }
 
-  /** Drops the values and the reports of the former identity, and requests the same secrets. */
-  const requestAgain = (): void => {
-    isIdentityNew = false
-    const held = values.held()
-    reporter.reset()
-    values.apply({ kind: 'complete', appliesTo: '', resultsIn: '', changes: [] })
-    for (const { name } of held) request(name, closed.signal).catch(() => undefined)
+  /** Reports what the new identity has kept, and requests what it has dropped. */
+  const requestAgain = (held: readonly { readonly name: string }[]): void => {
+    change = null
+    reporter.repeat()
+    for (const { name } of held) if (values.find(name) === null) request(name, closed.signal).catch(() => undefined)
   }
 
   const refuseAbsentOtherValue = createOtherValueCheck(values, clock)
@@ -253,16 +261,18 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
           received.notify()
         },
         applyAssignments: async (set, options) => {
-          if (isIdentityNew) requestAgain()
+          const held = change === null ? null : values.held()
           const rest = values.apply(sealed === undefined ? set : await sealed.open(set))
+          if (held !== null) requestAgain(held)
           received.notify()
           await worker.applyAssignments(rest, options)
         },
       }
     },
-    changeIdentity: () => {
+    formerId: () => toFormerId(change, clock.now()),
+    changeIdentity: (former) => {
       link = null
-      isIdentityNew = true
+      change ??= former
       granted.connect(null)
       sealed?.forget()
     },

@@ -12,8 +12,8 @@ import type { VersionsBySecretId } from './task-secrets.ts'
 /** Reports to the manager which task has which version of a secret. Each change is reported once. */
 export interface SecretReporter {
   readonly queue: SecretReportQueue
-  /** Forgets what was reported, so that each version is reported again. */
-  readonly reset: () => void
+  /** Sends the last report about each version again. */
+  readonly repeat: () => void
   /** Reports that the task's files hold these versions. */
   readonly held: (taskId: string, versions: VersionsBySecretId) => void
   /** Reports that the task has started to use these versions. */
@@ -67,8 +67,8 @@ export function createSecretReporter(
   }
   return {
     queue,
-    reset: () => {
-      known.clear()
+    repeat: () => {
+      queue.add([...known.values()].flatMap((ofTask) => [...ofTask.values()]))
     },
     held: (taskId, versions) => {
       addReports(taskId, versions, 'held')

@@ -77,7 +77,7 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
     },
     adopt,
     takeIdentity: async (next) => {
-      secretReader.changeIdentity()
+      secretReader.changeIdentity(credentials)
       await executor.close()
       adopt(next)
       executor = await openExecutor(settings, member, next, forTasks)

@@ -127,7 +127,7 @@ export async function serveNode(settings: NodeSettings, node: RunningNode, stop:
     ...node.labels,
     current: () => ({
       ...node.labels.current(),
-      [WORK_REPORT_LABEL]: formatWorkReport(node.executor().copies(), secretReader.held()),
+      [WORK_REPORT_LABEL]: formatWorkReport(node.executor().copies(), secretReader.held(), secretReader.formerId()),
     }),
   }
   const serve = async (recoveryKey: Member['recoveryKey']): Promise<SessionsEnd> =>

@@ -44,9 +44,14 @@ export const rootCommands: readonly OperatorCommand[] = [
     },
     show: formatRootStatus,
     notice: ({ joinRules }, { command }) =>
-      joinRules === undefined
-        ? null
-        : `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from ${command} join-rule ls; the old one works as long as the old join tokens.`,
+      [
+        ...(joinRules === undefined
+          ? []
+          : [
+              `The new root changes the digest with which workers join by ${joinRules.join(', ')}. When the root is replaced, give them the new --cluster from ${command} join-rule ls; the old one works as long as the old join tokens.`,
+            ]),
+        "When the root is replaced, make a new backup, also of the manager's database or disk. No node would trust the restore of an older one.",
+      ].join(' '),
   }),
   defineCommand(readRootStatus, {
     name: 'root status',

@@ -29,8 +29,14 @@ export interface ParsedArguments {
 export interface ClientSideCall {
   /** If set, a pipe that closes early is no error. */
   readonly onlyReads?: true
-  /** @param target - Returns the manager that the command line names. Rejects if the command line names no manager. */
-  readonly parts: (target: () => Promise<string | RemoteManager>) => AsyncIterable<unknown>
+  /**
+   * @param target - Returns the manager that the command line names. Rejects if the command line names no manager.
+   * @param note - Writes a line for the user to standard error.
+   */
+  readonly parts: (
+    target: () => Promise<string | RemoteManager>,
+    note: (text: string) => void,
+  ) => AsyncIterable<unknown>
 }
 
 /** A call that is repeated while a command waits. Each new line of `show` goes to standard error; null is skipped. */

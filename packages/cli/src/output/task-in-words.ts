@@ -46,6 +46,7 @@ export function describeWaitForNode({ nodeState, state, message }: TaskWithNodeS
   if (nodeState === undefined) return null
   if (nodeState === 'duplicated')
     return 'waits for an operator, because two machines use its node; see leastwise status'
+  if (nodeState === 'suspended') return 'waits for an operator, because its node is suspended; see leastwise status'
   if (message === WORKER_STOPPING_MESSAGE) return 'is being stopped, because its worker stops'
   const away = nodeState === 'unknown' ? 'not connected' : nodeState
   return state === 'starting' || state === 'running'

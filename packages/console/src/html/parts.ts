@@ -9,7 +9,7 @@ export type Tone = 'bad' | 'good' | 'plain' | 'warning'
 const STATES_BY_TONE: Readonly<Record<Exclude<Tone, 'plain'>, readonly string[]>> = {
   good: ['ready', 'running', 'settled', 'current', 'active'],
   warning: ['changing', 'degraded', 'disconnected', 'drained', 'next', 'previous', 'updating', 'waiting'],
-  bad: ['down', 'duplicated', 'failed', 'locked', 'orphaned', 'read-only', 'rejected', 'update-stopped'],
+  bad: ['down', 'duplicated', 'failed', 'locked', 'orphaned', 'read-only', 'rejected', 'suspended', 'update-stopped'],
 }
 
 export const toneOf = (state: string): Tone =>

@@ -36,6 +36,10 @@ function listNodeProblems({ id, state, drained, notAfter }: Node, now: number): 
       text: 'Two machines use the identity of this node.',
       remedy: ['Switch one machine off, and then approve the node.', command`node approve ${id}`],
     },
+    state === 'suspended' && {
+      text: 'The node is suspended, because its removal was reported after a restore.',
+      remedy: ['Remove the node again. If you have not removed it, approve it.', command`node approve ${id}`],
+    },
     state === 'down' && {
       text: 'The node does not answer.',
       remedy: ['Start the node, or remove it if its machine is gone.', command`node rm ${id}`],

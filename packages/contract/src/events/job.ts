@@ -51,6 +51,8 @@ export type JobName =
   | 'output-relay'
   /** Applies log events to your application's states, so that a snapshot can store these states. */
   | 'own-state'
+  /** Notices a pause of this manager or a jump of its clock, as after a snapshot with memory. */
+  | 'pauses'
   /** Signs certificate requests that another manager has left unfinished. Runs on the leader. */
   | 'pending-requests'
   /** Starts the exchange of connected nodes between managers. Stops this manager if an older process has its identity. */

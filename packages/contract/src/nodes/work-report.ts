@@ -20,6 +20,11 @@ export interface WorkReport {
   readonly secrets: readonly string[]
   /** The ids of those secrets. Nodes before release 0.6 omit them. */
   readonly secretIds: readonly string[]
+  /**
+   * The id under which the node has got those secrets, if it has just joined again. Otherwise it is empty. Undefined for
+   * a node before release 0.7, and for a node whose former identity is so old that a manager has forgotten its removal.
+   */
+  readonly formerId: string | undefined
 }
 
 // Limit (Secrets and tasks): copies and names of secrets that a node reports after a restore | $ characters, or about 70 copies | the others return to the backup
@@ -35,13 +40,18 @@ export function fingerprintOfWork({ container: { image, command, env, labels, se
   return createHash('sha256').update(JSON.stringify(work)).digest('hex').slice(0, FINGERPRINT_CHARS)
 }
 
-/** Formats a report as words: `SERVICE:SLOT:TASK:FINGERPRINT` for a copy, and `=NAME` and `@ID` for a secret. */
+/**
+ * Formats a report as words: `~ID` for the former id, `SERVICE:SLOT:TASK:FINGERPRINT` for a copy, and `=NAME` and `@ID`
+ * for a secret.
+ */
 export function formatWorkReport(
   copies: readonly Task[],
   secrets: readonly { readonly id: string; readonly name: string }[],
+  formerId?: string,
 ): string {
   let chars = 0
   return [
+    ...(formerId === undefined || secrets.length === 0 ? [] : [`~${formerId}`]),
     ...copies.map((task) => [task.serviceName, task.slot, task.id, fingerprintOfWork(task)].join(':')),
     ...secrets.map(({ name }) => `=${name}`),
     ...secrets.map(({ id }) => `@${id}`),
@@ -60,5 +70,6 @@ export function parseWorkReport(text: string): WorkReport {
     }),
     secrets: words.flatMap((word) => (word.startsWith('=') ? word.slice(1) : [])),
     secretIds: words.flatMap((word) => (word.startsWith('@') ? word.slice(1) : [])),
+    formerId: words.find((word) => word.startsWith('~'))?.slice(1),
   }
 }

@@ -1,5 +1,6 @@
 import { IdentityError, listRecoveryClaims, nodeOf, recoveryClaimOf } from '@leastwise/identity/internal'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+import { markOf } from '../state/restore-marks.ts'
 
 /**
  * Whether two machines were seen with a node's identity, and no operator has decided yet. The node then has a pending
@@ -12,6 +13,11 @@ export function hasDuplicatedIdentity({ membership, recoveries }: ClusterState, 
   const notAfter = nodeOf(membership, nodeId)?.notAfter ?? null
   return notAfter !== null && claim.askedAt <= notAfter
 }
+
+/** Whether a node is refused because its removal was reported after a restore. That is stored as a duplicated identity. */
+export const isSuspended = (state: ClusterState, nodeId: string): boolean =>
+  hasDuplicatedIdentity(state, nodeId) &&
+  (recoveryClaimOf(state.recoveries, nodeId)?.askedAt ?? Infinity) <= markOf(state, `suspended ${nodeId}`)
 
 const duplicatedByClaims = new WeakMap<ClusterState['recoveries'], readonly string[]>()
 
@@ -48,5 +54,10 @@ export const duplicatedIdentityError = (): IdentityError =>
 
 /** @throws IdentityError `RECOVERY_AWAITS_APPROVAL` */
 export function checkIdentityNotDuplicated(state: ClusterState, nodeId: string): void {
+  if (isSuspended(state, nodeId))
+    throw new IdentityError(
+      'RECOVERY_AWAITS_APPROVAL',
+      'this node is suspended, because its removal was reported after a restore; approve the node, or remove it',
+    )
   if (hasDuplicatedIdentity(state, nodeId)) throw duplicatedIdentityError()
 }

@@ -42,8 +42,9 @@ function describeWaitForNodeCapacity({ presence, store }: OperationContext, task
 export function toTaskWithNodeState(context: OperationContext, task: TaskRecord): TaskWithNodeState {
   const nodeState = nodeStateOf(context, task.nodeId)
   // A node that is not ready counts as away only if this manager has current reports from the other managers. Otherwise
-  // the node may be connected to another manager. A duplicated node always counts as away.
-  const isAway = nodeState !== 'ready' && (nodeState === 'duplicated' || context.presence.isCurrent())
+  // the node may be connected to another manager. A duplicated or suspended node always counts as away.
+  const isAway =
+    nodeState !== 'ready' && (['duplicated', 'suspended'].includes(nodeState) || context.presence.isCurrent())
   const message = (isAway ? null : describeWaitForNodeCapacity(context, task)) ?? task.message
   return { ...toTaskAnswer(task), message, ...(isAway && !hasTaskEnded(task) ? { nodeState } : {}) }
 }

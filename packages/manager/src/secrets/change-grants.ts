@@ -87,6 +87,7 @@ export function buildRevokeSecretCommands(
   secretId: string,
   named: GranteeInput,
   wanted: FindNodeOptions,
+  now: number,
 ): readonly ClusterCommand[] {
   if (named.zone === undefined && lookUpEntry(state.grants.kept, named.nodeId ?? '') !== null)
     return buildDropKeptGrantsCommands(state, (id, { nodeId }) => id === secretId && nodeId === named.nodeId)
@@ -101,7 +102,7 @@ export function buildRevokeSecretCommands(
     )
   const newest = newestSecretVersionOf(state, secretId)
   return [
-    { part: 'grants', command: { type: 'secret-revoked', secretId, newest, ...(to === undefined ? {} : { to }) } },
+    { part: 'grants', command: { type: 'secret-revoked', secretId, newest, ...(to === undefined ? {} : { to }) }, now },
     ...(to === undefined ? buildDropKeptGrantsCommands(state, (id) => id === secretId) : []),
   ]
 }

@@ -80,7 +80,9 @@ async function commitNewSecret(
     // one by mistake.
     reach = { ...reachOf(before ?? {}), ...given }
     return [
-      ...(before === null ? [] : [{ part: 'secrets', command: { type: 'remove', id: before.id } } as const]),
+      ...(before === null
+        ? []
+        : [{ part: 'secrets', command: { type: 'remove', id: before.id }, now: now() } as const]),
       {
         part: 'secrets',
         command: { type: 'create', id, name, value: content.value, labels: content.labels, ...reach, now: now() },

@@ -74,6 +74,7 @@ function listBackgroundJobs(parts: BackgroundJobComponents): readonly Background
     { name: 'expired-entries', run: ({ signal }) => removeExpiredEntries({ ...clock, store, announce }, signal) },
     { name: 'absent-nodes', run: (job) => removeAbsentNodes({ store, presence, clock, hasUrl, engine }, job) },
     { name: 'log-lag', run: ({ signal }) => parts.logLag.run(signal) },
+    { name: 'pauses', run: ({ signal }) => parts.starts.run(signal) },
     { name: 'eviction-list', run: ({ signal }) => parts.pushing.run(signal) },
     { name: 'erasure', run: ({ signal }) => parts.eraser.run(signal) },
     { name: 'conditions', run: ({ signal }) => parts.conditions.run(signal) },

@@ -6,7 +6,7 @@ import { lastRestoreTimeOf } from './last-restore.ts'
 import { buildRemoveGranteeCommands } from './reader-commands.ts'
 
 /** How long a certificate that the log lacks can be used. The lifetime may have changed since it was issued. */
-const lostLifetimeOf = (state: ClusterState): number =>
+export const lostLifetimeOf = (state: ClusterState): number =>
   Math.max(requireFoundedAuthority(state).lifetimeMs, DEFAULT_LIFETIME_MS) + EVICTION_MARGIN_MS
 
 /** Returns the time until which nodes may have certificates that a restore has lost, or 0 without a restore. */

@@ -159,7 +159,7 @@ export function createPresenceTracker(
     if (host !== null) hosts.set(nodeId, host)
     if (heardAt !== null) lastHeard.set(nodeId, heardAt)
   }
-  const fleet = createFleetReports(now, tell)
+  const fleet = createFleetReports(now, tell, (nodeId) => own.get(nodeId) === 'ready')
   return {
     startedAt: now(),
     fleet,
@@ -212,10 +212,8 @@ export function createPresenceTracker(
       notify(nodeId)
     },
     forget: (nodeId) => {
-      hosts.delete(nodeId)
-      takingNoTasks.delete(nodeId)
-      abilities.delete(nodeId)
-      lastHeard.delete(nodeId)
+      for (const known of [hosts, takingNoTasks, abilities, lastHeard]) known.delete(nodeId)
+      fleet.setHeld(nodeId, [])
       if (own.delete(nodeId)) tell()
       else sighted.request()
       notify(nodeId)

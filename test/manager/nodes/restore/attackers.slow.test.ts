@@ -1,137 +1,16 @@
-import { cpSync, lstatSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
-import { openAgent } from '@leastwise/cluster/agent'
-import { errorCodeOf, loadCredentials } from '@leastwise/contract'
-import {
-  addKeyLink,
-  createCsr,
-  formatCertificateChain,
-  issueCertificate,
-  parseCertificateChain,
-  parseClusterId,
-  parseNodeId,
-  type Role,
-  signEvictionList,
-} from '@leastwise/identity/internal'
-import {
-  systemClock as clock,
-  createNodeKey,
-  systemDigest as digest,
-  exportPrivateKey,
-  openKeyFile,
-  openSigner,
-  systemRandom as random,
-  systemVerifier as verifier,
-} from '@leastwise/identity/node/parts'
+import { connect as connectTls } from 'node:tls'
+import { addKeyLink } from '@leastwise/identity/internal'
+import { openSigner } from '@leastwise/identity/node/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
-import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
+import { createPendingKey } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { ManagerLink } from '../../../../packages/swarm/src/node/client/manager-link.ts'
-import { recoverIdentity } from '../../../../packages/swarm/src/node/client/recover.ts'
-import { answerOf, operate, refusalCode } from '../../../cluster/support/operator-command.ts'
-import { tempDir } from '../../../support/temp-dir.ts'
+import { operate, refusalCode } from '../../../cluster/support/operator-command.ts'
 import { testCluster, testNodeId } from '../../../support/test-authority.ts'
 import { until } from '../../../support/until.ts'
+import { openRolledBackCluster } from './rolled-back-cluster.ts'
 
-const DAY_MS = 86_400_000
-const { signal } = new AbortController()
-
-/**
- * A manager that runs on an old copy of its disk. Since that copy, `renewed` has renewed, and `joined` has joined. All
- * agents are closed, and the test has their keys and the root's key.
- */
-async function openRolledBackCluster() {
-  const [root, ca] = [tempDir(), await testCluster()]
-  const directory = join(root, 'manager')
-  const copy = (from: string, to: string): void => {
-    rmSync(to, { recursive: true, force: true })
-    cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
-  }
-  const events: string[] = []
-  const ownCa = { certificates: ca.root.pem, privateKey: ca.rootKey }
-  let manager = await openManager({ directory, listen: '127.0.0.1:0', ownCa })
-  const { address: listen, clusterId } = manager
-  const keysOf = async (name: string): Promise<NodeCredentials> =>
-    (await loadCredentials(await openKeyFile(join(root, name, 'node.key'))))!
-  const visit = async (name: string, renews = false): Promise<NodeCredentials> => {
-    const seen: string[] = []
-    const token = async (): Promise<string> => (await manager.tokens.create({ role: 'worker', zone: 'api' })).token
-    const onEvent = ({ event }: { readonly event: string }): number => seen.push(event)
-    const agent = await openAgent({ directory: join(root, name), managers: [listen], token, onEvent })
-    if (renews) await manager.nodes.renew(agent.id)
-    await until('the visit', () => seen.includes(renews ? 'renewed' : 'session'))
-    await agent.close()
-    return await keysOf(name)
-  }
-  await visit('renewed')
-  const worker = await visit('worker')
-  await manager.close()
-  copy(directory, join(root, 'old'))
-  manager = await openManager({ directory, listen })
-  const [renewed, joined] = [await visit('renewed', true), await visit('joined')]
-  await manager.close()
-  copy(join(root, 'old'), directory)
-  manager = await openManager({ directory, listen, onEvent: ({ event }) => void events.push(event) })
-  onTestFinished(manager.close)
-
-  const connect = (): ManagerLink => openManagerLink(listen, { kind: 'bundle', trustBundle: worker.trustBundle })
-  return {
-    manager,
-    directory,
-    events,
-    worker,
-    renewed,
-    joined,
-    connect,
-    managerKeys: async () => await keysOf('manager/state'),
-    skipFirstSeconds: (): void => {
-      const now = performance.now.bind(performance)
-      const spy = vi.spyOn(performance, 'now').mockImplementation(() => now() + 10_000)
-      onTestFinished(() => spy.mockRestore())
-    },
-    /** Asks as a returning node, and gives the id in the new certificate or the code of the refusal. */
-    ask: async (credentials: NodeCredentials, evictionLists: Uint8Array[] = [], wrap = (link: ManagerLink) => link) => {
-      using link = connect()
-      const request = { credentials, key: await createPendingKey(), newer: { waits: true, evictionLists } }
-      return await recoverIdentity(wrap(link), { ...request, clock, random, signal }).then(
-        ({ nodeId }) => nodeId,
-        errorCodeOf,
-      )
-    },
-    /** Issues a certificate with the cluster's root, or with another one. */
-    forge: async (nodeId: string, role: Role = 'worker', { authority } = ca): Promise<NodeCredentials> => {
-      const key = createNodeKey()
-      const grant = { nodeId: parseNodeId(nodeId), role, clusterId: parseClusterId(clusterId), lifetimeMs: 30 * DAY_MS }
-      const world = { random, now: Date.now(), verifier, digest }
-      const certificateChain = formatCertificateChain([
-        await issueCertificate(authority, await createCsr(key), grant, world),
-      ])
-      return { ...worker, nodeId, privateKey: exportPrivateKey(key), certificateChain }
-    },
-    listThatEvicts: async (nodeId: string, by: NodeCredentials): Promise<Uint8Array> => {
-      const at = Math.floor(Date.now() / 1000) * 1000
-      const eviction = {
-        kind: 'node',
-        nodeId: parseNodeId(nodeId),
-        reason: 'privilege-withdrawn',
-        at,
-        until: at + DAY_MS,
-      } as const
-      const head = { clusterId: parseClusterId(clusterId), sequence: 1, base: 0, issuedAt: at, validUntil: at }
-      const signer = { signer: openSigner(by.privateKey), chain: parseCertificateChain(by.certificateChain) }
-      return await signEvictionList({ ...head, evictions: [eviction] }, signer)
-    },
-    /** What a readmission can change. */
-    effects: () => ({
-      members: manager.nodes.list({ role: 'worker' }).length,
-      waiting: manager.nodes.waiting().map(({ id }) => id),
-      evicted: manager.nodes.evictions().nodes.map(({ id }) => id),
-    }),
-  }
-}
-
-const NO_EFFECT = { members: 2, waiting: [], evicted: [] }
+const NO_EFFECT = { members: 2, waiting: [], suspended: [], evicted: [] }
 
 const publicKeyOf = ({ privateKey }: NodeCredentials): Uint8Array => openSigner(privateKey).publicKey
 
@@ -205,14 +84,66 @@ it('a malicious manager with the root key gets no certificate and evicts nobody 
   expect(effects()).toEqual({ ...NO_EFFECT, waiting: [testNodeId(2)] })
 })
 
-it('a list of the recorded manager removes workers and unknown ids, and only names a manager', async () => {
-  const { ask, listThatEvicts, effects, manager, managerKeys, worker, joined } = await openRolledBackCluster()
+it('a stranger or a man in the middle can raise the warning nodes-distrust, and changes nothing else', async () => {
+  const { manager, effects, warnings, events, start } = await openRolledBackCluster()
+  const refuseManager = async (): Promise<void> => {
+    const [host, port] = manager.address.split(':')
+    await new Promise((resolve) =>
+      connectTls({ host, port: Number(port), servername: 'swarm-manager' }).on('error', resolve),
+    )
+  }
+  const isWarned = async () => (await warnings()).some(({ kind }) => kind === 'nodes-distrust')
+  expect(await isWarned()).toBe(false)
+  await refuseManager()
+  await until('the warning', isWarned)
+  expect([effects(), events.includes('rollback-detected')]).toEqual([NO_EFFECT, false])
+  // Without a restore, one connected worker disproves the warning.
+  await start('worker')
+  await until('the end of the warning', async () => !(await isWarned()))
+})
+
+it('a list of the recorded manager only suspends after a detected rollback, and only names a manager', async () => {
+  const { ask, listThatEvicts, effects, manager, managerKeys, worker, joined, warnings } = await openRolledBackCluster()
   const keys = await managerKeys()
   const ids = [worker.nodeId, testNodeId(7), manager.id]
   await ask(joined, await Promise.all(ids.map(async (id) => await listThatEvicts(id, keys))))
-  expect(effects().evicted.sort()).toEqual(ids.slice(0, 2).sort())
-  const warnings = (await manager.status()).cluster?.warnings
-  expect(warnings).toContainEqual({ kind: 'removals-reported', count: 1, some: [manager.id] })
+  expect(effects()).toEqual({ ...NO_EFFECT, suspended: [worker.nodeId], waiting: [worker.nodeId, joined.nodeId] })
+  expect(await warnings()).toContainEqual({ kind: 'removals-reported', count: 3, some: ids.toSorted() })
+})
+
+it('the thief of a removed worker loses its session at the report, and reads no later value', async () => {
+  const { ask, listThatEvicts, manager, managerKeys, worker, joined, start } = await openRolledBackCluster()
+  const thief = await start('worker')
+  expect(String(await thief.secrets.get('db'))).toBe('amber')
+  await ask(joined, [await listThatEvicts(worker.nodeId, await managerKeys())])
+  await manager.secrets.import('db=birch\nlater=cedar', { grant: { zone: 'api' } })
+  const later = thief.secrets.get('later').then(String, () => 'refused')
+  await until('the end of the session', async () => (await ask(worker)) === 'RECOVERY_AWAITS_APPROVAL')
+  expect(String(await thief.secrets.get('db'))).toBe('amber')
+  await manager.nodes.evict(worker.nodeId)
+  expect([await thief.closed, await later]).toEqual(['evicted', 'refused'])
+})
+
+it("a malicious manager with the root key and a member's key suspends a worker once for each start", async () => {
+  const { ask, forge, listThatEvicts, effects, manager, worker, renewed } = await openRolledBackCluster()
+  const report = async (at?: number) =>
+    await ask(renewed, [await listThatEvicts(worker.nodeId, await forge(manager.id, 'manager'), at)])
+  await report()
+  expect(effects()).toEqual({ ...NO_EFFECT, suspended: [worker.nodeId], waiting: [worker.nodeId] })
+  await manager.nodes.approve(worker.nodeId)
+  for (const at of [undefined, Date.now() + 1000, Date.now() + 3_600_000]) await report(at)
+  expect(effects()).toEqual(NO_EFFECT)
+})
+
+it('a removal from a time at which the manager ran is only named, until its clock jumps forward', async () => {
+  const { ask, listThatEvicts, effects, managerKeys, worker, renewed, warnings } = await openRolledBackCluster()
+  await ask(renewed, [await listThatEvicts(worker.nodeId, await managerKeys(), Date.now() + 1000)])
+  expect(effects()).toEqual(NO_EFFECT)
+  expect(await warnings()).toContainEqual({ kind: 'removals-reported', count: 1, some: [worker.nodeId] })
+  const { now } = Date
+  const corrected = vi.spyOn(Date, 'now').mockImplementation(() => now() + 60_000)
+  onTestFinished(() => corrected.mockRestore())
+  await until('the suspension', () => effects().suspended.includes(worker.nodeId))
 })
 
 it('node approve --all takes only unknown ids of its zone, and no id for which two keys ask', async () => {
@@ -225,7 +156,32 @@ it('node approve --all takes only unknown ids of its zone, and no id for which t
   )
   expect(refusalCode(await run('approve', '--all', '--json'))).toBe('USAGE')
   expect(refusalCode(await run('approve', twice, '--json'))).toBe('PEER_DUPLICATED')
-  expect(answerOf(await run('approve', '--all', '--zone', ''), String)).toBe(`${plain}  approved\n`)
-  expect(answerOf(await run('approve', '--all', '--zone', 'api'), String)).toBe(`${joined.nodeId}  approved\n`)
-  expect(effects()).toEqual({ members: 4, waiting: [twice], evicted: [] })
+  expect(await run('approve', '--all', '--zone', '')).toMatchObject({
+    stdout: `${plain}  approved\n`,
+    stderr: expect.stringContaining(`skipped 1 waiting node(s) with the reason two-keys: ${twice}`) as string,
+  })
+  expect(await run('approve', '--all', '--zone', 'api')).toMatchObject({
+    stdout: `${joined.nodeId}  approved\n`,
+    stderr: '',
+  })
+  expect(effects()).toEqual({ ...NO_EFFECT, members: 4, waiting: [twice] })
+})
+
+it('node approve --all names the suspended nodes that it skips, and takes them with --reason', async () => {
+  const { ask, listThatEvicts, managerKeys, effects, directory, worker, joined } = await openRolledBackCluster()
+  const keys = await managerKeys()
+  await ask(joined, [await listThatEvicts(worker.nodeId, keys), await listThatEvicts(joined.nodeId, keys)])
+  const run = async (...words: string[]) => await operate(['node', 'approve', ...words, '--data', directory])
+  expect(await run('--all', '--zone', 'api')).toMatchObject({
+    code: 0,
+    stdout: '',
+    stderr: expect.stringMatching(/skipped 2 .* --reason removal-reported\n$/) as string,
+  })
+  for (const words of [
+    ['--all', '--zone', 'api', '--reason', 'two-keys'],
+    [worker.nodeId, '--reason', 'expired'],
+  ])
+    expect(refusalCode(await run(...words, '--json'))).toBe('USAGE')
+  expect(await run('--all', '--zone', 'api', '--reason', 'removal-reported')).toMatchObject({ code: 0, stderr: '' })
+  expect(effects()).toEqual({ ...NO_EFFECT, members: 3 })
 })

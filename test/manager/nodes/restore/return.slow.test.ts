@@ -1,78 +1,7 @@
 import { once } from 'node:events'
-import type { ManagerOptions } from '@leastwise/cluster'
-import type { AgentOptions } from '@leastwise/cluster/agent'
-import { createTestbed } from '@leastwise/cluster/testing'
-import { errorCodeOf } from '@leastwise/contract'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { until } from '../../../support/until.ts'
-
-const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000]
-const place = { directory: 'manager', listen: '127.0.0.1:4242' }
-
-/** A cluster in a testbed, whose secret `db` is granted to the zone `api`. */
-async function openBed() {
-  const bed = createTestbed()
-  onTestFinished(bed.close)
-  const managerEvents: string[] = []
-  const open = async (options: Partial<ManagerOptions<Record<string, never>>> = {}) =>
-    await bed.openManager({ ...place, onEvent: ({ event }) => void managerEvents.push(event), ...options })
-  let manager = await open()
-  await manager.secrets.create({ name: 'db', value: 'amber', zone: 'api' })
-  await manager.secrets.grant('db', { zone: 'api' })
-  const soon = async (what: string, holds: () => boolean | Promise<boolean>): Promise<unknown> =>
-    await until(what, async () => (await holds()) || (await bed.advance(1000).then(() => false)))
-  const start = async (directory: string, options: Partial<AgentOptions> = {}) => {
-    const events: string[] = []
-    const onEvent = ({ event }: { readonly event: string }): void => void events.push(event)
-    const agent = await bed.openAgent({ directory, managers: [place.listen], onEvent, ...options })
-    const end = agent.closed.catch(errorCodeOf)
-    const count = (name: string): number => events.filter((event) => event === name).length
-    return { agent, id: agent.id, events, count, end }
-  }
-  type Started = Awaited<ReturnType<typeof start>>
-  return {
-    bed,
-    managerEvents,
-    manager: () => manager,
-    soon,
-    start,
-    join: async (name: string, terms: object = { zone: 'api' }) => {
-      const { token } = await manager.tokens.create({ role: 'worker', labels: { name }, ...terms })
-      const node = await start(name, { token })
-      await until('the first list', () => node.count('evictions') > 0)
-      return node
-    },
-    renew: async ({ id, count }: Started) => {
-      const before = count('renewed')
-      await soon('the request', async () => await manager.nodes.renew(id).then(() => true))
-      await soon('the renewal', () => count('renewed') > before)
-    },
-    evict: async (id: string, witness: Started) => {
-      const before = witness.count('evictions')
-      await manager.nodes.evict(id)
-      await soon('the list', () => witness.count('evictions') > before)
-    },
-    /** Returns the function that restores the backup, and updates the secret. */
-    backUp: async () => {
-      await manager.close()
-      const restore = await bed.backUp('manager')
-      manager = await open()
-      await soon('all sessions', () => manager.nodes.list({ role: 'worker' }).every(({ state }) => state === 'ready'))
-      await bed.advance(2000)
-      return async (options = {}, meanwhile?: () => Promise<unknown>) => {
-        await manager.close()
-        await bed.advance(2000)
-        await restore()
-        await meanwhile?.()
-        manager = await open(options)
-        await manager.secrets.update('db', 'birch')
-      }
-    },
-    isReady: ({ id }: Started) => manager.nodes.list({ id, state: 'ready' }).length === 1,
-    isEvicted: (id: string) => manager.nodes.evictions().nodes.some((one) => one.id === id),
-    read: async ({ agent }: Started) => String(await agent.secrets.get('db')),
-  }
-}
+import { DAY_MS, MINUTE_MS, openBed } from './restore-bed.ts'
 
 describe('a node that has renewed since a restored backup', () => {
   it('returns by itself with its id and labels, and the audit trail records that', async () => {
@@ -173,8 +102,21 @@ describe('a node that has joined since a restored backup', () => {
     await expect(manager().nodes.approve(node.id)).rejects.toMatchObject({ code: 'RECOVERY_UNKNOWN' })
   })
 
-  it('gets only work for its zone, because the operator of that zone may own it', async () => {
+  it('gets work without a zone, if the log shows no operator of a zone', async () => {
     const { manager, join, backUp, soon, isReady } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    node.agent.run('job', () => ({ message: 'done' }))
+    await restore()
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    await manager().nodes.approve(node.id)
+    await soon('the return', () => isReady(node))
+    expect(await manager().tasks.create({ handler: 'job' })).toMatchObject({ nodeId: node.id })
+  })
+
+  it('gets only work for its zone, if the operator of a zone may own it', async () => {
+    const { manager, join, backUp, soon, isReady } = await openBed()
+    await manager().as({ name: 'team', zone: 'api' }).tokens.create({ role: 'worker' })
     const restore = await backUp()
     const node = await join('new')
     node.agent.run('job', () => ({ message: 'done' }))
@@ -209,20 +151,68 @@ describe('a node that has joined since a restored backup', () => {
     expect(copies.map(({ aborted }) => aborted)).toEqual([true, false])
   })
 
-  it('ends with IDENTITY_LOST after 15 minutes of refusals, and its next start takes a later approval', async () => {
+  it('still waits after three hours, and is served after its approval', async () => {
+    const { bed, manager, join, backUp, soon, read } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    await read(node)
+    await restore()
+    // The node counts its pauses, so each of them has to pass.
+    await until('80 requests', async () => {
+      await bed.advance(3 * MINUTE_MS)
+      return node.count('recovery-waits') > 80 || node.count('identity-lost') > 0
+    })
+    expect(await read(node)).toBe('amber')
+    await manager().nodes.approve(node.id)
+    await soon('the new value', async () => (await read(node)) === 'birch')
+  })
+
+  it('ends with IDENTITY_LOST after 15 minutes if the manager does not list it', async () => {
+    const { bed, join, backUp } = await openBed()
+    const restore = await backUp()
+    const node = await join('new')
+    await restore({ learnFromNodes: false })
+    const began = bed.now()
+    await until('the end', async () => node.count('identity-lost') > 0 || (await bed.advance(8000).then(() => false)))
+    expect([await node.end, bed.now() - began >= 15 * MINUTE_MS]).toEqual(['IDENTITY_LOST', true])
+  })
+
+  it('takes an approval at its next start', async () => {
     const { bed, manager, join, start, backUp, soon, isReady } = await openBed()
     const restore = await backUp()
     const node = await join('new')
     await restore()
-    const began = bed.now()
-    await until('the end', async () => node.count('identity-lost') > 0 || (await bed.advance(4000).then(() => false)))
-    expect([await node.end, bed.now() - began >= 15 * MINUTE_MS]).toEqual(['IDENTITY_LOST', true])
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    await node.agent.close()
     await manager().nodes.approve(node.id)
     await bed.advance(DAY_MS)
     const again = await start('new')
     await soon('the return', () => isReady(again))
     expect(again.id).toBe(node.id)
     expect(again.events, 'the age of the certificate is no difference of clocks').not.toContain('clock-skew')
+  })
+
+  it('is listed by a manager at a new address that its option managers gives', async () => {
+    const { manager, start, backUp, soon, isReady } = await openBed()
+    const restore = await backUp()
+    const { token } = await manager().tokens.create({ role: 'worker' })
+    const node = await start('new', { token, managers: () => [manager().address] })
+    await restore({ listen: '127.0.0.1:4343' })
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    await manager().nodes.approve(node.id)
+    await soon('the return', () => isReady(node))
+  })
+
+  it('can be approved if the backup was made right after a root rotation', async () => {
+    const { manager, join, backUp, soon, isReady } = await openBed()
+    await manager().root.rotate()
+    await soon('the rotation', () => manager().root.status().phase === 'finishing')
+    const restore = await backUp()
+    const node = await join('new')
+    await restore()
+    await soon('the request', () => manager().nodes.waiting().length > 0)
+    await manager().nodes.approve(node.id)
+    await soon('the return', () => isReady(node))
   })
 
   it('is not listed if it is temporary, or after the operator has begun to replace the root', async () => {
@@ -268,26 +258,6 @@ describe('an eviction since a restored backup', () => {
     expect([await (await start('stolen')).end, await (await start('missing')).end]).toEqual(['evicted', 'evicted'])
     await manager().nodes.evict(stolen.id)
     expect(isEvicted(other.id)).toBe(false)
-  })
-
-  it('is only named by status if the manager has signed it with a certificate that the backup lacks', async () => {
-    const { manager, join, start, renew, evict, backUp, soon, isEvicted, isReady } = await openBed()
-    const [member, stolen] = [await join('member'), await join('stolen')]
-    const restore = await backUp()
-    await renew(stolen)
-    await stolen.agent.close()
-    await manager().nodes.renew(manager().id)
-    await evict(stolen.id, member)
-    await restore()
-    const reported = async () =>
-      (await manager().status()).cluster?.warnings.find(({ kind }) => kind === 'removals-reported')
-    await soon('the report', async () => (await reported()) !== undefined)
-    expect([await reported(), isEvicted(stolen.id)]).toMatchObject([{ some: [stolen.id] }, false])
-    const thief = await start('stolen')
-    await soon('several refusals', () => thief.count('disconnected') > 5)
-    expect([isReady(thief), manager().nodes.waiting()]).toEqual([false, []])
-    await manager().nodes.evict(stolen.id)
-    expect(await reported()).toBeUndefined()
   })
 })
 

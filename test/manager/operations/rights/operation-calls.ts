@@ -86,7 +86,9 @@ export async function prepare(rights: OperatorRights, options: Parameters<typeof
     'cluster/update': { taskHistory: 500 },
     'backup/create': { file: newPath() },
     unlock: { unlockKey: value },
-    ...each('node/pin cluster/crl oidc/rotate autolock/on autolock/rotate autolock/off root/abort root/rotate'),
+    ...each(
+      'node/pin cluster/dismiss-restore cluster/crl oidc/rotate autolock/on autolock/rotate autolock/off root/abort root/rotate',
+    ),
   }
   const target = {
     address: parseAddress(address),

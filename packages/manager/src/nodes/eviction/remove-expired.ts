@@ -3,6 +3,7 @@ import { evictionsIn, MAX_INTERMEDIATE_LIFETIME_MS, trustedTime } from '@leastwi
 import type { ManagerComponents } from '../../ports/components.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { buildExpireKeptGrantsCommands } from '../../state/kept-grants.ts'
+import { buildMarkCleanupCommands } from '../restore/suspension.ts'
 
 /** The interval between two cleanups. Entries expire only at the start of an hour. */
 export const CLEANUP_INTERVAL_MS = 3_600_000
@@ -44,7 +45,7 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
       await store.commit((state) => {
         log.past ??= findLatestTimeProvenByLog(state)
         const values = { part: 'secrets', command: { type: 'clear-up', now: now() } } as const
-        if (log.past === null) return [values]
+        if (log.past === null) return [values, ...buildMarkCleanupCommands(state, now())]
         const noted = state.absences.past
         if (noted !== null) log.past = trustedTime(Math.max(log.past, noted), now())
         const at = Math.min(now(), log.past)
@@ -57,6 +58,7 @@ export async function removeExpiredEntries(options: ExpiryCleanupOptions, signal
           { part: 'issuers', command: { type: 'forget-ended', now: at } },
           { part: 'joinRules', command: { type: 'forget-ended', now: at } },
           ...buildExpireKeptGrantsCommands(state, at),
+          ...buildMarkCleanupCommands(state, at),
         ]
       })
     } catch (error) {

@@ -52,6 +52,7 @@ const zeroCountsByNodeState = (): Record<NodeAnswer['state'], number> => ({
   disconnected: 0,
   down: 0,
   duplicated: 0,
+  suspended: 0,
   unknown: 0,
 })
 

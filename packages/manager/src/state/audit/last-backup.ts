@@ -10,8 +10,12 @@ const listOperations = (lines: readonly string[]): readonly string[] =>
 
 const operationsByPage = new WeakMap<AuditTrail['pages'][number], readonly string[]>()
 
-/** Whether a root rotation has begun after the newest backup, and was not aborted. False if no backup is recorded. */
-export function hasRootRotatedSinceBackup({ pages, lines }: AuditTrail): boolean {
+/**
+ * Whether a root rotation has begun after the newest backup, and was not aborted.
+ *
+ * @param assumesBackup - Without it, the result is false if no backup is recorded.
+ */
+export function hasRootRotatedSinceBackup({ pages, lines }: AuditTrail, assumesBackup = false): boolean {
   const ofPages = pages.flatMap((page) => {
     const operations = operationsByPage.get(page) ?? listOperations(readPage(page))
     operationsByPage.set(page, operations)
@@ -20,7 +24,7 @@ export function hasRootRotatedSinceBackup({ pages, lines }: AuditTrail): boolean
   const all = [...ofPages, ...listOperations(lines)]
   const backup = all.lastIndexOf(writeBackup.path)
   return (
-    backup >= 0 &&
+    (assumesBackup || backup >= 0) &&
     all.some((one, at) => at > backup && one === rotateRoot.path && all[at + 1] !== abortRootRotation.path)
   )
 }

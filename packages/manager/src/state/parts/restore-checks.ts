@@ -1,9 +1,19 @@
-import { emptyImmutableMap, type ImmutableMap, lookUpEntry, valuesOfMap, withEntry } from '@leastwise/base'
+import {
+  emptyImmutableMap,
+  type ImmutableMap,
+  lookUpEntry,
+  valuesOfMap,
+  withEntry,
+  withoutEntry,
+} from '@leastwise/base'
 import type { StatePart } from '../state-part.ts'
 
 /**
- * Says that reported copies are not adopted any more, until the next restore. The subject is `node ID` for a node that
- * has been compared with the restored log, or `service NAME` for a service that was removed after the restore.
+ * A subject with a time that only grows. With the subjects below, it says that reported copies are not adopted any more,
+ * until the next restore. `restore-marks.ts` has the other subjects.
+ *
+ * - `node ID`: the node has been compared with the restored log.
+ * - `service NAME`: the service was removed after the restore.
  */
 export interface RestoreCheck {
   readonly type: 'restore-checked'
@@ -14,22 +24,49 @@ export interface RestoreCheck {
 export type RestoreChecks = ImmutableMap<RestoreCheck>
 
 export const RESTORE_CHECKS_GENERATION = 5
-const CHECK_SIZE_BYTES = 192
+/** This subject drops each passing mark up to its time. Releases 0.5 and 0.6 keep both. */
+export const PRUNED_SUBJECT = 'pruned'
+
+const MIN_CHECK_BYTES = 192
+const BYTES_WITHOUT_SUBJECT = 112
 
 export const isCheckedSince = (checks: RestoreChecks, subject: string, since: number): boolean =>
   (lookUpEntry(checks, subject)?.at ?? 0) >= since
 
+/** Whether a mark is needed only for a limited time. */
+export const isPassingMark = ({ subject }: Pick<RestoreCheck, 'subject'>): boolean =>
+  /^(epoch|removed|reported|revoked|suspended) /.test(subject)
+
+/** A snapshot of an older release can have a pruned mark after the mark that prunes it. */
+const isPruned = (checks: RestoreChecks, check: RestoreCheck): boolean =>
+  isPassingMark(check) && isCheckedSince(checks, PRUNED_SUBJECT, check.at)
+
+const listPrunedBy = (checks: RestoreChecks, { subject, at }: RestoreCheck): readonly RestoreCheck[] =>
+  subject === PRUNED_SUBJECT ? [...valuesOfMap(checks)].filter((one) => isPassingMark(one) && one.at <= at) : []
+
+const sizeOf = ({ subject }: RestoreCheck): number => Math.max(MIN_CHECK_BYTES, BYTES_WITHOUT_SUBJECT + subject.length)
+
 export const restoreChecksStatePart: StatePart<RestoreChecks, RestoreCheck, RestoreCheck> = {
   initial: emptyImmutableMap(),
   decide: (checks, command) => (isCheckedSince(checks, command.subject, command.at) ? [] : [command]),
-  evolve: (checks, event) => withEntry(checks, event.subject, event),
+  evolve: (checks, event) =>
+    isPruned(checks, event)
+      ? checks
+      : listPrunedBy(checks, event).reduce(
+          (rest, { subject }) => withoutEntry(rest, subject),
+          withEntry(checks, event.subject, event),
+        ),
   history: (checks) => valuesOfMap(checks),
   readers: { none: 'A check after a restore gives no access.' },
   incidents: {
     breakIn: { unaffected: 'A check gives no right.' },
-    restore: { unaffected: 'A check counts only if it is later than the last restore.' },
+    restore: { unaffected: 'A check counts only if it is later than the last restore. `planRestore` adds the marks.' },
     retirement: { unaffected: 'Checks do not depend on the manager that made them.' },
   },
   kinds: { 'restore-checked': { effect: 'gives', generation: RESTORE_CHECKS_GENERATION } },
-  sizeChange: (checks, { subject }) => (lookUpEntry(checks, subject) === null ? CHECK_SIZE_BYTES : 0),
+  sizeChange: (checks, event) =>
+    listPrunedBy(checks, event).reduce(
+      (sum, one) => sum - sizeOf(one),
+      isPruned(checks, event) || lookUpEntry(checks, event.subject) !== null ? 0 : sizeOf(event),
+    ),
 }

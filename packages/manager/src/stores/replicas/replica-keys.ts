@@ -13,10 +13,7 @@ import { LEADERSHIP_TTL_MS } from '../shared/leading.ts'
 export const replicasUnsupportedError = (what: string, remedy: string): ClusterError =>
   new ClusterError('REPLICAS_UNSUPPORTED', `replicas without a disk do not support ${what}; ${remedy}`)
 
-const rejectPinnedKeyAsUnsupported = (): Promise<never> =>
-  Promise.reject(
-    replicasUnsupportedError('a pinned key', 'sign the policy without keys of managers, or use a directory'),
-  )
+const rejectKeyFile = (): Promise<never> => Promise.reject(replicasUnsupportedError('a key file', 'use a directory'))
 
 function readReplicaIdentity(state: ClusterState): ManagerIdentity {
   if (state.replicas === null)
@@ -94,10 +91,10 @@ export function createReplicaKeys(log: SharedLog, nodeId: string, wrapper: () =>
     wrapper,
     companion: () => null,
     sealed: () => null,
-    keyStore: { load: rejectPinnedKeyAsUnsupported, save: rejectPinnedKeyAsUnsupported },
-    saveCompanion: rejectPinnedKeyAsUnsupported,
-    saveSealed: rejectPinnedKeyAsUnsupported,
-    checkOpens: rejectPinnedKeyAsUnsupported,
-    withIdentity: rejectPinnedKeyAsUnsupported,
+    keyStore: { load: rejectKeyFile, save: rejectKeyFile },
+    saveCompanion: rejectKeyFile,
+    saveSealed: rejectKeyFile,
+    checkOpens: rejectKeyFile,
+    withIdentity: rejectKeyFile,
   }
 }

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClusterError, syncDirectory } from '@leastwise/contract'
 import type { KeyValueStore } from '@leastwise/raftlog-etcd'
+import { buildPinCommands } from '../../ca/issuing/pinned-key.ts'
 import { hasClusterState, managerStatePathsOf } from '../../founding/state-directory.ts'
 import { createWrapperFromUnlockKeyInput } from '../../keys/lock-wrapper.ts'
 import type { ReplicaLog } from '../../settings/replica-log.ts'
@@ -55,7 +56,10 @@ async function readStoppedManager(
     const { roots, rotation } = requireFoundedAuthority(state)
     if (roots[0].privateKey === null || rotation?.target?.root.privateKey === null)
       throw replicasUnsupportedError('a root key outside the log', 'rotate the root into the log first')
-    const commands = wrapper === null ? [buildUnlockedKeysCommand(state, nodeId)] : []
+    const commands = [
+      ...(wrapper === null ? [buildUnlockedKeysCommand(state, nodeId)] : []),
+      ...buildPinCommands(keys, state),
+    ]
     const moved = decideCluster(state, commands).reduce(evolveCluster, state)
     return { clusterId, nodeId, state: moved, index: engine.source.lastIndex, identity: keys.identity() }
   } finally {

@@ -1,0 +1,89 @@
+import { evictNode } from '@leastwise/contract'
+import { nodeOf } from '@leastwise/identity/internal'
+import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
+import { buildEvictionCommands, buildUnknownEvictionCommand } from '../../state/eviction-commands.ts'
+import { buildAuditCommand } from '../../state/parts/audit-trail.ts'
+import { PRUNED_SUBJECT } from '../../state/parts/restore-checks.ts'
+import type { PresenceTracker } from '../../state/presence-tracker.ts'
+import { buildMarkCommands, canStoreMarks, LIST_PRECISION_MS, listMarks, markOf } from '../../state/restore-marks.ts'
+import { isSuspended } from '../duplicated-identity.ts'
+import { isKnownId, isUnremoved, type RemovalReport } from './judge-lists.ts'
+import { buildReusedTokenCommands, buildSuspensionCommands, withSuspensionRecord } from './suspension.ts'
+
+/** The reason of an eviction that the manager has learnt from its nodes. */
+export const LEARNT_EVICTION_REASON = 'removed after the backup, as nodes have reported'
+
+// Limit (Members): marks of restores, up to which the reported removal of an unknown id is stored | $ | it is kept until a restart
+const MAX_MARKS = 20_000
+
+/** The removal of a manager or an operator has further effects, so an operator decides on it. */
+const mayRemove = (state: ClusterState, id: string): boolean =>
+  nodeOf(state.membership, id)?.role === 'worker' || !isKnownId(state, id)
+
+export const mayStoreReport = (state: ClusterState, id: string): boolean =>
+  canStoreMarks(state) && (isKnownId(state, id) || state.restoreChecks.size < MAX_MARKS)
+
+/** Whether a mark of this kind stands for the report already, or did so until it was pruned. */
+const isMarked = (state: ClusterState, kind: string, { nodeId, at }: RemovalReport): boolean =>
+  Math.max(markOf(state, `${kind} ${nodeId}`), markOf(state, PRUNED_SUBJECT)) >= at
+
+/** Returns what a report still changes in this state. It acts once, so that it does not undo an operator's approval. */
+export function remainingActionOf(state: ClusterState, report: RemovalReport, now: number) {
+  const { nodeId: id, action } = report
+  if (!isUnremoved(state, id, now)) return null
+  if (action === 'name' || action === 'watch' || !mayRemove(state, id))
+    return isMarked(state, 'reported', report) ? null : 'name'
+  if (!isMarked(state, 'suspended', report)) return action
+  const isApproved = isKnownId(state, id) && !isSuspended(state, id)
+  return action === 'evict' && !isApproved ? action : null
+}
+
+/** Returns the commands for these reports, with their audit records. */
+export function buildReportCommands(
+  state: ClusterState,
+  reports: readonly RemovalReport[],
+  now: number,
+): readonly ClusterCommand[] {
+  const [evicted = [], suspended = [], named = []] = ['evict', 'suspend', 'name'].map((action) =>
+    reports.filter((one) => remainingActionOf(state, one, now) === action),
+  )
+  const unknownAt = [...evicted, ...suspended].flatMap(({ nodeId, at }) => (isKnownId(state, nodeId) ? [] : at))
+  const suspensions = [
+    ...(unknownAt.length === 0 ? [] : buildReusedTokenCommands(state, Math.max(...unknownAt) + LIST_PRECISION_MS, now)),
+    ...suspended
+      .filter(({ nodeId }) => isKnownId(state, nodeId) || mayStoreReport(state, nodeId))
+      .flatMap(({ nodeId, at }) => buildSuspensionCommands(state, nodeId, now, at)),
+  ]
+  const evictions = evicted.flatMap(({ nodeId: id }) =>
+    isKnownId(state, id)
+      ? buildEvictionCommands(state, id, LEARNT_EVICTION_REASON, now)
+      : buildUnknownEvictionCommand(state, id, LEARNT_EVICTION_REASON, now),
+  )
+  return [
+    ...withSuspensionRecord(suspensions, now),
+    ...(evictions.length === 0 ? [] : [...evictions, buildAuditCommand({ kind: 'manager' }, evictNode.path, now)]),
+    ...named
+      .filter(({ nodeId }) => mayStoreReport(state, nodeId))
+      .flatMap(({ nodeId }) => buildMarkCommands(state, `reported ${nodeId}`, now)),
+  ]
+}
+
+/** Returns the reported ids that the log could not take. These nodes cannot return, and cannot be approved. */
+export const findUnstoredRemovals = (
+  state: ClusterState,
+  { fleet }: Pick<PresenceTracker, 'fleet'>,
+): ReadonlySet<string> => new Set([...fleet.removed()].filter((id) => markOf(state, `reported ${id}`) === 0))
+
+/** Lists the ids that nodes have reported as removed, and that are left for an operator. */
+export function listReportedRemovals(
+  state: ClusterState,
+  presence: Pick<PresenceTracker, 'fleet'>,
+  now: number,
+): readonly string[] {
+  const isOpen = (id: string, at: number): boolean =>
+    isKnownId(state, id) && markOf(state, `suspended ${id}`) >= at
+      ? isSuspended(state, id)
+      : isSuspended(state, id) || at > markOf(state, 'dismissed')
+  const stored = listMarks(state, 'reported').flatMap(({ subject: id, at }) => (isOpen(id, at) ? id : []))
+  return [...stored.sort(), ...findUnstoredRemovals(state, presence)].filter((id) => isUnremoved(state, id, now))
+}

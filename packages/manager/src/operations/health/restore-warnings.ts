@@ -1,0 +1,49 @@
+import type { Warning } from '@leastwise/contract'
+import type { NodeRecord } from '@leastwise/identity/internal'
+import { listReportedRemovals } from '../../nodes/restore/reported-removals.ts'
+import { listLostValues } from '../../secrets/lost-values.ts'
+import { hasRootRotatedSinceBackup } from '../../state/audit/last-backup.ts'
+import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
+import { restoreWarningEndOf } from '../../state/restore-marks.ts'
+import type { OperationContext } from '../operation-context.ts'
+import { createWarningIfAny } from './create-warning.ts'
+
+/**
+ * A node that distrusts the root shows no certificate, and anybody can fake its call. So the absent workers are named in
+ * its place, and only after a restore, or while no worker is connected.
+ */
+function warnOfDistrust(
+  context: OperationContext,
+  members: readonly NodeRecord[],
+  isRestored: boolean,
+): readonly Warning[] {
+  if (context.otherClusters?.wasRefused() !== true) return []
+  const workers = members.flatMap(({ role, nodeId }) => (role === 'worker' ? nodeId : []))
+  const absent = workers.filter((nodeId) => context.presence.get(nodeId) !== 'ready')
+  if (isRestored && workers.length === 0) return [{ kind: 'nodes-distrust', count: 1, some: [] }]
+  return createWarningIfAny('nodes-distrust', isRestored || absent.length === workers.length ? absent : [])
+}
+
+/** Lists the warnings about a log that has gone back. */
+export function listRestoreWarnings(
+  context: OperationContext,
+  members: readonly NodeRecord[],
+  now: number,
+): readonly Warning[] {
+  const [state, { presence }] = [context.store.state(), context]
+  const end = restoreWarningEndOf(state, now)
+  const lost = new Set(listLostValues(state, presence).map(({ name, nodeId }) => `${name} on ${nodeId}`))
+  return [
+    ...(end === null ? [] : [{ kind: 'restored', count: 1, some: [], at: end } as const]),
+    ...createWarningIfAny('removals-reported', listReportedRemovals(state, presence, now)),
+    ...createWarningIfAny('secrets-lost', [...lost].sort()),
+    ...warnOfDistrust(context, members, end !== null),
+  ]
+}
+
+/** The trail does not record the dumps of a database. So replicas ask for a backup in the last phase of each rotation. */
+export function listBackupWarnings({ store, engine }: OperationContext): readonly Warning[] {
+  const state = store.state()
+  const hasDump = engine.replicas !== undefined && requireFoundedAuthority(state).rotation?.phase === 'finishing'
+  return hasRootRotatedSinceBackup(state.audit, hasDump) ? [{ kind: 'backup-outdated', count: 1, some: [] }] : []
+}

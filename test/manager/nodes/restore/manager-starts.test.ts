@@ -1,0 +1,53 @@
+import { expect, it, vi } from 'vitest'
+import { watchManagerStarts } from '../../../../packages/manager/src/nodes/restore/manager-starts.ts'
+
+const START = Date.UTC(2026, 11, 1)
+
+function watch(isSteady = false) {
+  let [now, monotonic] = [START, 0]
+  const starts = watchManagerStarts({ now: () => now, monotonic: () => monotonic, sleep: vi.fn(), isSteady })
+  const onJump = vi.fn()
+  starts.jumped.listen(onJump)
+  const pass = (ms: number, monotonicMs = ms): void => {
+    now += ms
+    monotonic += monotonicMs
+  }
+  for (let tick = 0; tick < 60; tick += 1) {
+    pass(1000)
+    starts.count()
+  }
+  const summary = () => [starts.count(), starts.uptimeMs(), starts.hasMissed(START + 5000), onJump.mock.calls.length]
+  return { starts, pass, summary }
+}
+
+it('a manager that runs has missed only the time before its start', () => {
+  const { starts, pass, summary } = watch()
+  pass(3000)
+  expect([starts.hasMissed(START - 1), starts.hasMissed(START), summary()]).toEqual([
+    true,
+    false,
+    [0, 63_000, false, 0],
+  ])
+})
+
+it('a short pause counts only for its own time', () => {
+  const { starts, pass, summary } = watch()
+  pass(5000)
+  expect([starts.hasMissed(START + 62_000), summary()]).toEqual([true, [1, 65_000, false, 0]])
+})
+
+it.each([
+  ['a long pause', 10_000, 10_000, 0],
+  ['a jump of the clock', 5000, 1000, 1],
+  ['a step back', -5000, 1000, 0],
+])('%s counts as a start', (_title, ms, monotonicMs, jumps) => {
+  const { pass, summary } = watch()
+  pass(ms, monotonicMs)
+  expect(summary()).toEqual([1, 0, true, jumps])
+})
+
+it('the steps of a testbed are no pauses', () => {
+  const { pass, summary } = watch(true)
+  pass(3_600_000)
+  expect(summary()).toEqual([0, 3_660_000, false, 0])
+})
