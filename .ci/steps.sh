@@ -10,8 +10,8 @@ nothing='a^'
 step() {
   local name=$1 pattern=$2 log="$work/logs/$1" result=ok TIMEFORMAT='%0R %0U %0S' elapsed user system report
   shift 2
-  # In a subshell, so that steps which end meanwhile are not counted.
-  (time ("$@") >"$log" 2>&1 </dev/null) 2>"$work/times/$name" || result=FAILED
+  # In a subshell, so that steps which end meanwhile are not counted. The braces keep the times out of the log.
+  (time { ("$@") >"$log" 2>&1 </dev/null; }) 2>"$work/times/$name" || result=FAILED
   read -r elapsed user system < <(tail -n 1 "$work/times/$name")
   # The report is written at once, because steps run side by side.
   report=$(
