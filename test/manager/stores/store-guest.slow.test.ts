@@ -177,6 +177,14 @@ describe('a store with pollMs', () => {
   })
 })
 
+it('a large record in a store is followed by an empty one, so that polls stay small', async () => {
+  const { connect, clock, written } = setUp()
+  const [writer] = [connect(), connect()]
+  await writer.txn({ compare: [], success: [{ kind: 'put', key: '/large', value: new Uint8Array(50_000) }] }, call)
+  await clock.advance(3000)
+  expect(written.map(({ length }) => length > 100)).toEqual([true, false])
+})
+
 describe('a store whose trim fails', () => {
   it('shows the reason in each process, until a later attempt succeeds', async () => {
     const { connect, store, clock, bytes } = setUp()

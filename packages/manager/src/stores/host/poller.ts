@@ -39,10 +39,12 @@ export function startPoller(
     awaitedLeasesOf(copy.table).size === 0 &&
     leases.planEnds(copy.table) === null &&
     !leases.isHeartbeatDueIn(tickMs)
-  // A heartbeat needs a read before it. So it comes with the last poll before it is due.
-  const plan: Plan = (table) =>
-    leases.planEnds(table) ??
-    (pollMs !== null && leases.isHeartbeatDueIn(awaitedLeasesOf(table).size > 0 ? tickMs : intervalMs) ? [] : null)
+  const plan: Plan = (table) => {
+    // A heartbeat needs a read before it. So it comes with the last poll before it is due.
+    const isDue = pollMs !== null && leases.isHeartbeatDueIn(awaitedLeasesOf(table).size > 0 ? tickMs : intervalMs)
+    // An empty record also keeps all processes from reading a large one again and again.
+    return leases.planEnds(table) ?? (isDue || copy.largeTailOf === writer.id ? [] : null)
+  }
   const poll = async (): Promise<never> => {
     for (;;) {
       await clock.sleep(tickMs, { signal })

@@ -10,6 +10,7 @@ import { type StoreCalls, storeFailed } from './store-calls.ts'
 
 /** How long former values stay readable in memory. */
 const HISTORY_MS = 10_000
+const MAX_TAIL_BYTES = 2048
 
 /** The changes of one record. */
 export interface Revision {
@@ -46,6 +47,8 @@ export class RecordFollower {
   trimmedBefore = 0
   /** The times of the last read that has succeeded. */
   lastRead: { readonly beganAt: number; readonly endedAt: number } | null = null
+  /** The writer of the last record, if that record is large. Each poll reads the last record again. */
+  largeTailOf: string | null = null
   /** The error of the last read. */
   failure: Error | null = null
   /** Notifies after each change of a key, and after each failed read. */
@@ -93,6 +96,7 @@ export class RecordFollower {
     const { table, heardAt } = this
     const [changes, appliedAt] = [table.apply(content, stored.record.length), this.#now()]
     this.#last = stored.record
+    this.largeTailOf = stored.record.length > MAX_TAIL_BYTES ? content.writer : null
     if (!isHeartbeat(content)) this.#lastChange = stored
     for (const id of heardAt.keys()) if (!table.leases.has(id)) heardAt.delete(id)
     for (const { id, owner } of table.leases.values())
