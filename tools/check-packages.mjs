@@ -195,6 +195,10 @@ async function checkBundles(dir, { name, files }) {
     if (!entry.startsWith('node/') && builtins.length > 0) fault(name, `${entry} reaches ${builtins.join(', ')}`)
   }
   if (name === TOP) checkCommand(dist, name)
+  // A file that is loaded on demand is reached too, but does not count towards the limit.
+  for (const file of loaded)
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/\bawait import\("(\.[^"]+\.js)"\)/g))
+      if (existsSync(join(file, '..', path))) loaded.add(join(file, '..', path))
   const home = new Map()
   for (const file of files.filter((each) => /^dist\/.+\.js$/.test(each))) {
     const path = join(dir, 'packages', name, file)
