@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { failureOf, report } from './outbox.mjs'
 import { load } from './packages.mjs'
+import { separateJitter } from './random.mjs'
 import { listenerOf, send } from './requests.mjs'
 
 const { openCa, openIdentity } = await load('identity/node')
@@ -91,6 +92,8 @@ function runTasks(identity, ask, tmpfs, pauseMs) {
 
 /** A thief has a copy of a directory. It ignores its eviction, and it keeps asking for certificates and secrets. */
 export async function node({ directory, managers: [host], token: invitation = '[]', isThief, tmpfs }) {
+  // This node works on real files during its requests, so its other random draws may differ between runs.
+  if (tmpfs !== undefined) separateJitter()
   const [token, trustBundle] = JSON.parse(invitation)
   const post = async (path, body, { agent }) =>
     await send(`https://${host}:8443${path}`, { agent, method: 'POST' }, body)

@@ -15,3 +15,16 @@ crypto.randomBytes = (length) => fill(Buffer.alloc(length))
 Object.getPrototypeOf(globalThis.crypto).getRandomValues = (view) => fill(view)
 Math.random = () => crypto.randomBytes(4).readUInt32LE() / 2 ** 32
 syncBuiltinESMExports()
+
+/** Gives `Math.random` numbers of its own, so that jitter repeats even if the count of other random bytes does not. */
+export function separateJitter() {
+  let count = 0
+  Math.random = () =>
+    crypto
+      .createHash('sha256')
+      .update(key)
+      .update(String((count += 1)))
+      .digest()
+      .readUInt32LE() /
+    2 ** 32
+}
