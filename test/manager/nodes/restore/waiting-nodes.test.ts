@@ -105,7 +105,9 @@ describe('the call of a returning node', () => {
     const { ask, presence, port, time } = await openPort()
     const challenge = port.challenge()
     time.now += 3_600_000
-    await expect(ask(joined, { challenge })).rejects.toThrowCode('RECOVERY_CHALLENGE_EXPIRED')
+    // The challenge is checked first, so an old request costs no verification.
+    for (const signer of [joined, worker])
+      await expect(ask(joined, { challenge, signer })).rejects.toThrowCode('RECOVERY_CHALLENGE_EXPIRED')
     await expect(ask(joined, { serial: worker.certificate.serial })).rejects.toThrowCode('RECOVERY_PROOF_INVALID')
     await expect(ask(joined, { signer: worker })).rejects.toThrowCode('RECOVERY_PROOF_INVALID')
     await expect(ask(joined, { hasBadCsr: true })).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
