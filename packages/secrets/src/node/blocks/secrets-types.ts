@@ -33,8 +33,8 @@ export interface Secrets extends BlockMethods {
    * Creates a secret, or replaces its value in all tasks. A secret keeps its `zones`: a later call may leave them out.
    * A replaced value leaves the storage within a minute.
    *
-   * @throws SecretsError `SECRET_EXISTS` for other zones, `SECRET_NAME_INVALID`, `SECRET_REACH_INVALID`,
-   *   `SECRET_VALUE_SIZE`, `STATE_TOO_LARGE`.
+   * @throws SecretsError `SECRET_EXISTS` for other zones or for a name that differs only in case,
+   *   `SECRET_NAME_INVALID`, `SECRET_REACH_INVALID`, `SECRET_VALUE_SIZE`, `STATE_TOO_LARGE`.
    * @throws TypeError for another option than `zones`, and for `zones: undefined`.
    */
   readonly put: (
@@ -43,7 +43,8 @@ export interface Secrets extends BlockMethods {
     options?: { readonly zones?: readonly string[] },
   ) => Promise<void>
   /**
-   * Removes a secret. Its values have left the storage when the call resolves.
+   * Removes a secret. Its values have left the storage when the call resolves. If a store's `trim` fails, the process
+   * emits a warning, and the block repeats it each minute.
    *
    * @throws SecretsError `SECRET_IN_USE`, `SECRET_UNKNOWN`.
    */

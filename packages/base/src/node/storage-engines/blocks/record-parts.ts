@@ -38,6 +38,8 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
   const attempts = new Map<string, { readonly firstPart: number; readonly parts: Uint8Array[]; seenAt: number }>()
   let last: StoredRecord | null = null
   let hasGoneBack = false
+  /** A failed `trim` may be repeated after its record has left `wholes`. */
+  let lastTrim: { readonly before: number; readonly firstPart: number } | null = null
 
   const take = (stored: StoredRecord): void => {
     const head = Buffer.from(stored.record.subarray(0, MAX_HEADER_BYTES)).toString('latin1')
@@ -100,8 +102,9 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
       return false
     },
     trim: async (before) => {
-      const whole = wholes.find(({ index }) => index === before)
-      if (whole !== undefined) await store.trim(whole.firstPart)
+      const firstPart = wholes.find(({ index }) => index === before)?.firstPart
+      if (firstPart !== undefined) lastTrim = { before, firstPart }
+      if (lastTrim?.before === before) await store.trim(lastTrim.firstPart)
     },
   }
 }

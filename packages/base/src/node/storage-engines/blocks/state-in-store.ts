@@ -1,6 +1,6 @@
 import { createNotifier } from '../../../async/notifier.ts'
 import type { KeyWrapper } from '../../../ports.ts'
-import { callStore } from './call-store.ts'
+import { type BlockStore, callStore } from './call-store.ts'
 import type { Block } from './open-block.ts'
 import { type BlockState, type StateRules, snapshotAfter } from './state-types.ts'
 import type { Store, StoredRecord } from './store.ts'
@@ -30,6 +30,26 @@ function poll(block: Block, pauseMs: number, polled: PolledState): void {
     poll(block, pauseMs, polled)
   }
   if (block.isOpen() && !polled.isOver()) setTimeout(() => void read(), pauseMs).unref()
+}
+
+const TRIM_PAUSE_MS = 60_000
+
+/** Old records may hold a removed secret, or have a former unlock key. So a failed `trim` warns, and is repeated. */
+function createTrim(store: BlockStore, clock: Block['clock']) {
+  let failed: { readonly before: number; readonly at: number } | null = null
+  const attempt = async (before: number): Promise<void> => {
+    failed = { before, at: clock.now() }
+    await store.trim(before)
+    failed = null
+  }
+  return {
+    trim: async (before: number): Promise<void> =>
+      await attempt(before).catch((error: unknown) => process.emitWarning(error as Error)),
+    repeatTrim: async (): Promise<void> => {
+      if (failed !== null && Math.abs(clock.now() - failed.at) >= TRIM_PAUSE_MS)
+        await attempt(failed.before).catch(() => undefined)
+    },
+  }
 }
 
 /** Opens the state of a block in a store that other processes may write too. It creates the state if it is missing. */
@@ -105,9 +125,7 @@ export async function openStateInStore<State, Event>(
     throw new Refusal('STORE_FAILED', 'store.append has refused the next index; let read return every stored record')
   }
 
-  const trim = async (before: number): Promise<void> => {
-    await store.trim(before).catch((error: unknown) => process.emitWarning(error as Error))
-  }
+  const { trim, repeatTrim } = createTrim(store, clock)
   const writeSnapshot = async (events: readonly Event[], wrapper: KeyWrapper | null): Promise<boolean> => {
     const snapshot = await sealSnapshot(block, position, events, wrapper)
     if (!(await write(snapshot))) return false
@@ -138,7 +156,7 @@ export async function openStateInStore<State, Event>(
     else if (snapshot !== undefined && snapshot !== records[0]) await trim(snapshot.index)
   })
 
-  const read = async (): Promise<unknown> => await calls.inTurn(readToEnd)
+  const read = async (): Promise<unknown> => await calls.inTurn(async () => await readToEnd().then(repeatTrim))
   // No other process writes the state of an identity.
   if (name !== 'identity')
     poll(block, calls.pollMs, { read, isFailing: () => isFailing, isOver: () => rollback !== null })
