@@ -72,6 +72,7 @@ describe('an expired worker of the blocks', () => {
     for (let hours = 0; hours < 12; hours += 1) await outage(HOUR_MS, me)
     await server.ca.evict(me.nodeId)
     expect(await refusalOf(me.renewNow())).toBe('NODE_EVICTED')
+    await expect(me.renewNow()).rejects.toThrow('the node is evicted, so open the identity with a new join token')
     const asked = server.requests.length
     const witness = (await worker()).me
     await clock.advance(20_000)

@@ -56,10 +56,15 @@ const testSpacing: Block['clock'] = {
   sleep: async (_ms, given) => await systemClock.sleep(TEST_SPACING_MS, given),
 }
 
+const remedyAfter = (cause: unknown): string =>
+  saysEvicted(cause)
+    ? 'the node is evicted, so open the identity with a new join token'
+    : 'a worker returns when your server answers with ca.renew, and otherwise check the clock, or open the identity with a new join token'
+
 const expired = ({ notAfter }: Credentials, cause: unknown): IdentityError =>
   new IdentityError(
     'IDENTITY_EXPIRED',
-    `the certificate ended at ${atTime(notAfter)}, and renew has failed (${asError(cause).message}); a worker returns when your server answers with ca.renew, and otherwise check the clock, or open the identity with a new join token`,
+    `the certificate ended at ${atTime(notAfter)}, and renew has failed (${asError(cause).message}); ${remedyAfter(cause)}`,
     { cause },
   )
 
