@@ -89,6 +89,8 @@ describe('openSecrets', () => {
       await expect(grant({ files: { [name]: 'db' } })).rejects.toThrowCode('REFERENCE_INVALID')
     await expect(grant({ taskId: '../t' })).rejects.toThrowCode('ID_INVALID')
     await expect(grant({ files: { db: 'none' } })).rejects.toThrowCode('SECRET_UNKNOWN')
+    await expect(grant({ files: { a: 'db', b: 'none' } })).rejects.toThrow('for the file "b"')
+    await expect(secrets.put('DB', 'b')).rejects.toThrowCode('SECRET_EXISTS')
     await expect(grant({ nodeId: 'z'.repeat(25) })).rejects.toThrowCode('NODE_UNKNOWN')
     for (const peer of [nodeId, undefined, { nodeId }, { nodeId, clusterId: 'other' }])
       await expect(secrets.assignments(peer as never)).rejects.toThrow('give the result of identity.peerOf')
@@ -206,6 +208,23 @@ describe('the storage of openSecrets', () => {
       expect(readAnswer(await again.assignments(node), node).tasks).toEqual({ t: { kept: 'b' } })
     },
   )
+
+  it('erases a removed value a minute after the trim of its store has failed', async () => {
+    const [table, clock, emit] = [testStore(), createManualClock(), vi.spyOn(process, 'emitWarning').mockReturnValue()]
+    onTestFinished(() => emit.mockRestore())
+    const trim = vi.fn(table.store.trim)
+    const store = { ...table.store, trim, pollMs: 100 }
+    await using secrets = await openSecrets({ store, clock, ca: await newCa(), unlockKey: generateUnlockKey() })
+    await secrets.put('removed', LARGE)
+    trim.mockRejectedValueOnce(new Error('the database is down'))
+    await secrets.remove('removed')
+    expect(emit.mock.calls).toMatchObject([[{ code: 'STORE_FAILED' }]])
+    for (const name of ['b', 'c']) await secrets.put(name, name)
+    expect(table.bytes().length).toBeGreaterThan(LARGE.length)
+    await clock.advance(60_000)
+    await until('the erasure', () => table.bytes().length < LARGE.length)
+    expect(await secrets.list()).toMatchObject([{ name: 'b' }, { name: 'c' }])
+  })
 
   it('keeps the unlock key of the other managers when it erases', async () => {
     const [store, ca, former, next] = [memoryStore(), await newCa(), generateUnlockKey(), generateUnlockKey()]

@@ -4,7 +4,8 @@ import { dirname } from 'node:path'
 import { openCa } from '@leastwise/identity/node'
 import { createManualClock, openSecrets, type ReceiveSecretsOptions, receiveSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createReporter } from '../../../packages/secrets/src/node/blocks/reporter.ts'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { testStore } from '../../support/test-store.ts'
@@ -167,6 +168,7 @@ describe('receiveSecrets', () => {
     const { errors } = startReceiver({ identity, ask, clock })
     await clock.advance(30_000)
     expect([signals[0]?.aborted, errors]).toMatchObject([true, [{ name: 'TimeoutError' }]])
+    expect(errors[0]?.message).toContain('ask has had no answer')
     const began = clock.now()
     await until('five calls', async () => await clock.advance(100).then(() => signals.length >= 5))
     expect(clock.now() - began).toBeGreaterThanOrEqual(2000)
@@ -193,6 +195,39 @@ describe('receiveSecrets', () => {
     expect([fileOf(runs[0]!, 'db'), runs.length]).toEqual(['one', 1])
   })
 
+  it('places removed files again while no manager answers', async () => {
+    const { link, secrets, grant, started, errors } = await setUp()
+    await grant('a')
+    const task = await started(0)
+    link.failure = new Error('down')
+    await secrets.put('db', 'two')
+    await until('the outage', () => errors.length > 0)
+    rmSync(dirname(task.directory), { recursive: true })
+    await until('the files', () => existsSync(`${task.directory}/db`))
+    expect(fileOf(task, 'db')).toBe('one')
+  })
+
+  it('gives onError the id of a task that fails or gets no files', async () => {
+    const seen = new Set<string>()
+    const onError = (error: Error & { code?: string }, taskId?: string) =>
+      void seen.add(`${taskId} ${error.code ?? error.message}`)
+    await (await setUp({ onError, run: async () => await Promise.reject(new Error('exit 1')) })).grant('a')
+    await (await setUp({ onError, tmpfs: '/dev/shm/missing/too' })).grant('b')
+    await until('both errors', () => seen.size === 2)
+    expect([...seen].sort()).toEqual(['a exit 1', 'b MOUNT_FAILED'])
+  })
+
+  it('warns of each failed task by its id, and of a lasting error once until it has ended', () => {
+    const emit = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => emit.mockRestore())
+    const { report, endRound } = createReporter(undefined)
+    for (const taskIds of [['a', 'b'], ['a', 'b'], ['a'], ['a', 'b']]) {
+      for (const taskId of taskIds) report(new Error('full'), taskId)
+      endRound()
+    }
+    expect(emit.mock.calls.flat()).toEqual(['a', 'b', 'b'].map((id) => `receiveSecrets: task ${id}: full`))
+  })
+
   it.runIf(process.getuid?.() === 0)('gives the files to owner, and to no other user', async () => {
     const { secrets, grant, started } = await setUp({ owner: { uid: 61_001, gid: 61_001 } })
     await grant('a')
@@ -210,5 +245,7 @@ describe('receiveSecrets', () => {
     const options = { identity, ask: async () => '', run: () => undefined }
     for (const change of [{ run: undefined }, { identity: {} }, { owner: { uid: 1 } }, { directory: 'a' }])
       await expect(receiveSecrets({ ...options, ...change } as never)).rejects.toThrow(TypeError)
+    await expect(receiveSecrets({ ...options, signal: new AbortController() } as never)).rejects.toThrow('AbortSignal')
+    await expect(receiveSecrets({ ...options, clock: { now: Date.now } } as never)).rejects.toThrow('clock.sleep is')
   })
 })

@@ -36,10 +36,16 @@ const GRANT = {
   files: 'an object from file names to names of secrets',
 } as const
 
-function named(catalogue: SecretCatalogueState, name: string): SecretDetails {
+/** The message does not quote the name, because a host may give a value in its place. */
+function named(catalogue: SecretCatalogueState, name: string, file?: string): SecretDetails {
   const secret = secretByName(catalogue, name)
-  if (secret === null) throw new SecretsError('SECRET_UNKNOWN', 'no secret has this name; put it first')
-  return secret
+  if (secret !== null) return secret
+  throw new SecretsError(
+    'SECRET_UNKNOWN',
+    file === undefined
+      ? 'no secret has this name, or it is removed already; choose one of secrets.list()'
+      : `no secret has the name that is given for the file "${file}"; put the secret first, and give its name`,
+  )
 }
 
 function planPut(
@@ -49,6 +55,12 @@ function planPut(
 ): Commands {
   const [known, now] = [secretByName(catalogue, name), Math.floor(clock.now())]
   if (known === null) return [{ type: 'create', id: randomUUID(), name, value, labels: {}, zones, now }]
+  // The value would reach the tasks of a secret that the host takes for another one.
+  if (known.name !== name)
+    throw new SecretsError(
+      'SECRET_EXISTS',
+      `names ignore case, and "${known.name}" exists; use that spelling, or another name`,
+    )
   if (zones !== undefined && zones.join() !== known.zones?.join())
     throw new SecretsError('SECRET_EXISTS', 'a secret keeps its zones, and this one has others; remove it first')
   // The time is above each version that a restore has lost, and that a worker may still hold.
@@ -115,7 +127,11 @@ export function changeSecrets(parts: ChangeParts): Pick<Secrets, 'grant' | 'list
       const gone = await goneOf(usersOfTask(state.catalogue, taskId))
       await commit((catalogue) => {
         const owner = { uid: null, gid: null, mode: DEFAULT_FILE_MODE }
-        const references = entries.map(([target, name]) => ({ secretId: named(catalogue, name).id, target, ...owner }))
+        const references = entries.map(([target, name]) => ({
+          secretId: named(catalogue, name, target).id,
+          target,
+          ...owner,
+        }))
         const place = node.zone === undefined ? {} : { zone: node.zone }
         const releases = releasesOf(usersOfTask(catalogue, taskId), gone)
         return [...releases, { type: 'grant', taskId, nodeId, references, ...place }]

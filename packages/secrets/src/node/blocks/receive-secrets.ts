@@ -1,6 +1,5 @@
 import type { Agent } from 'node:https'
 import {
-  asError,
   awaitUnlessAborted,
   type Clock,
   checkOption,
@@ -14,6 +13,7 @@ import { systemClock, systemDigest } from '@leastwise/base/node'
 import { checkUser } from '../../reference.ts'
 import type { PlaceSecretsOptions } from '../place-secrets.ts'
 import { decodeAnswer } from './answer.ts'
+import { createReporter } from './reporter.ts'
 import { createTaskRuns, type ReceivedTask } from './task-runs.ts'
 
 /** Options of {@link receiveSecrets}. */
@@ -36,8 +36,11 @@ export interface ReceiveSecretsOptions extends PlaceSecretsOptions {
   ) => Promise<string | Uint8Array>
   /** Runs a task, once for each grant. The task's files are wiped when its promise settles, or its signal aborts. */
   readonly run: (task: ReceivedTask) => unknown
-  /** Gets the errors of `ask`, of `run` and of the files. By default, the process emits a warning for each new one. */
-  readonly onError?: (error: Error) => void
+  /**
+   * Gets the errors of `ask`, and those of `run` and of the files with the id of their task. By default, the process
+   * emits a warning for each new one.
+   */
+  readonly onError?: (error: Error, taskId?: string) => void
   /** Ends all tasks, and the call. */
   readonly signal?: AbortSignal
   /** A clock for tests. The default is the system's clock. */
@@ -49,36 +52,31 @@ const OPTIONS = {
   ask: 'a function',
   run: 'a function',
   onError: 'a function?',
-  signal: 'an object?',
+  signal: 'an AbortSignal?',
   clock: 'an object?',
   owner: 'an object?',
   tmpfs: 'the path of a directory?',
 } as const
+const TYPES = { ...OPTION_TYPES, 'an AbortSignal': (value: unknown): boolean => value instanceof AbortSignal }
 
 // Limit (Secrets and tasks): time for `ask` of `receiveSecrets` | $ | it asks again
 const ASK_TIMEOUT_MS = 30_000
 /** A server that answers at once without a change is asked this often. */
 const POLL_MS = 1000
 
+const unanswered = (): Error =>
+  new DOMException(
+    `ask has had no answer within ${ASK_TIMEOUT_MS} ms; check the server and the network`,
+    'TimeoutError',
+  )
+
 function checkReceiveOptions(options: ReceiveSecretsOptions): void {
-  const { identity, owner } = checkOptions('receiveSecrets', options, OPTIONS, OPTION_TYPES)
+  const { identity, owner, clock = systemClock } = checkOptions('receiveSecrets', options, OPTIONS, TYPES)
   for (const method of ['clientOptions', 'updateEvictions', 'renewNow'] as const)
     checkOption('receiveSecrets', `identity.${method}`, identity[method], 'a function', OPTION_TYPES)
+  for (const method of ['now', 'sleep'] as const)
+    checkOption('receiveSecrets', `clock.${method}`, clock[method], 'a function', OPTION_TYPES)
   if (owner !== undefined) checkUser('owner', owner)
-}
-
-/** An `onError` that throws or rejects must not stop the worker. */
-function createReporter(onError: ReceiveSecretsOptions['onError']): (error: unknown) => void {
-  let lastWarning = ''
-  const warn = (error: unknown): void => {
-    const { message } = asError(error)
-    if (message !== lastWarning) process.emitWarning(`receiveSecrets: ${message}`)
-    lastWarning = message
-  }
-  return (error) =>
-    void Promise.resolve(asError(error))
-      .then(onError ?? warn)
-      .catch(warn)
 }
 
 /**
@@ -118,7 +116,7 @@ function createReporter(onError: ReceiveSecretsOptions['onError']): (error: unkn
 export async function receiveSecrets(options: ReceiveSecretsOptions): Promise<'evicted' | 'stopped'> {
   checkReceiveOptions(options)
   const { identity, ask, run, onError, signal = new AbortController().signal, clock = systemClock, ...place } = options
-  const report = createReporter(onError)
+  const { report, endRound } = createReporter(onError)
   const tasks = createTaskRuns({ run: (task) => signal.aborted || run(task), place, report })
   const backoff = createBackoff({ firstMs: 200, maxMs: 5000 })
   // Each node has its own pace, so that a fleet does not return at one moment.
@@ -133,7 +131,10 @@ export async function receiveSecrets(options: ReceiveSecretsOptions): Promise<'e
     using deadline = createDeadline(signal, ASK_TIMEOUT_MS, clock)
     const askedAt = clock.now()
     const asked = Promise.resolve(ask(after, { ...client, signal: deadline.signal }))
-    const { tag, set, evictions } = decodeAnswer(await awaitUnlessAborted(asked, deadline.signal), identity.nodeId)
+    const answer = await awaitUnlessAborted(asked, deadline.signal).catch((error: unknown) => {
+      throw deadline.signal.aborted ? unanswered() : error
+    })
+    const { tag, set, evictions } = decodeAnswer(answer, identity.nodeId)
     await (set === undefined ? tasks.repair() : tasks.apply(set))
     // An identity beside its CA takes no list.
     await identity.updateEvictions(evictions).catch((error: unknown) => error instanceof TypeError || report(error))
@@ -159,8 +160,11 @@ export async function receiveSecrets(options: ReceiveSecretsOptions): Promise<'e
         // One lost connection is normal, and is not worth a warning.
         failures += 1
         if (!isOver() && (onError !== undefined || failures > 1)) report(error)
+        // The files need no manager.
+        if (!isOver()) await tasks.repair()
         pauseMs = backoff.next() * spread
       }
+      endRound()
       if (!isOver()) await clock.sleep(Math.max(0, pauseMs), { signal }).catch(() => undefined)
     }
     return isEvicted() ? 'evicted' : 'stopped'

@@ -4,6 +4,7 @@ import { createHold } from '../../hold.ts'
 import type { Secret } from '../../secret.ts'
 import { type PlacedSecrets, type PlaceSecretsOptions, placeSecrets } from '../place-secrets.ts'
 import { type SentTask, wipeSet } from './answer.ts'
+import type { Reporter } from './reporter.ts'
 
 /** A task of {@link receiveSecrets}. */
 export interface ReceivedTask {
@@ -27,7 +28,13 @@ export interface TaskRuns {
 interface TaskRunParts {
   readonly run: (task: ReceivedTask) => unknown
   readonly place: PlaceSecretsOptions
-  readonly report: (error: unknown) => void
+  readonly report: Reporter['report']
+}
+
+interface RunningTask {
+  readonly taskId: string
+  readonly files: PlacedSecrets
+  readonly control: AbortController
 }
 
 const staleValue = (): Error =>
@@ -56,10 +63,11 @@ function createRenumbering(): (set: AssignmentSet<SentTask>) => AssignmentSet<Se
 
 export function createTaskRuns({ run, place, report }: TaskRunParts): TaskRuns {
   const [hold, renumber] = [createHold<SentTask>(), createRenumbering()]
-  const running = new Map<string, { readonly files: PlacedSecrets; readonly control: AbortController }>()
+  const running = new Map<string, RunningTask>()
   /** The tasks whose files are missing or outdated. */
   const pending = new Set<string>()
 
+  const reportFor = (task: { readonly taskId: string }) => (error: unknown) => report(error, task.taskId)
   const end = async (id: string): Promise<void> => {
     hold.release(id)
     running.get(id)?.control.abort()
@@ -67,11 +75,11 @@ export function createTaskRuns({ run, place, report }: TaskRunParts): TaskRuns {
     running.delete(id)
   }
   const start = async ({ id, taskId }: SentTask, files: PlacedSecrets, control: AbortController): Promise<void> => {
-    running.set(id, { files, control })
+    running.set(id, { taskId, files, control })
     try {
       await run({ taskId, directory: files.directory, signal: control.signal })
     } catch (error) {
-      if (!control.signal.aborted) report(error)
+      if (!control.signal.aborted) report(error, taskId)
     }
     await end(id)
   }
@@ -80,12 +88,12 @@ export function createTaskRuns({ run, place, report }: TaskRunParts): TaskRuns {
     try {
       for (const { target, secretId } of task.references)
         values.set(target, await hold.reader(task.id).read(secretId, control))
-      if (known === undefined) start(task, await placeSecrets(values, place), control).catch(report)
+      if (known === undefined) start(task, await placeSecrets(values, place), control).catch(reportFor(task))
       else await known.files.update(values)
       pending.delete(task.id)
     } catch (error) {
       // A task may end while its files are updated.
-      if (hold.tasks().some(({ id }) => id === task.id)) report(error)
+      if (hold.tasks().some(({ id }) => id === task.id)) report(error, task.taskId)
     } finally {
       for (const value of values.values()) value[Symbol.dispose]()
     }
@@ -93,7 +101,7 @@ export function createTaskRuns({ run, place, report }: TaskRunParts): TaskRuns {
   /** Wipes first, because that may make room for the new files. */
   const settle = async (): Promise<void> => {
     const wanted = new Map(hold.tasks().map((task) => [task.id, task]))
-    for (const id of [...running.keys()]) if (!wanted.has(id)) await end(id).catch(report)
+    for (const [id, task] of [...running]) if (!wanted.has(id)) await end(id).catch(reportFor(task))
     for (const id of [...pending]) {
       const task = wanted.get(id)
       if (task === undefined) pending.delete(id)

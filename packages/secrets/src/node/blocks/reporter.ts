@@ -1,0 +1,31 @@
+import { asError } from '@leastwise/base'
+
+/** Brings the errors of a worker to its host. */
+export interface Reporter {
+  readonly report: (error: unknown, taskId?: string) => void
+  /** A warning is not repeated while each round has it. */
+  readonly endRound: () => void
+}
+
+/** An `onError` that throws or rejects must not stop the worker. Without `onError`, errors become warnings. */
+export function createReporter(onError: ((error: Error, taskId?: string) => void) | undefined): Reporter {
+  let [former, current] = [new Set<string>(), new Set<string>()]
+  const warn = (error: unknown, taskId: string | undefined): void => {
+    const text = `receiveSecrets: ${taskId === undefined ? '' : `task ${taskId}: `}${asError(error).message}`
+    if (!former.has(text) && !current.has(text)) process.emitWarning(text)
+    current.add(text)
+  }
+  return {
+    report: (error, taskId) => {
+      if (onError === undefined) warn(error, taskId)
+      else
+        void Promise.resolve(asError(error))
+          // `console.error` would print a second argument that is undefined.
+          .then((given) => (taskId === undefined ? onError(given) : onError(given, taskId)))
+          .catch((thrown: unknown) => warn(thrown, taskId))
+    },
+    endRound: () => {
+      ;[former, current] = [current, new Set()]
+    },
+  }
+}
