@@ -1,0 +1,109 @@
+// A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run test/model/secrets-block
+import { memoryStore, openCa } from '@leastwise/identity/node'
+import { openSecrets, type Secrets } from '@leastwise/secrets/node'
+import { generateUnlockKey } from '@leastwise/tokens/node'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { addNode, readAnswer } from '../secrets/blocks/support.ts'
+
+const SEED = Number(process.env['MODEL_SEED'] ?? 1)
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 6)
+const ZONES = ['pay', 'pay', 'web'] as const
+
+const steps = fc.record({
+  call: fc.constantFrom(...(['put', 'put', 'grant', 'grant', 'grant', 'release', 'remove', 'evict', 'open'] as const)),
+  manager: fc.constantFrom(0, 1),
+  node: fc.constantFrom(0, 1, 2),
+  name: fc.constantFrom('card', 'open'),
+  taskId: fc.constantFrom('a', 'b', 'c'),
+  value: fc.uuid(),
+})
+type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
+
+/** Only the zone `pay` may get the secret `card`. */
+interface Model {
+  readonly values: Map<string, string>
+  readonly tasks: Map<string, { readonly node: number; readonly name: string }>
+}
+
+/** Applies a step to the model, and returns the code of its refusal. A new node takes the place of an evicted one. */
+function predict({ values, tasks }: Model, { call, node, name, taskId, value }: Step): string | null {
+  if ((call === 'grant' || call === 'remove') && !values.has(name)) return 'SECRET_UNKNOWN'
+  if (call === 'put') values.set(name, value)
+  if (call === 'release') tasks.delete(taskId)
+  if (call === 'evict') for (const [id, task] of tasks) if (task.node === node) tasks.delete(id)
+  if (call === 'remove') {
+    if ([...tasks.values()].some((task) => task.name === name)) return 'SECRET_IN_USE'
+    values.delete(name)
+  }
+  if (call === 'grant') {
+    const known = tasks.get(taskId) ?? { node, name }
+    if (name === 'card' && ZONES[node] !== 'pay') return 'SECRET_WRONG_ZONE'
+    if (known.node !== node || known.name !== name) return 'TASK_GRANTED'
+    tasks.set(taskId, known)
+  }
+  return null
+}
+
+/** Returns the outcomes of the steps. */
+async function runSteps(sequence: readonly Step[]): Promise<readonly (string | null)[]> {
+  const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
+  await using ca = await openCa(shared)
+  const open = async (): Promise<Secrets> => await openSecrets({ ...shared, ca })
+  const managers = [await open(), await open()]
+  const nodes = await Promise.all(ZONES.map(async (zone) => await addNode(ca, zone)))
+  const model: Model = { values: new Map(), tasks: new Map() }
+  const outcomes: (string | null)[] = []
+  for (const step of sequence) {
+    const { name, taskId } = step
+    const [secrets, other, node] = [managers[step.manager]!, managers[1 - step.manager]!, nodes[step.node]!]
+    const calls = {
+      put: async () => await secrets.put(name, step.value, name === 'card' ? { zones: ['pay'] } : {}),
+      grant: async () => await secrets.grant({ taskId, nodeId: node.nodeId, files: { file: name } }),
+      release: async () => await secrets.release(taskId),
+      remove: async () => await secrets.remove(name),
+      evict: async () => {
+        await ca.evict(node.nodeId)
+        expect(readAnswer(await other.assignments(node), node).values).toBe(0)
+        nodes[step.node] = await addNode(ca, ZONES[step.node])
+      },
+      open: async () => {
+        await secrets.close()
+        managers[step.manager] = await open()
+      },
+    }
+    const refusal = predict(model, step)
+    outcomes.push(refusal)
+    if (refusal === null) await calls[step.call]()
+    else await expect(calls[step.call]()).rejects.toThrowCode(refusal)
+
+    const listed = await other.list()
+    expect(listed.map((secret) => secret.name)).toEqual([...model.values.keys()].sort())
+    expect(listed.flatMap(({ users }) => users.map((user) => user.taskId)).sort()).toEqual(
+      [...model.tasks.keys()].sort(),
+    )
+    for (const [at, peer] of nodes.entries()) {
+      const own = [...model.tasks].filter(([, task]) => task.node === at)
+      const { tasks, values } = readAnswer(await other.assignments(peer), peer)
+      expect(tasks).toEqual(Object.fromEntries(own.map(([id, task]) => [id, { file: model.values.get(task.name) }])))
+      expect(values).toBe(new Set(own.map(([, task]) => task.name)).size)
+    }
+  }
+  for (const secrets of managers) await secrets.close()
+  return outcomes
+}
+
+it(
+  'openSecrets gives each node exactly the values of its tasks, under random calls, evictions and restarts of two managers',
+  async () => {
+    const outcomes = new Set<string | null>()
+    await fc.assert(
+      fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
+        for (const outcome of await runSteps(sequence)) outcomes.add(outcome)
+      }),
+      { seed: SEED, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true },
+    )
+    expect(outcomes).toEqual(new Set([null, 'SECRET_UNKNOWN', 'SECRET_IN_USE', 'SECRET_WRONG_ZONE', 'TASK_GRANTED']))
+  },
+  RUNS * 20_000,
+)
