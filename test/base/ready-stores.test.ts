@@ -82,8 +82,20 @@ describe('a ready-made store in SQL', () => {
     expect(await Promise.race([store.read('a', 0), store.read('a', 0)])).toEqual([])
   })
 
+  it('takes columns that the library has renamed', async () => {
+    const store = postgresStore({ query: () => [{ At: 7n, Record: 'AQ\nID' }] })
+    expect(await store.read('a', 0)).toEqual([{ index: 7, record: Buffer.from(RECORD) }])
+  })
+
+  it.each([
+    { at: 0, record: 'AQID' },
+    { at: {}, record: RECORD },
+  ])('fails if the driver has changed the type of a column: %j', async (row) => {
+    await expect(sqliteStore({ query: () => [row] }).read('a', 0)).rejects.toThrow('changed the type of a column')
+  })
+
   it('fails if a result does not say whether a record is stored', async () => {
-    const query = (): object => ({})
+    const query = (sql: string): object => (sql.includes('@@autocommit') ? [] : {})
     await expect(mysqlStore({ query }).append('a', 1, RECORD)).rejects.toThrow('no affectedRows')
     await expect(postgresStore({ query }).append('a', 1, RECORD)).rejects.toThrow('no list of rows')
   })

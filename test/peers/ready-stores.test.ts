@@ -16,7 +16,7 @@ import {
 } from '@leastwise/cluster/stores'
 import { checkStore } from '@leastwise/cluster/testing'
 import { openCa } from '@leastwise/identity/node'
-import { createPool } from 'mysql2/promise'
+import { createPool, type PoolOptions } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { closedAtEnd, newCsr, newGrant } from '../identity/blocks/support.ts'
@@ -89,6 +89,13 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
     await expectServesManagers((options) => connect(url, options))
   })
 
+  it("passes checkStore with the host's own type parsers", async () => {
+    const { url } = await postgres.createDatabase()
+    const pool = new pg.Pool({ connectionString: url, types: { getTypeParser: () => String } })
+    onTestFinished(async () => await pool.end())
+    await expect(checkStore(postgresStore(pool))).resolves.toBeUndefined()
+  })
+
   it('continues the tables that the manual of 0.6.0 has created', async () => {
     const { url, query } = await postgres.createDatabase()
     await query(`CREATE TABLE block_names (name text PRIMARY KEY, next bigint NOT NULL);
@@ -150,10 +157,10 @@ interface SqliteDatabase {
 }
 
 describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
-  const openDatabase = (path: string): SqliteDatabase =>
+  const openDatabase = (path: string, options: object = {}): SqliteDatabase =>
     new (
-      process.getBuiltinModule('node:sqlite') as { DatabaseSync: new (path: string) => SqliteDatabase }
-    ).DatabaseSync(path)
+      process.getBuiltinModule('node:sqlite') as { DatabaseSync: new (path: string, options: object) => SqliteDatabase }
+    ).DatabaseSync(path, options)
 
   storeContract('SQLite', async () => {
     const path = join(tempDir(), 'blocks.db')
@@ -164,6 +171,15 @@ describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', 
     const path = join(tempDir(), 'state.db')
     await expectServesManagers((options) => sqliteStore(path, options))
     expect(statSync(path).mode & 0o777).toBe(0o600)
+  })
+
+  it("passes checkStore with the host's own form of rows", async () => {
+    const db = openDatabase(':memory:', { returnArrays: true, readBigInts: true })
+    await expect(checkStore(sqliteStore(db))).resolves.toBeUndefined()
+  })
+
+  it('names a missing directory', async () => {
+    await expect(sqliteStore(join(tempDir(), 'data/state.db')).read('a', 0)).rejects.toThrow('directory of the SQLite')
   })
 
   it('continues the table that the manual of 0.6.0 has created', async () => {
@@ -201,8 +217,8 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
     mariadb = await startMariadb()
   })
   afterAll(async () => await mariadb.close())
-  function connect(url: string) {
-    const pool = createPool(url)
+  function connect(uri: string, options: PoolOptions = {}) {
+    const pool = createPool({ uri, ...options })
     onTestFinished(async () => await pool.end())
     return pool
   }
@@ -210,6 +226,22 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
   storeContract('MariaDB', async () => {
     const url = await mariadb.createDatabase()
     return () => mysqlStore(connect(url))
+  })
+
+  it("passes checkStore with the host's own typeCast", async () => {
+    const url = await mariadb.createDatabase()
+    for (const typeCast of [false, () => 'changed'])
+      await expect(checkStore(mysqlStore(connect(url, { typeCast })))).resolves.toBeUndefined()
+  })
+
+  it('refuses each call while autocommit is off', async () => {
+    const pool = connect(await mariadb.createDatabase(), { connectionLimit: 1 })
+    const store = mysqlStore(pool)
+    await pool.query('SET autocommit = 0')
+    await expect(store.append('a', 0, Buffer.from('lost'))).rejects.toThrow('autocommit is off')
+    await expect(store.read('a', 0)).rejects.toThrow('autocommit is off')
+    await pool.query('SET autocommit = 1')
+    expect(await store.append('a', 0, Buffer.from('kept'))).toBe(true)
   })
 
   it('serves two managers, and continues the table that the manual of 0.6.0 has created', async () => {
@@ -256,6 +288,13 @@ describePeer('mongoStore', needs('mongod'), () => {
     await expectServesManagers((options) => mongoStore(db, options))
   })
 
+  it.each([{ promoteValues: false }, { raw: true }])(
+    "passes checkStore with the host's own option %j",
+    async (form) => {
+      await expect(checkStore(mongoStore(createDatabase(form)))).resolves.toBeUndefined()
+    },
+  )
+
   it('continues the stored sample, also if a dump has added a copy that is newer than the head', async () => {
     const db = createDatabase()
     const documents = [...SAMPLE.mongo, { _id: 'kept/0000000000000002', index: 2, record: 'bG9zdA==' }]
@@ -297,8 +336,8 @@ describePeer('redisStore', needs('redis-server'), () => {
     onTestFinished(() => client.disconnect())
     return client
   }
-  async function openRedis(url: string): Promise<NodeRedis> {
-    const client = (load('redis') as { createClient: (options: object) => NodeRedis }).createClient({ url })
+  async function openRedis(url: string, options: object = {}): Promise<NodeRedis> {
+    const client = (load('redis') as { createClient: (options: object) => NodeRedis }).createClient({ url, ...options })
     await client.connect()
     onTestFinished(() => client.destroy())
     return client
@@ -315,6 +354,23 @@ describePeer('redisStore', needs('redis-server'), () => {
     await checkStore(redisStore(client))
     await expectServesManagers((options) => redisStore(client, options))
     expect(await openIoredis(url).call('keys', '*manager')).toEqual(['shop:block_records:manager'])
+  })
+
+  it("keeps its keys below the host's own keyPrefix of redis", async () => {
+    const url = createDatabase()
+    const [shop, blog] = [await openRedis(url, { keyPrefix: 'shop:' }), await openRedis(url, { keyPrefix: 'blog:' })]
+    await redisStore(shop).append('a', 0, Buffer.from('one'))
+    expect(await redisStore(blog).read('a', 0)).toEqual([])
+    expect(await openIoredis(url).call('keys', '*')).toEqual(['shop:block_records:a'])
+  })
+
+  it("uses the promises of a client with the host's own legacyMode", async () => {
+    const legacy = {
+      options: { legacyMode: true },
+      sendCommand: () => undefined,
+      v4: await openRedis(createDatabase()),
+    }
+    await expect(checkStore(redisStore(legacy))).resolves.toBeUndefined()
   })
 
   it('continues the stored sample, also if each command arrives twice', async () => {

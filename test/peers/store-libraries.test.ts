@@ -93,6 +93,12 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
   })
   afterAll(async () => await postgres.close())
   describeLibraries('postgres', async () => (await postgres.createDatabase()).url)
+
+  it('takes the entity manager of a data source of TypeORM', async () => {
+    const { handle } = await openLibrary(LIBRARIES.postgres['TypeORM']!, (await postgres.createDatabase()).url)
+    const { manager } = handle as SqlHandle & { readonly manager: SqlHandle }
+    expect(await postgresStore(manager).append('a', 0, RECORD)).toBe(true)
+  })
 })
 
 describePeer('mysqlStore', needs('mariadbd'), () => {

@@ -65,9 +65,11 @@ const isTypeorm = (handle: unknown): boolean => hasMethod(handle, 'query') && ha
 
 /** Drizzle has its driver in `$client`, and an entity manager of TypeORM has its data source. */
 function unwrap(call: string, given: unknown): unknown {
-  refuseOneConnection(call, given)
   const source = memberOf(given, 'dataSource') ?? memberOf(given, 'connection')
-  return memberOf(given, '$client') ?? (isTypeorm(source) ? source : given)
+  // Each entity manager has `release`, but that of the data source is in no transaction.
+  if (isTypeorm(source) && memberOf(source, 'manager') === given) return source
+  refuseOneConnection(call, given)
+  return memberOf(given, '$client') ?? given
 }
 
 /** Recognizes a handle of PostgreSQL or MySQL. */

@@ -32,6 +32,8 @@ const DURABLE = {
   readConcern: { level: 'majority' },
   writeConcern: { w: 'majority', journal: true },
 }
+/** The host's client may have other settings for the form of documents. */
+const PLAIN_VALUES = { raw: false, promoteValues: true }
 const DUPLICATE_KEY = '11000'
 
 const idOf = (name: string, index: number): string => `${name}/${String(index).padStart(16, '0')}`
@@ -60,7 +62,10 @@ const unlessDuplicate = async (write: Promise<unknown>): Promise<boolean> =>
  * if the head is unchanged. So one atomic update decides, and a late append cannot take a trimmed index.
  */
 export function openMongoStore(db: MongoHandle, prefix: string): ReadyStore {
-  const documents = db.collection(`${prefix}block_records` as never, DURABLE as never) as Collection
+  const documents = db.collection(
+    `${prefix}block_records` as never,
+    { ...DURABLE, ...PLAIN_VALUES } as never,
+  ) as Collection
   return {
     read: async (name, from) => {
       for (let tried = -1; ; ) {

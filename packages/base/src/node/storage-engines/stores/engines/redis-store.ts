@@ -13,6 +13,10 @@ local last = redis.call('ZRANGE', KEYS[1], -1, -1, 'WITHSCORES')[2] or -1
 if tonumber(last) + 1 ~= tonumber(ARGV[1]) then return 0 end
 return redis.call('ZADD', KEYS[1], ARGV[1], ARGV[2])`
 
+/** A client of a cluster may send a plain read to a replica. It sends a script to the primary. */
+const READ = "return redis.call('ZRANGEBYSCORE', KEYS[1], ARGV[1], '+inf')"
+const TRIM = "return redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', '(' .. ARGV[1])"
+
 const UNSAFE_SETTINGS = /^(?:aof_enabled:0|maxmemory_policy:allkeys)/m
 
 function warnIfUnsafe(info: unknown): void {
@@ -28,24 +32,43 @@ function parseMember(member: unknown): StoredRecord {
   return { index: Number(index), record: Buffer.from(record, 'base64') }
 }
 
+interface Client extends RedisHandle {
+  /** Only `ioredis` has it. */
+  readonly call?: (...words: readonly string[]) => unknown
+  readonly eval?: (script: string, options: object) => unknown
+  readonly info?: () => unknown
+  /** With `legacyMode`, version 4 of `redis` has its promises in `v4`. */
+  readonly options?: { readonly legacyMode?: boolean }
+  readonly v4: Client
+}
+
+function runScript(client: Client, script: string, key: string, values: readonly string[]): unknown {
+  // The command is in lower case, because `ioredis` finds the keys for its option `keyPrefix` by the command's name.
+  const words = ['eval', script, '1', key, ...values]
+  if (client.call !== undefined) return client.call(...words)
+  // In `redis`, `sendCommand` ignores `keyPrefix`, and takes other arguments for a cluster.
+  if (client.eval !== undefined) return client.eval(script, { keys: [key], arguments: values })
+  return client.sendCommand(words as never)
+}
+
 export function openRedisStore(handle: RedisHandle, prefix: string): ReadyStore {
-  const client = handle as RedisHandle & { readonly call?: (...words: readonly string[]) => unknown }
-  // Commands are in lower case, because `ioredis` finds the keys for its option `keyPrefix` by the command's name.
-  const send = async (...words: readonly string[]): Promise<unknown> =>
-    await (client.call === undefined ? client.sendCommand(words as never) : client.call(...words))
-  const keyOf = (name: string): string => `${prefix}block_records:${name}`
+  const given = handle as Client
+  const client = given.options?.legacyMode === true ? given.v4 : given
+  const run = async (script: string, name: string, ...values: readonly string[]): Promise<unknown> =>
+    await runScript(client, script, `${prefix}block_records:${name}`, values)
   // A hosted server may refuse this command.
-  send('info').then(warnIfUnsafe, () => undefined)
+  Promise.resolve()
+    .then(() => client.info?.())
+    .then(warnIfUnsafe, () => undefined)
   return {
-    read: async (name, from) =>
-      ((await send('zrangebyscore', keyOf(name), `${from}`, '+inf')) as readonly unknown[]).map(parseMember),
+    read: async (name, from) => ((await run(READ, name, `${from}`)) as readonly unknown[]).map(parseMember),
     append: async (name, index, { buffer, byteOffset, length }) => {
       const id = randomBytes(9).toString('base64')
       const member = `${index} ${id} ${Buffer.from(buffer, byteOffset, length).toString('base64')}`
-      return Number(await send('eval', APPEND, '1', keyOf(name), `${index}`, member)) === 1
+      return Number(await run(APPEND, name, `${index}`, member)) === 1
     },
     trim: async (name, before) => {
-      await send('zremrangebyscore', keyOf(name), '-inf', `(${before}`)
+      await run(TRIM, name, `${before}`)
     },
   }
 }

@@ -27,9 +27,12 @@ function numbered(sql: string): string {
 const runQuery = (handle: Methods<'query'>, dialect: SqlDialect, { sql, values }: Statement): unknown =>
   handle.query(dialect === 'postgres' ? numbered(sql) : sql, [...values])
 
+/** Replaces the host's settings for the form of rows. Only a function replaces its `typeCast`. */
+const PLAIN_ROWS = { rowsAsArray: false, nestTables: false, typeCast: (_field: unknown, next: () => unknown) => next() }
+
 /** The method `query` would write the values into the statement. */
 const runOnMysqlPool = (pool: MysqlPool, { sql, values }: Statement): unknown =>
-  (pool.promise?.() ?? pool).execute({ sql, rowsAsArray: false, nestTables: false }, [...values])
+  (pool.promise?.() ?? pool).execute({ sql, ...PLAIN_ROWS }, [...values])
 
 /** With `transaction: null`, Sequelize does not look for a transaction in the async context. */
 const runOnSequelize = (sequelize: Methods<'query'>, { sql, values, returnsRows }: Statement): unknown =>

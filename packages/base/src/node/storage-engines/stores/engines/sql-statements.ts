@@ -11,8 +11,11 @@ export interface Statements {
   /** Fails if a table is missing. */
   readonly probe: Statement
   readonly create: (tables: readonly string[]) => Statement
-  /** Each row has `at` and `record`. */
+  /** Returns a row if the connection does not commit each statement. */
+  readonly findManualCommit?: Statement
+  /** Each row has the index, and then the record as bytes or in `encoding`. */
   readonly read: (name: string, from: number) => Statement
+  readonly encoding?: 'base64'
   /** Runs before the first append of a name. */
   readonly register?: (name: string) => Statement
   /** The record is stored if the statement returns or writes a row. */
@@ -30,13 +33,16 @@ function forPostgres(records: string, names: string): Statements {
     `added AS (INSERT INTO ${records} (name, index, record) SELECT name, next - 1, CAST(? AS bytea) FROM won)`,
     'SELECT name FROM won',
   ].join(' ')
+  // The host may have its own parser for `bytea`. Base64 is also shorter than the usual hex.
+  const columns = "index AS at, encode(record, 'base64') AS record"
   return {
     probe: query(`SELECT record, next FROM ${records}, ${names} WHERE 1 = 0`),
     // Two concurrent statements `CREATE TABLE IF NOT EXISTS` can fail.
     create: (tables) =>
       change(`DO 'BEGIN PERFORM pg_advisory_xact_lock(hashtext(''block_records'')); ${tables.join('; ')}; END'`),
     read: (name, from) =>
-      query(`SELECT index AS at, record FROM ${records} WHERE name = ? AND index >= ? ORDER BY index`, name, from),
+      query(`SELECT ${columns} FROM ${records} WHERE name = ? AND index >= ? ORDER BY index`, name, from),
+    encoding: 'base64',
     register: (name) => change(`INSERT INTO ${names} (name, next) VALUES (?, 0) ON CONFLICT DO NOTHING`, name),
     append: (name, index, record) => query(append, name, index, record),
     trim: (name, before) => change(`DELETE FROM ${records} WHERE name = ? AND index < ?`, name, before),
@@ -58,6 +64,7 @@ function forMysql(records: string): Statements {
   const next = `${insert} SELECT ?, name, at + 1 FROM ${records} WHERE name = ? AND at = ? LOCK IN SHARE MODE`
   return {
     ...forOneTable(records),
+    findManualCommit: query('SELECT 1 AS found FROM DUAL WHERE @@autocommit = 0'),
     append: (name, index, record) =>
       index === 0 ? change(first, name, record, name) : change(next, record, name, index - 1),
   }

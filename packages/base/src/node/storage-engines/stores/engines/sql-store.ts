@@ -1,10 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import type { StoredRecord } from '../../blocks/store.ts'
 import type { SqlDatabase } from '../database-handles.ts'
 import type { ReadyStore } from '../store-options.ts'
 import type { SqlDialect } from '../store-tables.ts'
 import { reasonOf } from './database-errors.ts'
 import { countOf, type RunStatement, rowsOf, toRunStatement } from './sql-libraries.ts'
-import { type Statement, statementsFor } from './sql-statements.ts'
+import { type Statement, type Statements, statementsFor } from './sql-statements.ts'
 
 interface SqlStoreSettings {
   readonly dialect: SqlDialect
@@ -40,11 +41,25 @@ async function runPatiently(runOnce: RunStatement, statement: Statement): Promis
   }
 }
 
+/** Takes the columns by their order, because the host's library may rename them. */
+function toStoredRecord(row: unknown, { encoding }: Statements): StoredRecord {
+  const [at, value] = Object.values(row as Readonly<Record<string, unknown>>)
+  const record = encoding !== undefined && typeof value === 'string' ? Buffer.from(value, encoding) : value
+  const index = Number(at)
+  if (Number.isSafeInteger(index) && ArrayBuffer.isView(record)) return { index, record: record as Uint8Array }
+  throw new Error('the driver has changed the type of a column; give a pool without your own conversion of types')
+}
+
 export function openSqlStore({ dialect, database, prefix, tables }: SqlStoreSettings): ReadyStore {
   const [statements, runOnce] = [statementsFor(dialect, prefix), toRunStatement(database, dialect)]
   // Calls do not share one attempt, because a connection that never answers would then block them all.
   let missing = tables
+  let unchecked = statements.findManualCommit ?? null
   const run = async (statement: Statement): Promise<unknown> => {
+    // Without autocommit, an append would be acknowledged and then lost.
+    if (unchecked !== null && rowsOf(await runPatiently(runOnce, unchecked)).length > 0)
+      throw new Error('autocommit is off; give a pool whose connections have autocommit on')
+    unchecked = null
     if (missing !== null) {
       const create = statements.create(missing)
       // A role that may not create tables never tries to, if they exist.
@@ -67,10 +82,8 @@ export function openSqlStore({ dialect, database, prefix, tables }: SqlStoreSett
     }
   }
   return {
-    read: async (name, from) => {
-      const rows = rowsOf(await run(statements.read(name, from))) as readonly { at: unknown; record: Uint8Array }[]
-      return rows.map(({ at, record }) => ({ index: Number(at), record }))
-    },
+    read: async (name, from) =>
+      rowsOf(await run(statements.read(name, from))).map((row) => toStoredRecord(row, statements)),
     append: async (name, index, { buffer, byteOffset, length }) => {
       if (index === 0 && statements.register !== undefined) await run(statements.register(name))
       return await write(statements.append(name, index, Buffer.from(buffer, byteOffset, length)))

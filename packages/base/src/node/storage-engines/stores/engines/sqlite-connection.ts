@@ -1,11 +1,17 @@
 import { chmodSync, existsSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { reasonOf } from './database-errors.ts'
 import type { Statement } from './sql-statements.ts'
+
+interface Prepared extends Readonly<Record<'all' | 'run', (...values: readonly unknown[]) => unknown>> {
+  /** `node:sqlite` has it, and its option `returnArrays` sets the default. */
+  readonly setReturnArrays?: (isOn: boolean) => void
+}
 
 /** A database of `node:sqlite` or `better-sqlite3`. */
 export interface SqliteConnection {
   readonly exec: (sql: string) => unknown
-  readonly prepare: (sql: string) => Readonly<Record<'all' | 'run', (...values: readonly unknown[]) => unknown>>
+  readonly prepare: (sql: string) => Prepared
 }
 
 /** Never wait for a lock, commit to the disk, and overwrite deleted records. */
@@ -30,7 +36,9 @@ export function runOnConnection(db: SqliteConnection, { sql, values, returnsRows
       db.exec(`PRAGMA ${pragma} = ${value}`)
       undo.unshift(`PRAGMA ${pragma} = ${former}`)
     }
-    return db.prepare(sql)[returnsRows ? 'all' : 'run'](...values)
+    const prepared = db.prepare(sql)
+    prepared.setReturnArrays?.(false)
+    return prepared[returnsRows ? 'all' : 'run'](...values)
   } catch (error) {
     if (!reasonOf(error).message.includes('inside a transaction')) throw error
   } finally {
@@ -44,6 +52,8 @@ export function openSqliteFile(path: string): SqliteConnection {
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite') as {
     readonly DatabaseSync: new (path: string) => SqliteConnection
   }
+  if (!path.startsWith('file:') && !existsSync(dirname(path)))
+    throw new Error('the directory of the SQLite file does not exist; create it, or correct the path')
   const isNew = !existsSync(path)
   const db = new DatabaseSync(path)
   if (isNew && existsSync(path)) chmodSync(path, 0o600)
