@@ -48,6 +48,7 @@ async function managerOnSharedLog() {
   onTestFinished(serving.close)
   const { signal } = new AbortController()
   const manager = toPublicManager(serving, {
+    failure: () => null,
     deciders: new Map(),
     signal,
     close: serving.close,

@@ -187,7 +187,7 @@ export function createManagerOpener({
       }
       const manager = toPublicManager<States>(
         { ...serving, clock: { now: serving.clock.now, sleep } },
-        { deciders, signal: stopped.signal, close, ended },
+        { deciders, signal: stopped.signal, failure: () => failure, close, ended },
       )
       const { ended: taskEnded } = manager.tasks
       const wait: typeof taskEnded = async (...given) =>

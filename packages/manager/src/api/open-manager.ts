@@ -123,18 +123,24 @@ export async function openManager<const States extends Deciders = Readonly<Recor
   return toPublicManager(serving, { ...running, deciders })
 }
 
+function notRunningError(cause: Error | null): ClusterError {
+  const message =
+    cause === null ? 'the manager was closed; open it again' : `the manager has stopped by itself: ${cause.message}`
+  return new ClusterError('MANAGER_NOT_RUNNING', message)
+}
+
 /** Builds the public `Manager` object for a running manager. Aborting the signal rejects pending and new calls. */
 export function toPublicManager<const States extends Deciders>(
   { store, operations, clock, services, http, accept, peerOfChain, events, address, clusterId, nodeId }: ServingManager,
-  { deciders, signal, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: DecidersByName },
+  { deciders, signal, failure, close, ended }: Omit<RunningManager, 'serving'> & { readonly deciders: DecidersByName },
 ): Manager<States> {
   const closed = createSharedAbortController()
   signal.addEventListener('abort', () => {
-    closed.abort(new ClusterError('MANAGER_NOT_RUNNING', 'the manager was closed; open it again'))
+    closed.abort(notRunningError(failure()))
   })
   const own = createAppStateMethods(deciders, { store, events, closed: closed.signal })
-  const end = ended.then((failure) => {
-    if (failure !== null) throw failure
+  const end = ended.then((error) => {
+    if (error !== null) throw error
   })
   // Prevents an unhandled rejection if the program never awaits this promise.
   end.catch(() => undefined)

@@ -34,6 +34,8 @@ export interface RunningManager {
   readonly ended: Promise<Error | null>
   /** Aborts when the manager begins to stop. */
   readonly signal: AbortSignal
+  /** The error of `ended`, which is already known when the signal aborts. */
+  readonly failure: () => Error | null
   readonly close: () => Promise<void>
 }
 
@@ -224,7 +226,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     await close()
     throw home.giveUp(error)
   }
-  return { serving: () => serving, ended, signal, close }
+  return { serving: () => serving, ended, signal, failure: () => failure, close }
 }
 
 /** Opens the manager in a directory or a database. At the first start it founds a cluster or joins one. */
