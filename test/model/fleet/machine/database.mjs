@@ -1,4 +1,5 @@
 // The database of replicas, and its client. It keeps the data in memory, and is reached over the simulated network.
+import { isBuiltin } from 'node:module'
 import { connect, createServer } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
 import { failureOf } from './outbox.mjs'
@@ -12,13 +13,23 @@ const LONG_POLL_MS = 8000
 const CALL_TIMEOUT_MS = 10_000
 const KEY_VALUE_CALLS = ['range', 'txn', 'compact', 'grantLease', 'keepLease', 'revokeLease']
 
+/** The ready-made store runs where the checkout and the version of Node have it. */
+async function openStore() {
+  const { memoryStore, sqliteStore } = await load('identity/node')
+  if (sqliteStore === undefined || !isBuiltin('node:sqlite')) return memoryStore?.()
+  const store = sqliteStore(':memory:')
+  // The first call loads code, which takes real time.
+  await store.read('ca', 0)
+  return store
+}
+
 export async function database() {
   const etcd = memoryEtcd({ clock: { now: () => performance.now() } })
   const client = etcd.connect()
   setInterval(etcd.tick, 2000)
   const never = { signal: new AbortController().signal }
   const calls = {
-    ...(await load('identity/node')).memoryStore?.(),
+    ...(await openStore()),
     ...Object.fromEntries(KEY_VALUE_CALLS.map((name) => [name, (...given) => client[name](...given, never)])),
     nextChange: async (range, revision) => {
       const signal = AbortSignal.timeout(LONG_POLL_MS)
