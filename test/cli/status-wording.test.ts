@@ -6,7 +6,7 @@ it.each([
   ['nodes-waiting', '1 node waits for', '2 nodes wait for'],
   ['nodes-lost', 'Start it again', 'Start each again'],
   ['secrets-ending', 'Give it a new value', 'Give each a new value'],
-  ['removals-reported', 'Repeat it:', 'Repeat each:'],
+  ['removals-reported', 'If you have made it in', 'If you have made each in'],
 ] as const)('the words of the warning %s agree with its count', (kind, one, two) => {
   expect(formatWarning({ kind, count: 1, some: ['a'], at: 1000 }, 0)).toContain(one)
   expect(formatWarning({ kind, count: 2, some: ['a', 'b'], at: 1000 }, 0)).toContain(two)

@@ -66,6 +66,20 @@ it('a member that visits a rehearsed restore removes nothing in production, also
   ])
 })
 
+it('node rm of an id that a restored log lacks names the workers that it suspends', async () => {
+  const { at, open, restore } = setUp()
+  const first = await open('first')
+  const { token } = await first.tokens.create({ role: 'worker' })
+  await restore(first, 'second')
+  const second = await open('second')
+  const agent = await openAgent({ directory: at('node'), managers: [second.address], token })
+  onTestFinished(agent.close)
+  const remove = async (digit: string) =>
+    (await operate(['node', 'rm', digit.repeat(25), '--data', at('second')])).stderr
+  expect(await remove('1')).toMatch(new RegExp(`now suspended.*${agent.id}`))
+  expect(await remove('2')).toBe('')
+})
+
 it('a pinned key stays pinned after a restore, and after a move into a store', async () => {
   const { at, open, openReplica, restore, store, unlockKey } = setUp()
   const renewsWith = async (manager: Manager, days: number): Promise<string> => {

@@ -56,6 +56,14 @@ describe.each(['secret', 'grant'] as const)('a value whose %s a restore has lost
   })
 })
 
+it('a secret whose grant a restore has lost counts as used, and its revocation as a change', async () => {
+  const { manager, warning } = await loseValue('grant')
+  expect(await warning('secrets-unused')).toBeUndefined()
+  const revoke = async (zone: string) => (await manager().secrets.revoke('pay', { zone })).nothingRevoked
+  expect([await revoke('other'), await revoke('api'), await revoke('api')]).toEqual([true, undefined, true])
+  expect(await warning('secrets-unused')).toMatchObject({ some: ['PAY'] })
+})
+
 it('a value stays if it was revoked before the backup, and granted again after it', async () => {
   const cluster = await openBed()
   const { manager, join, backUp, soon, read } = cluster

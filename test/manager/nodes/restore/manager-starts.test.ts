@@ -46,6 +46,20 @@ it.each([
   expect(summary()).toEqual([1, 0, true, jumps])
 })
 
+it.each([
+  ['a long pause', 60_000, 60_000],
+  ['a sleep of the machine', 28_800_000, 1000],
+  ['a step back', -5000, 1000],
+])('%s explains no removal from more than an hour before it', (_title, ms, monotonicMs) => {
+  const { starts, pass } = watch()
+  for (let tick = 0; tick < 3600; tick += 1) {
+    pass(2000)
+    starts.count()
+  }
+  pass(ms, monotonicMs)
+  expect([-1, 5000, 3_500_000, 3_700_000].map((at) => starts.hasMissed(START + at))).toEqual([true, false, false, true])
+})
+
 it('the steps of a testbed are no pauses', () => {
   const { pass, summary } = watch(true)
   pass(3_600_000)
