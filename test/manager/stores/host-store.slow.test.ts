@@ -53,7 +53,7 @@ describe('a manager on a store', () => {
     await (await open({ clusterId: manager.clusterId })).close()
     rows.clear()
     await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
-    const cause = await manager.closed.catch((error: unknown) => (error as Error).message)
+    const cause = await manager.closed.then(String, (error: unknown) => (error as Error).message)
     await expect(manager.sync()).rejects.toThrowCode('MANAGER_NOT_RUNNING')
     await expect(manager.secrets.create({ name: 'a', value: 'b' })).rejects.toThrow(`stopped by itself: ${cause}`)
     await expect(open()).rejects.toThrowCode('LOG_ROLLED_BACK')
