@@ -29,7 +29,7 @@ it.each([
     'status --data DIR/none',
     'MANAGER_NOT_RUNNING: no manager runs in DIR/none; start it, or name its directory with --data',
   ],
-  ['node rm', 'USAGE: an argument is missing; usage: leastwise node rm NODE'],
+  ['node rm', 'USAGE: an argument is missing; usage: leastwise node rm NODE [--force]'],
   [
     'node ls all',
     'USAGE: there are too many arguments; usage: leastwise node ls [--filter id|role|state|zone|token|label=VALUE ...]',
