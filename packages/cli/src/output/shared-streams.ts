@@ -1,5 +1,5 @@
 // An import of `node:fs` would also load its promises.
-const { fstatSync, write } = process.getBuiltinModule('node:fs')
+const { fstatSync, write, writeSync } = process.getBuiltinModule('node:fs')
 const { Writable } = process.getBuiltinModule('node:stream')
 
 const FULL_PIPE_PAUSE_MS = 50
@@ -16,8 +16,24 @@ function writeAll(fd: number, chunk: Buffer, done: (error: Error | null) => void
   })
 }
 
+/** Returns the count of the bytes that were written at once. `writeAll` reports an error that lasts. */
+function tryWrite(fd: number, chunk: Buffer): number {
+  try {
+    return writeSync(fd, chunk)
+  } catch {
+    return 0
+  }
+}
+
+/** Writes at once if it can, as Node does. Otherwise the output of a handler of `exit` would be lost. */
 const openOutput = (): NodeJS.WritableStream =>
-  new Writable({ write: (chunk: Buffer, _encoding, done) => writeAll(1, chunk, done) })
+  new Writable({
+    write: (chunk: Buffer, _encoding, done) => {
+      const count = tryWrite(1, chunk)
+      if (count === chunk.length) done()
+      else writeAll(1, chunk.subarray(count), done)
+    },
+  })
 
 /** An error loses only one line, and does not end the stream. A named pipe can get a new reader. */
 const openErrors = (): NodeJS.WritableStream =>
