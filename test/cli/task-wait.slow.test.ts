@@ -139,7 +139,7 @@ describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (s
     const second = await taskOf(script)
     await until('the report of the absence', () => printed.stderr !== '')
     await using _again = await opened('away')
-    await until('the report of the return', () => printed.stderr.includes('is back'))
+    await until('the report of the return', () => printed.stderr.includes('leastwise: the node is back'))
     await manager.secrets.update('gate', 'gate-is-open')
     expect(await ended).toBe(3)
     expect(printed).toEqual({ stdout: 'back\n', stderr: `${isAway(second)}leastwise: the node is back\n` })

@@ -102,7 +102,7 @@ describe('autolock after the first start', { timeout: 60_000 }, () => {
     await manager.backup(file)
     await restoreManager({ file, unlockKey, directory: join(root, 'restored') })
     await using restored = await openManager({ directory: join(root, 'restored'), listen, unlockKey })
-    expect(await warningsOf(restored)).toEqual(['root-exposed', 'task-keys-exposed'])
+    expect(await warningsOf(restored)).toEqual(['restored', 'root-exposed', 'task-keys-exposed'])
   })
 
   it('warns until each exposed key is replaced, and again after autolock was off', async () => {
