@@ -13,7 +13,7 @@ describe('the warning audit-overflowing', () => {
     const isWarned = (now: number): boolean => {
       const context = {
         store: { state: () => state },
-        presence: { fleet: { waiting: () => [], removed: () => [] } },
+        presence: { fleet: { waiting: () => [], removed: () => [], held: () => [] } },
         engine: {},
         now: () => now,
       }

@@ -44,6 +44,7 @@ it('a member that visits a rehearsed restore removes nothing in production, also
   const machine = await start('machine', first)
   await Promise.all([machine, await start('laptop', first)].map(({ agent }) => agent.close()))
   await restore(first, 'rehearsal')
+  const restoredAt = Date.now()
   await first.close()
   const rehearsal = await open('rehearsal')
   const laptop = await start('laptop', rehearsal)
@@ -52,6 +53,8 @@ it('a member that visits a rehearsed restore removes nothing in production, also
   await until('the list', () => laptop.lists() > before)
   await laptop.agent.close()
   await rehearsal.close()
+  // A list names its restore only to the second, and production records one of its own when the laptop returns.
+  await until('the next second', () => Date.now() > restoredAt + 1100)
   const production = await open('production')
   await start('laptop', production)
   expect(await until('the report', () => warningOf(production, 'removals-reported'))).toMatchObject({
