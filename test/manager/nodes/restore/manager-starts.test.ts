@@ -36,6 +36,12 @@ it('a short pause counts only for its own time', () => {
   expect([starts.hasMissed(START + 62_000), summary()]).toEqual([true, [1, 65_000, false, 0]])
 })
 
+it('a pause covers the second before it, because a list cuts its times, and nothing after it', () => {
+  const { starts, pass } = watch()
+  pass(5000)
+  expect([59_000, 59_001, 64_999, 65_000].map((at) => starts.hasMissed(START + at))).toEqual([false, true, true, false])
+})
+
 it.each([
   ['a long pause', 10_000, 10_000, 0],
   ['a jump of the clock', 5000, 1000, 1],
