@@ -17,6 +17,7 @@ const FOLDERS = [
   'docs',
   ...foldersIn('docs'),
   ...foldersIn('docs/api'),
+  ...foldersIn('docs/contributing'),
   ...foldersIn('examples'),
   'packages',
   ...packages,
@@ -104,7 +105,8 @@ describe('the manual', () => {
     const contents = listedIn(['docs/README.md'])
     const folders = {
       'docs/api/': listedIn(entryPoints),
-      'docs/decisions/': listedIn(['docs/decisions/README.md']),
+      'docs/contributing/': listedIn(['docs/contributing/README.md']),
+      'docs/contributing/decisions/': listedIn(['docs/contributing/decisions/README.md']),
       'packages/': listedIn(['packages/README.md']),
     }
     const isListed = (page: string): boolean =>
@@ -152,7 +154,7 @@ describe('the manual', () => {
   })
 
   it('names only files and folders that exist in the architecture', () => {
-    const paths = [...pages.get('docs/architecture.md')!.matchAll(/`((?:[a-z-]+\/)+(?:[a-z-]+\.ts)?)`/g)]
+    const paths = [...pages.get('docs/contributing/architecture.md')!.matchAll(/`((?:[a-z-]+\/)+(?:[a-z-]+\.ts)?)`/g)]
     const missing = paths.map(([, path]) => path!).filter((path) => !existsSync(join(ROOT, 'packages', path)))
     expect(paths.length).toBeGreaterThan(20)
     expect(missing).toEqual([])

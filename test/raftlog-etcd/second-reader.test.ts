@@ -7,7 +7,7 @@ const utf8 = (text: string): Buffer => Buffer.from(text, 'utf8')
 const short = (text: string): Buffer => Buffer.concat([Buffer.of(text.length), utf8(text)])
 const sha256 = (data: Uint8Array): Buffer => createHash('sha256').update(data).digest()
 
-/** Opens a value, by docs/formats/log-format.md alone. */
+/** Opens a value, by docs/contributing/formats/log-format.md alone. */
 function openValue(
   value: Buffer,
   dek: Uint8Array,

@@ -105,7 +105,7 @@ describe('the stored vectors of key wrappers and shares', () => {
   })
 })
 
-/** Written from docs/formats/log-format.md alone, with a table of logarithms instead of masks. */
+/** Written from docs/contributing/formats/log-format.md alone, with a table of logarithms instead of masks. */
 describe('an independent reader of the vectors', () => {
   const exp: number[] = []
   for (let power = 1; exp.length < 255; ) {

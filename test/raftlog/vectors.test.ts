@@ -147,7 +147,7 @@ interface ReadFile {
   readonly previous: string
 }
 
-/** A second reader, written from docs/formats/log-format.md alone, on node:crypto and a DataView. */
+/** A second reader, written from docs/contributing/formats/log-format.md alone, on node:crypto and a DataView. */
 function readFile(bytes: Uint8Array, dek: Uint8Array): ReadFile {
   const buffer = Buffer.from(bytes)
   const headerLength = buffer.readUInt16BE(6)

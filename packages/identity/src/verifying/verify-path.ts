@@ -95,7 +95,7 @@ export function preparePath<Identity>(
  * Verifies a certificate chain by the rules of this package. The chain has the leaf first, followed by up to two
  * intermediates in order, and may end with the root. {@link verifyPeer} adds the rules for nodes of a cluster.
  *
- * Anything that is not known to be harmless is refused; `docs/formats/path-validation.md` lists the rules. No
+ * Anything that is not known to be harmless is refused; `docs/contributing/formats/path-validation.md` lists the rules. No
  * revocation list is read. The caller checks revocation, with `isRevokedIssuer` for intermediates and an authorizer for
  * the leaf.
  *

@@ -4,7 +4,7 @@ import { type DecodedHeader, decodeHeader, MAX_HEADER_BYTES, TAG_BYTES } from '.
 import type { ReadHandle } from '../../ports.ts'
 import { oneByteChanges } from './one-byte.ts'
 
-// Offsets in a file header (see docs/formats/log-format.md). The ids start at 96 in format versions 1 and 3, and at 100
+// Offsets in a file header (see docs/contributing/formats/log-format.md). The ids start at 96 in format versions 1 and 3, and at 100
 // in versions 2 and 4.
 const LENGTH_AT = 6
 const IDS_AT = [96, 100] as const
