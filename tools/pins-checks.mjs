@@ -1,23 +1,27 @@
 // Finds the checks of the security core in its sources, for `npm run pins`. See "Pin the checks" in CONTRIBUTING.md.
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
 
-/** The security core: files and folders below `packages`. */
+/** The folders below `packages` whose checks do not count, each with its reason. Their subfolders still count. */
+export const EXEMPT = JSON.parse(readFileSync(new URL('../test/pins/exempt-folders.json', import.meta.url), 'utf8'))
+
+/** The rows of the report: files and folders below `packages`. A file that stands here counts in an exempt folder too. */
 export const AREAS = {
-  certificates: ['identity/src/verifying', 'identity/src/issuing'],
-  evictions: ['identity/src/eviction'],
-  tokens: [
-    'tokens/src/registry',
-    'tokens/src/node/open-join-tokens.ts',
-    ...['id', 'join-token', 'token-hash', 'token-secret', 'trust-digest', 'unlock-key'].map(
-      (name) => `tokens/src/${name}.ts`,
-    ),
+  certificates: ['identity/src/verifying', 'identity/src/issuing', 'identity/src/certificate/issuer-rules.ts'],
+  blocks: [
+    'identity/src/blocks',
+    ...['aes-box', 'record-parts'].map((name) => `base/src/node/storage-engines/blocks/${name}.ts`),
   ],
+  tls: ['identity/src/node/tls'],
+  evictions: ['identity/src/eviction'],
+  tokens: ['tokens/src'],
+  secrets: ['secrets/src'],
   log: [
     'raftlog/src/format',
     'raftlog/src/keys',
-    'raftlog/src/node/cipher-suite.ts',
+    'raftlog/src/node/journal',
+    ...['cipher-suite', 'log-recovery', 'reopenable-log'].map((name) => `raftlog/src/node/${name}.ts`),
     ...['directory-scan', 'frame-walk', 'replay', 'sealed-file', 'segment-walk', 'snapshot-file', 'torn-tail'].map(
       (name) => `raftlog/src/files/${name}.ts`,
     ),
@@ -36,10 +40,21 @@ export const AREAS = {
   restores: [
     'manager/src/nodes/restore',
     'manager/src/secrets/lost-values.ts',
-    'manager/src/state/restore-marks.ts',
-    ...['detect-rollback', 'duplicated-identity', 'recovering'].map((name) => `manager/src/nodes/${name}.ts`),
+    'manager/src/ca/issuing/pinned-key.ts',
+    'manager/src/state/parts/restore-checks.ts',
+    ...['fleet-reports', 'restore-marks', 'value-marks'].map((name) => `manager/src/state/${name}.ts`),
+    ...['detect-rollback', 'duplicated-identity'].map((name) => `manager/src/nodes/${name}.ts`),
+  ],
+  readmission: [
+    'identity/src/recovery',
+    'manager/src/nodes/recovering.ts',
+    'manager/src/operations/waiting-operations.ts',
+    'swarm/src/manager/recovery.ts',
+    'swarm/src/node/client/recover.ts',
   ],
   admission: ['trust/src/admit', 'trust/src/verify', 'trust/src/sealed', 'trust/src/node/sealed', 'agent/src/sealed'],
+  // Each folder that is neither exempt nor named above.
+  other: [],
 }
 
 /** Functions whose result is a refusal. */
@@ -169,20 +184,25 @@ export function findChecks(code, file) {
   return checks
 }
 
-export const areaOf = (file) =>
-  Object.keys(AREAS).find((area) => AREAS[area].some((place) => file === place || file.startsWith(`${place}/`)))
-
-/** Throws if a place of `AREAS` is gone, so that a moved file does not leave the core unnoticed. */
-export function findAllChecks(packages) {
-  const filesIn = (place) =>
-    place.endsWith('.ts')
-      ? [place]
-      : readdirSync(join(packages, place), { recursive: true })
-          .filter((name) => name.endsWith('.ts'))
-          .map((name) => `${place}/${name}`)
-          .sort()
-  return Object.values(AREAS)
-    .flat()
-    .flatMap(filesIn)
-    .flatMap((file) => findChecks(readFileSync(join(packages, file), 'utf8'), file))
+/** The area of a source file, or undefined if its checks do not count. */
+export function areaOf(file) {
+  const areaWith = (isPlace) => Object.keys(AREAS).find((area) => AREAS[area].some(isPlace))
+  const named = areaWith((place) => file === place)
+  if (named !== undefined || Object.hasOwn(EXEMPT, dirname(file))) return named
+  return areaWith((place) => file.startsWith(`${place}/`)) ?? 'other'
 }
+
+/** The places of both lists that no longer exist. A file that has moved into an exempt folder would not count. */
+export const findLostPlaces = (packages) =>
+  [...Object.values(AREAS).flat(), ...Object.keys(EXEMPT)].filter((place) => !existsSync(join(packages, place)))
+
+/** The checks of all packages, also those that do not count. */
+export const findAllChecks = (packages) =>
+  readdirSync(packages)
+    .filter((name) => existsSync(join(packages, name, 'src')))
+    .flatMap((name) =>
+      readdirSync(join(packages, name, 'src'), { recursive: true }).map((path) => `${name}/src/${path}`),
+    )
+    .filter((file) => file.endsWith('.ts'))
+    .sort()
+    .flatMap((file) => findChecks(readFileSync(join(packages, file), 'utf8'), file))

@@ -30,6 +30,7 @@ export function addSwitches(code, file) {
       edits.push({ at, order: 1e9, text: `, '${node.operator}',`, length: node.operator.length })
     }
   }
+  if (edits.length === 0) return code
   let [out, copied] = ['', 0]
   for (const { at, text, length = 0 } of edits.sort((one, other) => one.at - other.at || one.order - other.order)) {
     out += code.slice(copied, at) + text

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { AREAS, areaOf, findAllChecks } from './pins-checks.mjs'
+import { AREAS, areaOf, findAllChecks, findLostPlaces } from './pins-checks.mjs'
 import { RECORDS, ROOT, readRecords, writeRecord } from './pins-records.mjs'
 import { isNoticed, runTrials } from './pins-trials.mjs'
 
@@ -30,12 +30,14 @@ function recordTests(testFiles) {
 }
 
 const { testFiles, parts, isFiringEnough } = readArguments()
-const all = findAllChecks(join(ROOT, 'packages'))
+const found = findAllChecks(join(ROOT, 'packages'))
+const all = found.filter(({ file }) => areaOf(file) !== undefined)
 const checks = all.filter(({ id }) => parts?.some((part) => id.includes(part)) ?? true)
 const reasons = new Map(Object.entries(JSON.parse(readFileSync(join(ROOT, EXCEPTIONS), 'utf8'))))
 const problems = [...reasons.keys()]
   .filter((listed) => !all.some(({ id }) => id === listed))
   .map((listed) => `${EXCEPTIONS} lists a check that does not exist: ${listed}`)
+for (const place of findLostPlaces(join(ROOT, 'packages'))) problems.push(`a listed place does not exist: ${place}`)
 if (reasons.size * 10 > all.length) problems.push(`${EXCEPTIONS} lists more than one check in ten`)
 if (checks.length === 0) problems.push('no check has this text in its name')
 
@@ -65,5 +67,6 @@ for (const area of [...Object.keys(AREAS), 'all']) {
   if (own.length > 0)
     console.log(`pins: ${area}: ${own.filter(passes).length} of ${own.length} checks ${verb}; exceptions: ${listed}`)
 }
+console.log(`pins: outside: ${found.length - all.length} checks of exempt folders do not count`)
 // A test that failed with a check off may have left a server behind.
 process.exit(problems.length === 0 ? 0 : 1)
