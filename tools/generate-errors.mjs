@@ -23,8 +23,8 @@ leastwise: MANAGER_NOT_RUNNING: no manager runs in manager; start it, or name it
 \`leastwise\` passes on the codes of all packages. [Limits](limits.md) lists how much of each thing is taken.
 `
 
-/** A code with what is said of it. */
-const ROW = /^ {2}\/\/ (.+) Cause: (.+) Remedy: (.+)\n {2}'(\w+)',$/gm
+/** A code with its meaning, its likely cause if the meaning leaves that open, and its remedy. */
+const ROW = /^ {2}\/\/ (.+?)(?: Cause: (.+))? Remedy: (.+)\n {2}'(\w+)',$/gm
 
 const names = PACKAGES.filter((name) => existsSync(join(root, 'packages', name, 'src/errors.ts')))
 
@@ -41,7 +41,7 @@ function describeCodes(section, rows) {
   const links = [...shared]
     .filter(([first]) => first !== section)
     .map(([first, same]) => `As in [${first}](#${first}): ${same.map(([code]) => code).join(', ')}.`)
-  return [table(['code', 'meaning', 'likely cause', 'what to do'], shared.get(section)), ...links].join('\n\n')
+  return [table(['code', 'meaning and likely cause', 'what to do'], shared.get(section)), ...links].join('\n\n')
 }
 
 const sections = names.map((name) => {
@@ -50,11 +50,11 @@ const sections = names.map((name) => {
   const rows = [...codes.replaceAll(/(?<=^ {2}\/\/.*)\n {2}\/\//gm, '').matchAll(ROW)].map(
     ([, meaning, cause, remedy, code]) => [
       `\`${code}\``,
-      ...[meaning, cause, remedy].map((text) => text.replaceAll('|', '\\|')),
+      ...[cause === undefined ? meaning : `${meaning} ${cause}`, remedy].map((text) => text.replaceAll('|', '\\|')),
     ],
   )
   if (rows.length !== codes.match(/^ {2}'/gm).length)
-    throw new Error(`${name}: give each error code a comment, "Meaning. Cause: … Remedy: …"`)
+    throw new Error(`${name}: give each error code a comment, "Meaning. [Cause: …] Remedy: …"`)
   const [, thrown] = /export class (\w+)/.exec(source)
   // A comment `// Note: …` at the start of a line is printed above the table.
   const note = /^\/\/ Note: (.*(?:\n\/\/.*)*)/m.exec(source)?.[1].replaceAll('\n//', '').concat('\n\n') ?? ''

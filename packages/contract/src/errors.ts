@@ -2,8 +2,7 @@ import { asError, errorCodeOf, isError, recognizeCopiesOf } from '@leastwise/bas
 
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const CLUSTER_ERROR_CODES = [
-  // Another program listens on this port. Cause: The manager was started twice, or another service has the port.
-  // Remedy: Stop the other program, or choose another port.
+  // Another program listens on this port. Remedy: Stop the other program, or choose another port.
   'ADDRESS_IN_USE',
   // The string is not an address. Cause: The port is missing, IPv6 has no brackets, or a URL has a user or a query, or is given for listening. An advertised address is a multicast address. Remedy: Write `HOST:PORT`, `[IPV6]:PORT` or `https://HOST/PATH`.
   'ADDRESS_INVALID',
@@ -12,12 +11,12 @@ export const CLUSTER_ERROR_CODES = [
   // The existing managers have not given this new manager access to the shared log. Cause: No manager is the leader, or
   // this manager was removed. Remedy: Start an existing manager, then restart the new manager.
   'ADMISSION_REFUSED',
-  // The data directory already holds a manager. Cause: A backup is restored into this directory. Remedy: Restore into
-  // another directory.
+  // The data directory already holds a manager. Remedy: Restore into another directory.
   'ALREADY_FOUNDED',
-  // Autolock is on already. Cause: It was switched on twice. Remedy: `autolock rotate` makes a new unlock key.
+  // Autolock is on already. Remedy: `autolock rotate` makes a new unlock key.
   'ALREADY_LOCKED',
-  // A manager or worker runs with this data directory already. Cause: It was started twice. Remedy: Stop the other one, use another directory, or [wait for it or share the node](../operations/data-directories.md).
+  // A manager or worker runs with this data directory already. Remedy: Stop the other one, use another directory, or
+  // [wait for it or share the node](../operations/data-directories.md).
   'ALREADY_RUNNING',
   // The command may have taken effect, but its answer was lost. Cause: The manager ended, or standard output cannot be
   // written. Or the manager has reached its limit of open files: each local call and each local wait uses one. Remedy:
@@ -32,8 +31,8 @@ export const CLUSTER_ERROR_CODES = [
   'CLOCK_WRONG',
   // This etcd already holds a cluster. Cause: A second manager was started as if it were the first. Remedy: Join with `--join` and a manager token, or use another etcd.
   'CLUSTER_EXISTS',
-  // Secrets and tasks would take more than 640 MiB. Cause: Large files are kept as secrets. Remedy: Remove some secrets
-  // or tasks. Store large data elsewhere, and keep only its encryption key as a secret.
+  // Secrets and tasks would take more than 640 MiB. Remedy: Remove some secrets or tasks. Store large data elsewhere,
+  // and keep only its encryption key as a secret.
   'CLUSTER_FULL',
   // The container engine does not answer. Cause: The engine is stopped, the socket path is wrong, or the worker's user
   // may not open the socket. Remedy: Start the engine, and check `--containers`.
@@ -42,20 +41,21 @@ export const CLUSTER_ERROR_CODES = [
   // port is in use, the network is missing, or the image has no command. Remedy: Correct the task, or the worker's
   // options.
   'CONTAINER_REFUSED',
-  // The data directory belongs to another user. Cause: The command runs as root and the manager does not, or the other way round. Remedy: Run the command as that user, or choose another directory.
+  // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
+  // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The data directory has a broken symbolic link in its path, or its parent does not exist and the command is
   // `leastwise-orchestrator`. Cause: A typing error, or a volume is not mounted. Remedy: Create the missing directory
   // first.
   'DATA_DIRECTORY_MISSING',
   // All users can write to a data directory that is not empty. With `multiProcess`, write access for its group is also
-  // refused. With `leastwise-orchestrator`, any access for other users is refused. Cause: The directory was created
-  // manually. Remedy: Check its files and run `chmod 700` on it, or use a new subdirectory.
+  // refused. With `leastwise-orchestrator`, any access for other users is refused. Remedy: Check its files and run
+  // `chmod 700` on it, or use a new subdirectory.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // No space is left on the disk. `status` says `read-only`. Cause: The log or other files have filled the disk.
-  // Remedy: Free some space. A running manager then takes changes again by itself.
+  // No space is left on the disk. `status` says `read-only`. Remedy: Free some space. A running manager then takes
+  // changes again by itself.
   'DISK_FULL',
   // The data directory belongs to a manager with another kind of log. Cause: `--engine etcd` was left out or added.
   // Remedy: Start the manager with the options of its first start.
@@ -80,13 +80,13 @@ export const CLUSTER_ERROR_CODES = [
   // The container engine cannot pull the image. Cause: The name is wrong, or the registry is unreachable or requires a
   // login. Remedy: Correct the name, or give the worker `--registry-auth`.
   'IMAGE_UNAVAILABLE',
-  // Standard input, a request or an answer is over its limit. Cause: A large file is given as a secret. Remedy: Send less.
+  // Standard input, a request or an answer is over its limit. Remedy: Send less.
   'INPUT_TOO_LARGE',
   // This manager has no intermediate CA yet, and so cannot issue certificates. Cause: No manager with the root key was
   // running to sign the intermediate. Remedy: Start a manager that has the root key. Requests wait until then.
   'INTERMEDIATE_MISSING',
-  // An internal error occurred. The answer gives no details. Cause: A bug. Remedy: Look at the output of the manager,
-  // and report the bug.
+  // An internal error occurred. The answer gives no details. Remedy: Look at the output of the manager, and report the
+  // bug.
   'INTERNAL',
   // The data directory is damaged, or a later release wrote it. Cause: A fault of the disk, or this machine was downgraded to an older release. Remedy: Restore a backup, or use the later release.
   'JOURNAL_UNREADABLE',
@@ -100,7 +100,7 @@ export const CLUSTER_ERROR_CODES = [
   // directory, or another process of `multiProcess` has joined in another way. Remedy: Use an empty directory, or start
   // the node with the options of that identity.
   'JOIN_RULE_MISMATCH',
-  // No join rule has this name. Cause: It was removed, or the name is wrong. Remedy: Look at `join-rule ls`.
+  // No join rule has this name. Remedy: Look at `join-rule ls`.
   'JOIN_RULE_UNKNOWN',
   // The manager is locked. Cause: It was restarted with autolock on. Remedy: Run `leastwise unlock`.
   'LOCKED',
@@ -108,39 +108,39 @@ export const CLUSTER_ERROR_CODES = [
   // started, or `--data` is wrong. At a URL, the proxy may not reach the server. Remedy: Start the manager, or correct
   // `--data`.
   'MANAGER_NOT_RUNNING',
-  // A manager of the cluster runs a release that cannot read this change. Cause: Not all managers are updated. Remedy:
-  // Update the manager that the message names, or remove it.
+  // A manager of the cluster runs a release that cannot read this change. Remedy: Update the manager that the message
+  // names, or remove it.
   'MANAGER_TOO_OLD',
   // The server at this address is not a manager of the operator's cluster. Cause: The address is wrong, the identity
   // belongs to another cluster, or another server impersonates the manager. Remedy: Check the address. If the address
   // is right, check the network for an attacker.
   'MANAGER_UNTRUSTED',
-  // This manager was made a worker. Cause: An operator ran `node demote`. Remedy: Remove the node with `node rm`, erase
-  // its data directory, and let it join again.
+  // This manager was made a worker. Remedy: Remove the node with `node rm`, erase its data directory, and let it join
+  // again.
   'NODE_DEMOTED',
   // The node has 50,000 tasks, or would read more than 500 granted secrets. Cause: A program starts tasks and never
   // removes them. Remedy: Remove some tasks, or choose another node. Give `secrets.env` a longer prefix.
   'NODE_FULL',
-  // The program has closed the node. Cause: The node was used after `close`. Remedy: Open the node again.
+  // The program has closed the node. Remedy: Open the node again.
   'NODE_CLOSED',
   // `leastwise run` cannot start its program. Cause: The file is missing or not executable, or a variable is too large.
   // Remedy: Check the path after `--`. Give a large secret as a file.
   'PROGRAM_NOT_STARTED',
-  // A manager cannot remove itself. Cause: `node rm` was run with the id of the manager that received the command.
-  // Remedy: Run the command on another manager, or stop the manager that you want to remove.
+  // A manager cannot remove itself. Remedy: Run the command on another manager, or stop the manager that you want to
+  // remove.
   'NODE_IS_THIS_MANAGER',
-  // The node of the task was offline for longer than the caller's time limit. Cause: Its machine, its process or the
-  // network is down. Remedy: Remove the task, which may still run there, then create it again.
+  // The node of the task was offline for longer than the caller's time limit. Remedy: Remove the task, which may still
+  // run there, then create it again.
   'NODE_LOST',
   // No worker can take the task. Cause: The zone has no workers, or they are offline, drained or full, or lack the task's function. Remedy: Look at the list of nodes, or let a worker join.
   'NO_NODE_READY',
-  // No node, secret or task has this name or id, or the id prefix matches several. Cause: A typing error. Remedy: List
-  // the nodes, secrets or tasks, and give a longer id prefix.
+  // No node, secret or task has this name or id, or the id prefix matches several. Remedy: List the nodes, secrets or
+  // tasks, and give a longer id prefix.
   'NOT_FOUND',
   // The operator lacks the right for this call. Cause: The operator is read-only, or the call reaches outside its zone.
   // Remedy: Stay in the zone, or ask an operator with all rights.
   'NOT_ALLOWED',
-  // Autolock is off, or the manager is unlocked already. Cause: The manager was unlocked twice. Remedy: Nothing.
+  // Autolock is off, or the manager is unlocked already. Remedy: Nothing.
   'NOT_LOCKED',
   // The file is not a valid operator identity. Cause: The file lacks the output of `operator issue`, is readable by
   // other users, or has expired. Remedy: Do what the message says. `operator request` creates a new identity file.
@@ -155,8 +155,7 @@ export const CLUSTER_ERROR_CODES = [
   // Another node answers at this address. Cause: The address is wrong, or now belongs to another machine. Remedy:
   // Compare the address and the id of the node.
   'PEER_WRONG_NODE',
-  // A node of another zone or role answers at this address. Cause: The address is wrong, or the requested zone or role
-  // is wrong. Remedy: Compare the request with the node at that address.
+  // A node of another zone or role answers at this address. Remedy: Compare the request with the node at that address.
   'PEER_WRONG_ZONE',
   // The body of a request could not be compared with its proof. Cause: A parser has already read the body, the body is
   // too large, or the connection ended. Remedy: Call `http.peerOf` before the parser, or pass `body` or `maxBodyBytes`.
@@ -168,8 +167,8 @@ export const CLUSTER_ERROR_CODES = [
   // The proof of a request is not valid at this time. Cause: The proof is older than a minute (15 minutes for a request
   // with a body), or was made before the verifier started, or the clocks differ. Remedy: Make the proof right before the request.
   'PROOF_EXPIRED',
-  // The signature of the request's proof does not match the key of the certificate. Cause: The proof was changed.
-  // Remedy: Send the header as `http.headers` gave it.
+  // The signature of the request's proof does not match the key of the certificate. Remedy: Send the header as
+  // `http.headers` gave it.
   'PROOF_FORGED',
   // The header `DPoP` is not the proof of a node. Cause: The header was truncated, sent twice, or made by other
   // software. Remedy: Send the header once, as `http.headers` gave it.
@@ -193,15 +192,15 @@ export const CLUSTER_ERROR_CODES = [
   // The export is authentic, but begins after the end of the earlier one. Cause: The manager has dropped the audit
   // records or receipts between them. Remedy: Find out what has written so many. Keep the new hash, and export more often.
   'RECORDS_DROPPED',
-  // Replicas without a disk do not have this feature. Cause: The feature needs a key file or an additional manager.
-  // Remedy: Do not use the feature, or run the manager in a directory.
+  // Replicas without a disk do not have this feature. Remedy: Do not use the feature, or run the manager in a
+  // directory.
   'REPLICAS_UNSUPPORTED',
   // A running replica would stop if the old unlock key were retired. Cause: The new key is not the replica's first key,
   // or the replica was killed in the last few seconds. Remedy: Start each replica with `unlockKey: [next, old]`, then
   // try again.
   'REPLICA_LACKS_KEY',
-  // A restore into the data directory has not finished. Cause: The restore was killed, or the machine has stopped.
-  // Remedy: Repeat the restore. To found a new cluster instead, use an empty directory.
+  // A restore into the directory was interrupted. Remedy: Repeat the restore. To begin anew instead, use an empty
+  // directory.
   'RESTORE_UNFINISHED',
   // The operation needs the root key, which this manager does not have. Cause: An external CA, an HSM or another
   // manager has the key. Or the HSM token lacks the key of this cluster's root. Remedy: Run the operation where the key
@@ -212,26 +211,24 @@ export const CLUSTER_ERROR_CODES = [
   'ROOT_NOT_VOUCHED',
   // The rotation of the secret has stopped. Both values are valid. Cause: The node of a task is offline, its program was not notified, or the command at the source failed. Remedy: Do what the message says, then run `secret rotate` with `--continue` or `--back`.
   'ROTATION_STOPPED',
-  // An earlier rotation of the secret has not ended. Cause: That rotation was stopped. Remedy: Run `secret rotate` with
-  // `--continue` or `--back`.
+  // An earlier rotation of the secret has not ended. Remedy: Run `secret rotate` with `--continue` or `--back`.
   'ROTATION_UNFINISHED',
   // The secret is sealed. Cause: A plain value was given for it, or a node without a reader key was to get it. Remedy:
   // Change the value with `secret seal`, and give the node a reader key.
   'SECRET_SEALED',
-  // A service with this name exists, and has another definition. Cause: `service create` was run with other flags.
-  // Remedy: Use `service update`, or add `--replace`.
+  // A service with this name exists, and has another definition. Remedy: Use `service update`, or add `--replace`.
   'SERVICE_EXISTS',
   // A new copy of the service has failed during an update. The copies return to the former version. Cause: The tasks of
   // the new definition fail or are unhealthy, or the nodes refuse these tasks. Remedy: Read `service inspect`. Then
   // change the service again, or run `service restart` or `service rollback`.
   'SERVICE_UPDATE_STOPPED',
-  // The path of the data directory is too long for a socket. Cause: The directory is deeply nested. Remedy: Use a shorter path.
+  // The path of the data directory is too long for a socket. Remedy: Use a shorter path.
   'SOCKET_PATH_TOO_LONG',
   // A source of secrets outside the cluster gave no value. The message says why. Cause: The source does not answer or
   // is sealed, or another service has the source's address. Or Vault's mount is of version 1, the field is not a
   // string, or the manager was started without the source. Remedy: Look at this source. Tasks keep their values.
   'SOURCE_FAILED',
-  // The manager has not opened its state yet. Cause: The command came too early. Remedy: Try again in a moment.
+  // The manager has not opened its state yet. Remedy: Try again in a moment.
   'STARTING',
   // A snapshot cannot store one of your application's states, so the log keeps that state's events and grows. Only a
   // process warning and the event `background-failed` have this code. Cause: `evolve` has put a value into the state that
@@ -242,13 +239,15 @@ export const CLUSTER_ERROR_CODES = [
   // Only those are accepted.
   'STATE_TOO_LARGE',
   // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
-  // downgraded. Remedy: Use a manager that runs the new version, or update this program.
+  // downgraded. Remedy: Update this program, or use a manager that runs the new version.
   'STATE_TOO_NEW',
-  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older release](../operations/upgrades.md#from-02-to-03) stored an event that it cannot apply. Remedy: Correct the function, or give `recover`. See [own state](../reference/own-state.md#repair-a-state).
+  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older
+  // release](../operations/upgrades.md#steps-for-each-release) stored an event that it cannot apply. Remedy: Correct
+  // the function, or [give `recover`](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.
   'TASK_INVALID',
-  // A different task has this key. Cause: The key was used again for other work, or for another node or zone. Remedy: Use a new key, or remove that task.
+  // A different task has this key. Remedy: Use a new key, or remove that task.
   'TASK_KEY_IN_USE',
   // A rotation would drop keys that tasks may still use. Cause: Identity files that were issued before the last
   // rotation may not have expired yet. Remedy: Wait until the time in the message, or add `--force`.
@@ -265,8 +264,7 @@ export const CLUSTER_ERROR_CODES = [
   // the cluster was restored from an older copy, or a copy of the node has renewed the certificate. Remedy: Approve the
   // node if `leastwise node waiting` lists it. Otherwise start it with a new join token. It then gets a new id.
   'IDENTITY_LOST',
-  // The node has not joined yet, and has no join token. Cause: The node starts for the first time. Remedy: Pass a token
-  // with `--token-file FILE`.
+  // The node has not joined yet, and has no join token. Remedy: Pass a token with `--token-file FILE`.
   'TOKEN_NEEDED',
   // The join token and the identity in the data directory belong to different clusters. Cause: The cluster was created
   // again, or the node has missed a rotation of the root. Remedy: Use an empty data directory to join with the token.
@@ -274,7 +272,7 @@ export const CLUSTER_ERROR_CODES = [
   // The manager has 64 intermediate certificates that have not expired. Cause: The manager's unlock key was changed
   // many times within a week. Remedy: Wait until one has expired.
   'TOO_MANY_INTERMEDIATES',
-  // The cluster has 64 managers. Cause: Old managers were never removed. Remedy: Remove one.
+  // The cluster has 64 managers. Remedy: Remove one.
   'TOO_MANY_MANAGERS',
   // A client has too many waiting calls at once. Cause: The client connects by address, and waits for many tasks one by
   // one. Remedy: Read `task-ended` from `events()`.

@@ -2,46 +2,39 @@ import { recognizeCopiesOf } from '@leastwise/base'
 
 /** All error codes of this package. `docs/reference/errors.md` explains each code. */
 export const IDENTITY_ERROR_CODES = [
-  // The text is not the id of a node. Cause: A host name was given. Remedy: Pass the node's id of 25 characters.
+  // The text is not the id of a node. Remedy: Pass the node's id of 25 characters.
   'NODE_ID_MALFORMED',
-  // The text is not the id of a cluster. Cause: Another value was passed. Remedy: Pass the cluster's id unchanged.
+  // The text is not the id of a cluster. Remedy: Pass the cluster's id unchanged.
   'CLUSTER_ID_MALFORMED',
-  // The text is not the name of a zone. Cause: It has a capital letter, a dot or an underscore. Remedy: Use 1 to 40 of
-  // a-z, 0-9 and hyphen, with a letter first.
+  // The text is not the name of a zone. Remedy: Use 1 to 40 of a-z, 0-9 and hyphen, with a letter first.
   'ZONE_MALFORMED',
-  // The bytes are not a certificate request. Cause: It is another document, or there is text around it. Remedy: Send
-  // one PEM block, or DER.
+  // The bytes are not a certificate request. Remedy: Send one PEM block, or DER.
   'CSR_MALFORMED',
-  // The certificate request has more than 8,192 bytes. Cause: It has many attributes. Remedy: Create a request without
-  // attributes.
+  // The certificate request has more than 8,192 bytes. Remedy: Create a request without attributes.
   'CSR_TOO_LARGE',
   // The request has a key type or signature algorithm that nodes cannot use. Cause: The key is RSA or P-521. Remedy:
   // Generate a P-256, P-384 or Ed25519 key. `openCa` accepts an RSA key of 2,048 to 8,192 bits with `rsa: true`.
   'CSR_KEY_UNSUPPORTED',
-  // The certificate request is not signed by the key in it. Cause: The request was changed, or it was signed with
-  // another key. Remedy: Sign the request with its own key.
+  // The certificate request is not signed by the key in it. Remedy: Sign the request with its own key.
   'CSR_SIGNATURE_INVALID',
-  // The bytes are not a certificate or a chain of certificates. Cause: It is another document, or there is text around
-  // it. Remedy: Pass PEM without other text, or DER.
+  // The bytes are not a certificate or a chain of certificates. Remedy: Pass PEM without other text, or DER.
   'CERTIFICATE_MALFORMED',
-  // A certificate has more than 16,384 bytes, or the chain has too many certificates. Cause: It has large extensions.
-  // Remedy: Use a smaller certificate.
+  // A certificate has more than 16,384 bytes, or the chain has too many certificates. Remedy: Use a smaller
+  // certificate.
   'CERTIFICATE_TOO_LARGE',
   // The certificate's key type or signature algorithm is not accepted. Cause: It uses SHA-1, RSA-PSS, or an RSA key
   // under 2048 bits. Remedy: Issue it again with an accepted key type and algorithm.
   'CERTIFICATE_UNSUPPORTED',
-  // The trust bundle is not a list of PEM certificates. Cause: There is text between the certificates, or a certificate
-  // occurs twice. Remedy: Send each root once, and nothing else.
+  // The trust bundle is not a list of PEM certificates. Remedy: Send each root once, and nothing else.
   'TRUST_BUNDLE_MALFORMED',
-  // The trust bundle has more than 65,536 bytes or 16 roots. Cause: Old roots were never removed. Remedy: Send only the
-  // roots that are in use.
+  // The trust bundle has more than 65,536 bytes or 16 roots. Remedy: Send only the roots that are in use.
   'TRUST_BUNDLE_TOO_LARGE',
   // A certificate in the trust bundle is not a root that is valid today. Cause: It is an intermediate, it has expired,
   // or a clock is wrong. The clock may have been ahead when the root was made. Remedy: Check the clock. If it is right,
   // remove the certificate from the bundle.
   'TRUST_BUNDLE_ROOT_INVALID',
-  // The private key does not belong to the CA certificate. Cause: Files of two CAs were mixed. Remedy: Use the key and
-  // the certificate that were created together.
+  // The private key does not belong to the CA certificate. Remedy: Use the key and the certificate that were created
+  // together.
   'AUTHORITY_KEY_MISMATCH',
   // The certificate cannot issue other certificates. Cause: The certificate of a node was passed. Or `openCa` got an
   // intermediate. Remedy: Use a CA certificate with a subject key identifier.
@@ -49,11 +42,9 @@ export const IDENTITY_ERROR_CODES = [
   // The intermediates do not lead from the CA certificate to its root. Cause: Their order is wrong, or the chain is too
   // long. Remedy: Begin with the CA certificate itself or its cross-signed copy, followed by its issuer.
   'AUTHORITY_CHAIN_INVALID',
-  // The requested lifetime of a certificate is under one hour. Cause: The number is in another unit. Remedy: Choose at
-  // least one hour.
+  // The requested lifetime of a certificate is under one hour. Remedy: Choose at least one hour.
   'LIFETIME_TOO_SHORT',
-  // A certificate would expire after its issuer. Cause: The root expires soon. Remedy: Choose a shorter lifetime, or
-  // replace the root.
+  // A certificate would expire after its issuer. Remedy: Choose a shorter lifetime, or replace the root.
   'LIFETIME_EXCEEDS_ISSUER',
   // The issuer's name constraints forbid a certificate with these names. Cause: An intermediate was asked for a
   // manager's certificate, or for another zone. Remedy: Use the root, or an intermediate that permits these names.
@@ -61,14 +52,13 @@ export const IDENTITY_ERROR_CODES = [
   // The request for an intermediate has a key that is already in use. Cause: It is the manager's TLS key, or the key of
   // the root. Remedy: Generate a separate key for the intermediate.
   'INTERMEDIATE_KEY_REUSED',
-  // The bytes are not a private key in PKCS #8 DER. Cause: It is PEM, or has a password. Remedy: Pass DER without a
-  // password.
+  // The bytes are not a private key in PKCS #8 DER. Remedy: Pass DER without a password.
   'PRIVATE_KEY_MALFORMED',
-  // The type of the private key is not accepted. Cause: It is RSA under 2048 bits, or uses another curve. Remedy: Use
-  // P-256, P-384 or Ed25519. A root may also have P-521 or RSA.
+  // The type of the private key is not accepted. Remedy: Use P-256, P-384 or Ed25519. A root may also have P-521 or
+  // RSA.
   'PRIVATE_KEY_UNSUPPORTED',
-  // The peer presents no certificate, or more than a leaf and two intermediates. Cause: The peer uses a wrong file.
-  // Remedy: Configure the peer with the chain that was issued to it.
+  // The peer presents no certificate, or more than a leaf and two intermediates. Remedy: Configure the peer with the
+  // chain that was issued to it.
   'PEER_CHAIN_INVALID',
   // The peer's certificate does not chain to a trusted root. Cause: The peer belongs to another cluster, or another
   // server answers in its place. Or a proxy ends TLS. Remedy: Check the address, or join this cluster.
@@ -79,8 +69,7 @@ export const IDENTITY_ERROR_CODES = [
   // An intermediate that issued the peer's certificate was revoked. Cause: The manager with this intermediate was
   // removed. Remedy: Get a certificate from another manager.
   'PEER_ISSUER_REVOKED',
-  // The names in the peer's certificate are missing, malformed, or do not match its subject. Cause: The certificate was
-  // made by hand. Remedy: Issue it again.
+  // The names in the peer's certificate are missing, malformed, or do not match its subject. Remedy: Issue it again.
   'PEER_NAMES_INVALID',
   // The name constraints of an issuer forbid the names in the peer's certificate. Cause: An intermediate has issued a
   // certificate for another cluster, role or zone. Remedy: Get a certificate from an issuer for this cluster, role and
@@ -89,11 +78,10 @@ export const IDENTITY_ERROR_CODES = [
   // The peer's certificate is not a node certificate. Cause: It is the certificate of a website or a CA. Remedy: Use a
   // certificate that the cluster issued.
   'PEER_PROFILE_INVALID',
-  // The subject of the peer's certificate does not name exactly one cluster, role and node. Cause: Another kind of CA
-  // issued the certificate. Remedy: Use a certificate that the cluster issued.
+  // The subject of the peer's certificate does not name exactly one cluster, role and node. Remedy: Use a certificate
+  // that the cluster issued.
   'PEER_SUBJECT_INVALID',
-  // The peer's certificate is not valid yet. Cause: One of the two clocks is wrong. Remedy: Compare the clocks of both
-  // machines.
+  // The peer's certificate is not valid yet. Remedy: Compare the clocks of both machines.
   'PEER_NOT_YET_VALID',
   // The peer's certificate has expired. Cause: The node was off or could not renew it, or a clock is wrong. Remedy:
   // Compare the clocks. Start the node, and approve it with `leastwise node approve`.
@@ -105,10 +93,10 @@ export const IDENTITY_ERROR_CODES = [
   // call that only managers may make, or the node's role was changed. Remedy: Call from a node with the right role.
   // After a change of role, renew the certificate.
   'PEER_WRONG_ROLE',
-  // The peer's certificate is older than the last change of its role. Cause: The node was promoted or demoted, and has
-  // not renewed its certificate yet. Remedy: Wait until the node has renewed its certificate.
+  // The peer's certificate is older than the last change of its role. Remedy: Wait until the node has renewed its
+  // certificate.
   'PEER_ROLE_STALE',
-  // The peer was removed from the cluster. Cause: An operator removed it. Remedy: Let it join again with a new token.
+  // The peer was removed from the cluster. Remedy: Let it join again with a new token.
   'PEER_EVICTED',
   // Two machines use the identity of the peer. Cause: Its data directory was copied. Remedy: Switch one machine off and
   // approve the node, or remove the node.
@@ -116,8 +104,7 @@ export const IDENTITY_ERROR_CODES = [
   // The cluster has no record of the peer's certificate, or has issued a newer one. Cause: A backup was restored, or
   // the key was copied. Remedy: Let the node join again. Check whether its key was copied.
   'PEER_UNKNOWN',
-  // The connection ended before its peer was admitted. Cause: The peer left, or was refused. Remedy: Check why the peer
-  // was refused.
+  // The connection ended before its peer was admitted. Remedy: Check why the peer was refused.
   'PEER_DISCONNECTED',
   // A cluster already exists here. Cause: A cluster was created twice with the same state. Or the directory of `openCa`
   // holds another root. Remedy: Use another directory or log.
@@ -127,12 +114,11 @@ export const IDENTITY_ERROR_CODES = [
   // Another node has this id. Cause: The application used an id twice. Or `ca.sign` got another role than the node has.
   // Remedy: Admit the node with a new id. Change a role with `setRole`.
   'NODE_EXISTS',
-  // No node has this id. Cause: A typing error, or the node never joined. Remedy: List the nodes.
+  // No node has this id. Remedy: List the nodes.
   'NODE_UNKNOWN',
-  // The node with this id was removed. Cause: An operator removed it. Remedy: Let it join again with a new token.
+  // The node was removed from the cluster. Remedy: Let it join again with a new token.
   'NODE_EVICTED',
-  // The renewal request has the same key as the last certificate. Cause: The agent sent its old request again. Remedy:
-  // Generate a new key.
+  // The renewal request has the same key as the last certificate. Remedy: Generate a new key.
   'NODE_KEY_REUSED',
   // The node already has 16 certificates that are in the first half of their lifetime. Cause: Its agent renews in a
   // loop, or an attacker has its key. Remedy: Keep using the last certificate. Remove the node if its key was stolen.
@@ -143,7 +129,7 @@ export const IDENTITY_ERROR_CODES = [
   // The cluster has 65,536 nodes. Cause: A join token has leaked, or old nodes were never removed. Remedy: Remove
   // nodes, and replace the join token.
   'MEMBERSHIP_FULL',
-  // The cluster would have no manager afterwards. Cause: It has only one manager. Remedy: Promote another node first.
+  // The cluster would have no manager afterwards. Remedy: Promote another node first.
   'LAST_MANAGER',
   // The list of evicted nodes and certificates is full. Cause: Expired entries were never removed, or many certificates
   // were revoked individually. Remedy: Remove the expired entries. Evict whole nodes instead of single certificates.
@@ -151,8 +137,7 @@ export const IDENTITY_ERROR_CODES = [
   // No current eviction list has arrived for too long. Cause: No manager can be reached, an attacker blocks the lists,
   // or the manager cannot read its log. Remedy: Check that a manager can be reached, and that it reaches its database.
   'EVICTIONS_STALE',
-  // The bytes are not an eviction list. Cause: It was truncated or modified. Remedy: Ask a manager for its current
-  // list.
+  // The bytes are not an eviction list. Remedy: Ask a manager for its current list.
   'EVICTION_LIST_MALFORMED',
   // The eviction list exceeds the size limit. Cause: The sender is not a manager of this cluster. Remedy: Ask another
   // manager.
@@ -160,10 +145,10 @@ export const IDENTITY_ERROR_CODES = [
   // The eviction list is not signed by a root or a manager of the cluster. Cause: Its signer was removed, or it is
   // forged. Remedy: Ask another manager.
   'EVICTION_LIST_UNTRUSTED',
-  // The eviction list belongs to another cluster. Cause: The address is wrong. Remedy: Ask a manager of this cluster.
+  // The eviction list belongs to another cluster. Remedy: Ask a manager of this cluster.
   'EVICTION_LIST_WRONG_CLUSTER',
-  // The date of the eviction list is more than an hour in the future. Cause: A clock is wrong. Remedy: Compare the
-  // clocks, or ask another manager.
+  // The date of the eviction list is more than an hour in the future. Remedy: Compare the clocks, or ask another
+  // manager.
   'EVICTION_LIST_NOT_YET_VALID',
   // The eviction list has expired. Cause: An attacker delayed it, or a clock is wrong. Remedy: Ask a manager for its
   // current list.
@@ -171,8 +156,7 @@ export const IDENTITY_ERROR_CODES = [
   // The eviction list is older than a list that was already received. Cause: An attacker sends an old list, or a
   // manager was restored from a backup. Remedy: Ask another manager for its current list.
   'EVICTION_LIST_ROLLED_BACK',
-  // The eviction list is an update to a list that this peer does not have. Cause: A message was lost. Remedy: Ask for
-  // the whole list.
+  // The eviction list is an update to a list that this peer does not have. Remedy: Ask for the whole list.
   'EVICTION_LIST_GAP',
   // The file of evictions is damaged, belongs to another cluster, or is accessible to other users. Cause: The disk is
   // faulty, or the file was changed. Remedy: Remove the file. The next list from a manager restores all evictions.
@@ -183,46 +167,41 @@ export const IDENTITY_ERROR_CODES = [
   // The CA certificate may not sign CRLs. Cause: An imported CA lacks this key usage. Remedy: Use a root or
   // intermediate that has it.
   'CRL_ISSUER_UNFIT',
-  // The CRL would have more than 250,000 entries. Cause: Many nodes were removed at once. Remedy: Use the signed
-  // eviction lists.
+  // The CRL would have more than 250,000 entries. Remedy: Use the signed eviction lists.
   'CRL_TOO_LARGE',
-  // Another operator has this id. Cause: The application used an id twice. Remedy: Admit the operator with a new id.
+  // Another operator has this id. Remedy: Admit the operator with a new id.
   'OPERATOR_EXISTS',
-  // No operator has this id. Cause: A typing error, or the operator was removed long ago. Remedy: List the operators.
+  // No operator has this id. Remedy: List the operators.
   'OPERATOR_UNKNOWN',
-  // This operator was removed. Cause: The operator's rights were revoked. Remedy: Admit the operator again with a new
-  // id.
+  // This operator was removed. Remedy: Admit the operator again with a new id.
   'OPERATOR_EVICTED',
-  // The cluster has the maximum number of operators. Cause: A script admits operators. Remedy: Remove the operators who
-  // have left.
+  // The cluster has the maximum number of operators. Remedy: Remove the operators who have left.
   'OPERATORS_FULL',
-  // A manager would listen on a public address, or on all addresses. Cause: The address is public, `0.0.0.0` or `::`.
-  // Remedy: Give a private address, or allow a public one by the option that the message names.
+  // A manager would listen on a public address, or on all addresses. Remedy: Give a private address, or allow a public
+  // one by the option that the message names.
   'ADDRESS_EXPOSED',
   // The host name to listen on has no address. Cause: A typing error, or DNS does not work. Remedy: Give an IP address.
   'ADDRESS_UNKNOWN',
-  // Key, certificate chain and trust bundle do not belong together. Cause: Files of two renewals were mixed. Remedy:
-  // Pass those that were saved together.
+  // Key, certificate chain and trust bundle do not belong together. Remedy: Pass those that were saved together.
   'TLS_IDENTITY_INVALID',
-  // There is no key file to update. Cause: Nothing was saved yet. Remedy: Save one first.
+  // There is no key file to update. Remedy: Save one first.
   'KEY_FILE_MISSING',
   // The file is not a key file, or was changed. Cause: A damaged disk, or the file was edited. Remedy: Restore the
   // file, or let the node join again.
   'KEY_FILE_MALFORMED',
-  // A later release wrote the key file. Cause: This machine was downgraded to an older release. Remedy: Use the later
-  // release.
+  // A later release wrote the key file. Remedy: Use the later release.
   'KEY_FILE_UNSUPPORTED_VERSION',
-  // The key file is locked, and no unlock key was given. Cause: Autolock is on. Remedy: Give the unlock key. For
-  // signing keys, give `--passphrase-file`.
+  // The key file or the state is locked, and no unlock key was given. Remedy: Give the unlock key. For signing keys,
+  // give `--passphrase-file`.
   'KEY_FILE_LOCKED',
-  // The unlock key does not open the key file. Cause: It is an older unlock key, or the file was replaced. Remedy: Use
-  // the unlock key that was printed last. For signing keys, check `--passphrase-file`.
+  // The unlock key does not open the key file or the state. Cause: It is an older unlock key, or the file was replaced.
+  // Remedy: Use the unlock key that was set last. For signing keys, check `--passphrase-file`.
   'KEY_FILE_WRONG_KEY',
   // Other users may read or replace the key file. Cause: Wrong owner or permissions, or a symbolic link. Remedy: Do
   // what the message says. If others could read the file, replace the key.
   'KEY_FILE_UNSAFE',
-  // The certificate is for another key than the one in the file. Cause: Files of two renewals were mixed. Remedy: Save
-  // the certificate together with its own key.
+  // The certificate is for another key than the one in the file. Remedy: Save the certificate together with its own
+  // key.
   'KEY_FILE_KEY_MISMATCH',
   // The key file or its directory cannot be read. Cause: Permissions are missing, or the disk is damaged. Remedy: See
   // the message and the cause of the error.
@@ -236,8 +215,7 @@ export const IDENTITY_ERROR_CODES = [
   // The connection to the external CA failed or broke. Retryable. Cause: The CA is down, the network is interrupted, or
   // the CA refuses this certificate. Remedy: Check that the CA runs and trusts this cluster.
   'EXTERNAL_CA_UNREACHABLE',
-  // The external CA did not answer in time. Retryable. Cause: It hangs or is overloaded. Remedy: Try again, or allow
-  // more time.
+  // The external CA did not answer in time. Retryable. Remedy: Try again, or allow more time.
   'EXTERNAL_CA_TIMEOUT',
   // The external CA answers that it cannot sign at the moment. Retryable. Cause: HTTP status 408, 425, 429 or 5xx, or a
   // fault of its database or signer. Remedy: Try again later.
@@ -249,7 +227,7 @@ export const IDENTITY_ERROR_CODES = [
   // The external CA refuses the request or the client certificate. Cause: The token key or the path is wrong, or its
   // profile requires a token. Remedy: See the status and the code in the message.
   'EXTERNAL_CA_REFUSED',
-  // The answer has more than 262,144 bytes. Cause: The URL is not that of a CA. Remedy: Check the URL.
+  // The answer has more than 262,144 bytes. Remedy: Check the URL.
   'EXTERNAL_CA_ANSWER_TOO_LARGE',
   // The answer is not a CFSSL response, or does not contain exactly one certificate. Cause: The URL points to another
   // endpoint, or a proxy answers. Remedy: Check the URL.
@@ -260,17 +238,16 @@ export const IDENTITY_ERROR_CODES = [
   // The external CA signed another subject. Cause: The server replaces subjects, or writes them in another string type.
   // Remedy: Correct its configuration.
   'ISSUED_SUBJECT_MISMATCH',
-  // The external CA omitted or added alternative names, or is not permitted to issue them. Cause: The server replaces
-  // names. Remedy: Correct its profile.
+  // The external CA omitted or added alternative names, or is not permitted to issue them. Remedy: Correct its profile.
   'ISSUED_NAMES_MISMATCH',
   // The external CA gave other key usages than were asked for. Cause: It used another profile. For an unknown profile
   // it takes the default one. Remedy: Correct the profile or its name.
   'ISSUED_USAGE_MISMATCH',
-  // The external CA issued a CA certificate for a node, or a cross-signed root with wrong basic constraints. Cause: It
-  // used another profile. Remedy: Correct the profile or its name. A new root needs the profile `CA`.
+  // The external CA issued a CA certificate for a node, or a cross-signed root with wrong basic constraints. Remedy:
+  // Correct the profile or its name. A new root needs the profile `CA`.
   'ISSUED_CONSTRAINTS_MISMATCH',
-  // The external CA added an extension that was not asked for, or marked one as critical. Cause: Its profile adds it.
-  // Remedy: Take it out of the profile.
+  // The external CA added an extension that was not asked for, or marked one as critical. Remedy: Take it out of the
+  // profile.
   'ISSUED_EXTENSION_UNEXPECTED',
   // A cross-signed root lacks the key identifier of its issuer or of its own key. Cause: The old root has no key
   // identifier. Remedy: Use roots with key identifiers, and give each root a different name.
@@ -292,20 +269,19 @@ export const IDENTITY_ERROR_CODES = [
   // A recovery is not signed by the key of the node's last certificate. Cause: The key file is that of another node.
   // Remedy: Start the node with its own key file, or let it join again with a token.
   'RECOVERY_PROOF_INVALID',
-  // The recovery request is signed with the key of an outdated certificate of the node. Cause: The disk is an old copy,
-  // or an answer of the manager was lost. Remedy: Remove the node, and let it join again with a token.
+  // The cluster has issued a newer certificate than the one with which the node wants to return. Cause: The disk is an
+  // old copy, or an answer of the manager was lost. Remedy: Remove the node, and let it join again with a token.
   'RECOVERY_KEY_SUPERSEDED',
-  // An operator has to approve the recovery of the node. Cause: The node was offline for longer than the grace period,
-  // it is a manager, or its disk was copied. Remedy: Approve the node or remove it. If its disk was copied, switch off
-  // one copy first.
+  // An operator has to approve the return of the node, which keeps asking. Cause: The node was offline for longer than
+  // the grace period, is a manager, is missing in a restored backup, or its disk was copied. Remedy: Run `node approve`
+  // or `node rm`. If its disk was copied, switch off one copy first.
   'RECOVERY_AWAITS_APPROVAL',
-  // The node is not waiting for approval. Cause: It has already recovered, or it never requested a recovery. Remedy:
-  // List the nodes that are waiting.
+  // The node is not waiting for approval. Remedy: List the nodes that are waiting.
   'RECOVERY_UNKNOWN',
-  // The imported root or intermediate expires before a new node certificate would. Cause: The root is old, or is valid
-  // for only 90 days. Remedy: Import one that is valid for longer, or shorten the lifetime of node certificates first.
+  // The imported root or intermediate expires before a new node certificate would. Remedy: Import one that is valid for
+  // longer, or shorten the lifetime of node certificates first.
   'AUTHORITY_ENDS_SOON',
-  // No root rotation is under way. Cause: It has ended, or was never started. Remedy: Start one.
+  // No root rotation is under way. Remedy: Start one.
   'ROTATION_NONE',
   // This step does not fit the phase of the root rotation. Cause: Two operators work at the same time. Remedy: Look at
   // `root status`, then decide again.
@@ -323,50 +299,42 @@ export const IDENTITY_ERROR_CODES = [
   // The text is not a SPIFFE ID. Cause: It has capital letters in the trust domain, a port, a query, or a slash at the
   // end. Remedy: Write `spiffe://trust-domain/path`.
   'SPIFFE_ID_MALFORMED',
-  // The text is not the name of a trust domain. Cause: It has capital letters, a scheme or a port. Remedy: Write the
-  // name alone, in lower case.
+  // The text is not the name of a trust domain. Remedy: Write the name alone, in lower case.
   'TRUST_DOMAIN_MALFORMED',
   // The file is not a SPIFFE trust bundle in JSON. Cause: It is another document, repeats a JSON member, or has a root
   // that is not a CA. Remedy: Fetch what the trust domain publishes.
   'SPIFFE_BUNDLE_MALFORMED',
-  // The bundle has more than 512 KiB, 512 keys or 128 roots. Cause: Old roots were never removed. Remedy: Publish only
-  // the roots in use.
+  // The bundle has more than 512 KiB, 512 keys or 128 roots. Remedy: Publish only the roots in use.
   'SPIFFE_BUNDLE_TOO_LARGE',
   // The sequence number of the bundle is not higher than that of the bundle in use. Cause: It is an old copy, or the
   // publisher has reset its counter. Remedy: Fetch the current bundle, or end the federation and begin it again.
   'SPIFFE_BUNDLE_STALE',
-  // A root in the bundle has the SPIFFE ID of another trust domain. Cause: It is the bundle of another trust domain.
-  // Remedy: Use the bundle of the right trust domain.
+  // A root in the bundle has the SPIFFE ID of another trust domain. Remedy: Use the bundle of the right trust domain.
   'SPIFFE_BUNDLE_FOREIGN',
-  // The bundle is for the trust domain of this cluster. Cause: A typing error, or an attack. Remedy: Name another trust
-  // domain.
+  // The bundle is for the trust domain of this cluster. Remedy: Name another trust domain.
   'FEDERATION_OWN_DOMAIN',
-  // The cluster is federated with this trust domain already. Cause: The federation was set up twice. Remedy: Refresh
-  // its bundle.
+  // The cluster is federated with this trust domain already. Remedy: Refresh its bundle.
   'FEDERATION_EXISTS',
-  // The cluster is not federated with this trust domain. Cause: A typing error, or the federation was ended. Remedy:
-  // Set up the federation with a bundle that you received over a trusted channel.
+  // The cluster is not federated with this trust domain. Remedy: Set up the federation with a bundle that you received
+  // over a trusted channel.
   'FEDERATION_UNKNOWN',
-  // The cluster is federated with 256 trust domains. Cause: Old federations were never ended. Remedy: End a federation
-  // that is not needed.
+  // The cluster is federated with 256 trust domains. Remedy: End a federation that is not needed.
   'FEDERATION_FULL',
-  // The peer's certificate does not have exactly one URI, the SPIFFE ID of a workload. Cause: It is not an X509-SVID.
-  // Remedy: Let the peer present an X509-SVID.
+  // The peer's certificate does not have exactly one URI, the SPIFFE ID of a workload. Remedy: Let the peer present an
+  // X509-SVID.
   'PEER_SPIFFE_ID_INVALID',
-  // The trust domain of the peer is not trusted or not allowed here. Cause: There is no federation with it. Remedy:
-  // Federate with it, or connect from an allowed trust domain.
+  // The trust domain of the peer is not trusted or not allowed here. Remedy: Federate with it, or connect from an
+  // allowed trust domain.
   'PEER_WRONG_TRUST_DOMAIN',
-  // The peer's SPIFFE ID is not allowed here. Cause: Another workload has connected. Remedy: Connect with an allowed
-  // SPIFFE ID.
+  // The peer's SPIFFE ID is not allowed here. Remedy: Connect with an allowed SPIFFE ID.
   'PEER_WRONG_SPIFFE_ID',
-  // The signing queue has no room for the batch. Retryable. Cause: Requests arrive faster than they can be signed.
-  // Remedy: Send fewer requests at a time, or try again later.
+  // The signing queue has no room for the batch. Retryable. Remedy: Send fewer requests at a time, or try again later.
   'ISSUER_BUSY',
   // Signing with the private key failed. Cause: The key's provider failed, or the key is not allowed to sign. Remedy:
   // See the cause of the error, and check that the provider can be reached.
   'SIGNER_FAILED',
-  // The package `node-webcrypto-p11` cannot be loaded. Cause: It is not installed, or its addon was not built. Remedy:
-  // Install it, then run `npm rebuild pkcs11js --ignore-scripts=false`.
+  // The package `node-webcrypto-p11` cannot be loaded. Remedy: Install it, then run `npm rebuild pkcs11js
+  // --ignore-scripts=false`.
   'HSM_NOT_INSTALLED',
   // The PKCS #11 library cannot be loaded. Cause: The path is wrong, or it is for another architecture. Remedy: Give
   // the path of the library that came with the HSM.
@@ -374,8 +342,7 @@ export const IDENTITY_ERROR_CODES = [
   // The HSM has no such token, or has several. Cause: It is unplugged, or two have the same label. Remedy: Plug it in,
   // or give its serial number. With SoftHSM, check `SOFTHSM2_CONF`.
   'HSM_TOKEN_ABSENT',
-  // This process has opened the token already. Cause: It was opened twice. Remedy: Share the token that was opened
-  // first.
+  // This process has opened the token already. Remedy: Share the token that was opened first.
   'HSM_BUSY',
   // The PIN is wrong or locked, or only one attempt is left, which is reserved for an operator. Cause: A typing error,
   // or the PIN was changed. Remedy: Give the right PIN. If the PIN is locked, have it unlocked.
@@ -383,8 +350,7 @@ export const IDENTITY_ERROR_CODES = [
   // The HSM token has no such key, or has several. Cause: The label is wrong, or the public key is missing. Remedy:
   // List the keys, and give the id.
   'HSM_KEY_ABSENT',
-  // The HSM token already has a key with this label. Cause: The key was created twice. Remedy: Open the existing key,
-  // or choose another label.
+  // The HSM token already has a key with this label. Remedy: Open the existing key, or choose another label.
   'HSM_KEY_EXISTS',
   // The HSM token allows the private key to be exported. Cause: The key was created with another tool, or the token's
   // policy allows it. Remedy: Create a key with this package, and replace the old key.
@@ -392,59 +358,56 @@ export const IDENTITY_ERROR_CODES = [
   // The HSM token failed in another way. Cause: A fault of the token, or a lost connection. Remedy: See the return
   // value in the message. `retryable` says whether to try again.
   'HSM_FAILED',
-  // The HSM token was closed. Cause: It was used after it was closed. Remedy: Open it again.
+  // The HSM token was closed. Remedy: Open it again.
   'HSM_CLOSED',
-  // The directory is open in this or another process. Cause: The program was started twice. Remedy: Close the other
-  // instance, or set `waitForDirectoryMs`.
+  // The directory is open in this or another process. Remedy: Close the other instance, or set `waitForDirectoryMs`.
   'ALREADY_RUNNING',
-  // The object was closed. Cause: It was used after `close`. Remedy: Open it again.
+  // The object was closed. Remedy: Open it again.
   'ALREADY_CLOSED',
   // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
   // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
-  // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Or a record of the
-  // `store` was changed or removed. Remedy: Restore the file or the store from a backup.
+  // The state fails its integrity check. Cause: The disk is damaged, or the file or a record of the `store` was
+  // changed. Remedy: Restore the file or the store from a backup.
   'STATE_FILE_DAMAGED',
-  // A call of the host's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
-  // has a fault. Remedy: Read `cause`, and try again. The change may have been stored.
+  // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
+  // `cause`, and try again. In a journal, call `sync` first.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
-  // answered. Remedy: Open the block again, and repeat the lost evictions and revocations.
+  // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
+  // revocations.
   'STORE_ROLLED_BACK',
-  // A later release wrote the state file. Cause: The program was downgraded to an older release. Remedy: Use the later
-  // release.
+  // A later release wrote the state file. Remedy: Use the later release.
   'STATE_FILE_UNSUPPORTED_VERSION',
-  // The directory or a file in it belongs to another user. Cause: The program ran as another user before. Remedy: Run
-  // it as that user, or choose another directory.
+  // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
+  // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
   // Remedy: Create or restore the directory.
   'DATA_DIRECTORY_MISSING',
-  // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
-  // `chmod 700` on it.
+  // Every user can write to the directory, and it is not empty. Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
+  // No space is left on the disk. Remedy: Free some space, and try again.
   'DISK_FULL',
-  // The text is not an unlock key. Cause: A part of the key is missing, or the key was mistyped. Remedy: Copy the whole
-  // key as it was printed.
+  // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
+  // it do no harm.
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
-  // The machine has not joined yet, and has no join token. Cause: It starts for the first time. Remedy: Give `token`.
+  // The machine has not joined yet, and has no join token. Remedy: Give `token`.
   'TOKEN_NEEDED',
-  // The text is not a join token. Cause: A part of the token is missing, or another text was given. Remedy: Copy the
-  // whole token as it was printed.
+  // The text is not a join token. Remedy: Copy the whole token as it was printed.
   'TOKEN_MALFORMED',
   // The join token has a version other than 1 and 2. Cause: A later release created the token. Remedy: Update this
   // machine.
   'TOKEN_UNSUPPORTED_VERSION',
-  // The trust bundle could not be downloaded. Retryable. Cause: The server is down, or the URL is wrong. Remedy: Check
-  // the URL, and try again.
+  // The trust bundle could not be downloaded. Retryable. Remedy: Check the URL, and try again.
   'TRUST_BUNDLE_UNAVAILABLE',
-  // The join token was made for another trust bundle. Cause: The address belongs to another CA, or another server
-  // answers in its place. Remedy: Check the address. If it is right, suspect the network.
+  // The join token was made for another trust bundle. Cause: The root was replaced, the address belongs to another CA,
+  // or another server answers in its place. Remedy: Check the address, and get a new token. If the root was not
+  // replaced, suspect the network.
   'CA_DIGEST_MISMATCH',
   // The machine's certificate has expired, and the renewal has failed. Cause: The server is down, the machine was off
   // for too long, or its clock is wrong. Remedy: Check the clock. A worker returns if the server answers with `ca.renew`.
@@ -454,11 +417,10 @@ export const IDENTITY_ERROR_CODES = [
   // Cause: The CA was created anew. Remedy: If the former CA has lost its state, restore it. Otherwise remove the
   // directory to join the new CA.
   'IDENTITY_OF_ANOTHER_CA',
-  // The server is another node than the client asked for. Cause: The address now belongs to another machine. Remedy:
-  // Check the address.
+  // Another node answers at this address. Cause: The address is wrong, or now belongs to another machine. Remedy:
+  // Compare the address and the id of the node.
   'PEER_WRONG_NODE',
-  // The peer is not in the required zone. Cause: It has joined with a token for another zone, or for none. Remedy: Let
-  // it join with a token for this zone.
+  // The peer is not in the required zone. Remedy: Let it join with a token for this zone.
   'PEER_WRONG_ZONE',
 ] as const
 

@@ -16,19 +16,17 @@ export const ETCD_LOG_ERROR_CODES = [
   // store. Remedy: **etcd:** read its log, and check the manager's role. **PostgreSQL:** the message has the server's
   // reason. Grant the [rights](../operations/postgres.md#rights-of-the-role), or make the database writable.
   'ETCD_REFUSED',
-  // The store has no space left. Nothing was written, and reading still works. Cause: The quota of etcd is used up, or
-  // the disk of PostgreSQL is full. Remedy: **etcd:** compact and defragment it, then clear its alarm. **PostgreSQL:**
-  // free space on its disk.
+  // The store has no space left. Nothing was written, and reading still works. Remedy: **etcd:** compact and defragment
+  // it, then clear its alarm. **PostgreSQL:** free space on its disk.
   'ETCD_FULL',
-  // The store no longer has the requested revision. Cause: Old revisions were compacted. Remedy: **etcd and
-  // PostgreSQL:** read the newest revision. A manager and `follow` do so by themselves.
+  // The store no longer has the requested revision. Remedy: **etcd and PostgreSQL:** read the newest revision. A
+  // manager and `follow` do so by themselves.
   'ETCD_COMPACTED',
   // An answer of the store has an unknown form, or more than 16 MiB. Cause: Another version of the store, or another
   // service at this address. Remedy: **etcd:** check the address and the version. **PostgreSQL:** check that nobody
   // has changed the tables or functions `leastwise_*`. **Your own store:** let `trim` delete the records.
   'ETCD_ANSWER_INVALID',
-  // Another manager wrote first. Nothing was changed. Cause: Two managers decided at the same time. Remedy: Read the
-  // new entries, and decide again.
+  // Another manager wrote first. Nothing was changed. Remedy: Read the new entries, and decide again.
   'LOG_CONFLICT',
   // The store did not answer a write. The change may have been made. Cause: The connection broke during the write.
   // Or etcd lost its majority, or PostgreSQL its synchronous standby. Remedy: Read the log to see whether the change is
@@ -53,10 +51,11 @@ export const ETCD_LOG_ERROR_CODES = [
   'MEMBER_UNKNOWN',
   // The member with this id has another box key. Cause: A manager came back with a new key. Remedy: Remove the member first.
   'MEMBER_EXISTS',
-  // The box key does not decrypt this member's copy of the data key. Cause: The key file is another one. Remedy: Give the key that was admitted, or remove the manager and admit it again.
+  // The box key does not decrypt this member's copy of the data key. Remedy: Give the key that was admitted, or remove
+  // the manager and admit it again.
   'MEMBER_KEY_WRONG',
-  // The log's list of members is damaged, or a stranger wrote it. Cause: Another client can write to the store. Remedy:
-  // Find out who can write to the store, and restore it from a backup.
+  // The log's list of members is damaged, or a stranger wrote it. Remedy: Find out who can write to the store, and
+  // restore it from a backup.
   'ROSTER_NOT_AUTHENTIC',
 ] as const
 

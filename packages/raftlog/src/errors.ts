@@ -5,17 +5,15 @@ export const RAFT_LOG_ERROR_CODES = [
   // The log or its keys were not found. Cause: The directory is wrong, or its files were removed, perhaps while the log
   // was open. Remedy: Give the right directory, or create the log first. Or restore the whole directory.
   'LOG_MISSING',
-  // The directory already holds a log. Cause: The log was created twice. Remedy: Open the log, or choose another
-  // directory.
+  // The directory already holds a log. Remedy: Open the log, or choose another directory.
   'LOG_EXISTS',
   // Another process has the log open. Cause: Two managers use one directory, perhaps in two containers. Remedy: Stop
   // the other one. If the message names a container that has ended, remove the file `LOCK`. A journal can wait with
   // `waitForDirectoryMs`.
   'LOG_BUSY',
-  // The log has stopped, because a write failed. Cause: A fault of the disk. Remedy: Check the disk, then open the log
-  // again.
+  // The log has stopped, because a write failed. Remedy: Check the disk, then open the log again.
   'LOG_FAILED',
-  // The log is closed. Cause: A method was called after `close`. Remedy: Open the log again.
+  // The log is closed. Remedy: Open the log again.
   'LOG_CLOSED',
   // A file belongs to another cluster or log. Cause: Files of two directories were mixed. Or a journal was opened in
   // the directory of a Raft storage. Remedy: Give the directory of this log.
@@ -26,31 +24,27 @@ export const RAFT_LOG_ERROR_CODES = [
   // A file of the log has an invalid format. Cause: The file is damaged, or another program wrote it. Remedy: Restore a
   // backup.
   'RECORD_MALFORMED',
-  // A part of the log fails authentication: it was changed, moved, repeated, or copied from another log. Cause: The
-  // disk is damaged, or the file was changed. Remedy: Restore a backup, and find out who can write to this disk.
+  // A part of the log fails authentication: it was changed, moved, repeated, or copied from another log. Remedy:
+  // Restore a backup, and find out who can write to this disk.
   'RECORD_NOT_AUTHENTIC',
-  // A file of the log is truncated, in a way that a crash cannot cause. Cause: The disk is damaged, or the file was
-  // changed. Remedy: Restore a backup, and find out who can write to this disk.
+  // A file of the log is truncated, in a way that a crash cannot cause. Remedy: Restore a backup, and find out who can
+  // write to this disk.
   'RECORD_TRUNCATED',
-  // A later release wrote the log. Cause: This machine was downgraded to an older release. Remedy: Use the later
-  // release.
+  // A later release wrote the log. Remedy: Use the later release.
   'RECORD_UNSUPPORTED_VERSION',
   // The key file does not have the data key of the log. Cause: The key file was replaced by an older copy. Remedy:
   // Restore the key file that belongs to the log. For a journal, remove the directory and restore the backup again.
   'RECORD_UNKNOWN_KEY',
-  // The keys of the log are locked, and no unlock key was given. Cause: Autolock is on. Remedy: Give the unlock key.
+  // The keys of the log are locked, and no unlock key was given. Remedy: Give the unlock key.
   'KEYS_LOCKED',
   // The unlock key does not open the keys of the log. Cause: It is an older unlock key, or that of another manager.
   // Remedy: Use the unlock key that was printed last.
   'KEYS_WRONG',
-  // The keys of the log are damaged. Cause: The disk is damaged, or the file was changed. Remedy: Restore them from a
-  // backup.
+  // The keys of the log are damaged. Remedy: Restore them from a backup.
   'KEYS_MALFORMED',
-  // The entries of one append have more than 16 MiB together. Cause: One command has a large value. Remedy: Split the
-  // value.
+  // The entries of one append have more than 16 MiB together. Remedy: Split the value.
   'ENTRY_TOO_LARGE',
-  // No space is left on the disk. Cause: The log, or something else on this disk, has grown. Remedy: Free some space,
-  // then open the log again.
+  // No space is left on the disk. Remedy: Free some space, then open the log again.
   'DISK_FULL',
   // Other users can write to the directory, or read the key file. Cause: Wrong owner or permissions, or a symbolic
   // link. Remedy: Use mode 0700 for the directory, and 0600 for the key file. After a copy without modes, run `chmod -R
@@ -68,30 +62,27 @@ export const RAFT_LOG_ERROR_CODES = [
   // The service does not speak the KMS v2 API, or cannot decrypt what it encrypted. Cause: The socket is wrong, or the
   // plug-in has version 1. Remedy: Give the socket of a plug-in of version 2.
   'KEEPER_ANSWER_INVALID',
-  // The wrapped keys do not fit into the 4096 bytes of a key ring. Cause: There are many key wrappers, or a plug-in
-  // adds large annotations. Remedy: Use fewer key wrappers or annotations.
+  // The wrapped keys do not fit into the 4096 bytes of a key ring. Remedy: Use fewer key wrappers or annotations.
   'KEEPER_WRAPPING_TOO_LARGE',
-  // A log cannot be locked with an age recipient, because recipients are public. Cause: A recipient was given as the
-  // lock. Remedy: Lock it with an unlock key, a passphrase or a service. Recipients are for backups.
+  // A log cannot be locked with an age recipient, because recipients are public. Remedy: Lock it with an unlock key, a
+  // passphrase or a service. Recipients are for backups.
   'KEEPER_PUBLIC',
   // The text is not a share of an unlock key. Cause: A part is missing, or there is white space around it. Remedy: Copy
   // the whole share.
   'SHARE_MALFORMED',
-  // A later release made the share. Cause: This machine was downgraded to an older release. Remedy: Use the later
-  // release.
+  // A later release made the share. Remedy: Use the later release.
   'SHARE_UNSUPPORTED_VERSION',
-  // A character of the share is wrong. Cause: A typing error. Remedy: Compare it with its original.
+  // A character of the share is wrong. Remedy: Compare it with its original.
   'SHARE_DAMAGED',
-  // There are too few shares to rebuild the unlock key. Cause: A holder has not given a share yet. Remedy: Collect more
-  // shares.
+  // There are too few shares to rebuild the unlock key. Remedy: Collect more shares.
   'SHARES_TOO_FEW',
-  // A share is given twice. Cause: It was copied. Remedy: Give each share once.
+  // A share is given twice. Remedy: Give each share once.
   'SHARES_REPEATED',
-  // The shares belong to different unlock keys. Cause: Some are shares of an older key. Remedy: Give only shares of one
-  // key. The error's field `shares` lists those that do not fit.
+  // The shares belong to different unlock keys. Remedy: Give only shares of one key. The error's field `shares` lists
+  // those that do not fit.
   'SHARES_MIXED',
-  // A share was forged. Cause: An attacker changed the share and its checksum. Remedy: Leave out the shares that the
-  // error's field `shares` lists. If the list is empty, add another valid share.
+  // A share was forged. Remedy: Leave out the shares that the error's field `shares` lists. If the list is empty, add
+  // another valid share.
   'SHARES_WRONG',
   // The log is older than the position that its rollback anchor stores, or differs from it. The error's field
   // `rollback` has both positions. Cause: An old copy of the disk was restored. Remedy: Use the newest copy. To accept
@@ -103,29 +94,28 @@ export const RAFT_LOG_ERROR_CODES = [
   // Another process has updated the rollback anchor. Cause: Two processes use two copies of one log. Remedy: Stop one
   // of them.
   'ANCHOR_CONFLICT',
-  // The rollback anchor, or a quorum of the anchors, cannot be reached. Cause: A peer, a TPM or a file is unavailable.
-  // Remedy: Make it available again.
+  // The rollback anchor, or a quorum of the anchors, cannot be reached. Remedy: Make it available again.
   'ANCHOR_UNREACHABLE',
   // The data of the rollback anchor has an invalid format. Cause: The file is not an anchor, or the peer runs another
   // release. Remedy: Give the right anchor, and run the same release on both sides.
   'ANCHOR_MALFORMED',
-  // The file is not a valid backup. Cause: The file is damaged, or is the wrong file. Remedy: Use another backup.
+  // The file is not a valid backup. Remedy: Use another backup.
   'BACKUP_MALFORMED',
-  // The end of the backup is missing. Cause: It was not copied completely. Remedy: Copy it again.
+  // The end of the backup is missing. Remedy: Copy it again.
   'BACKUP_TRUNCATED',
-  // The backup was changed, or does not have the digest that was given. Cause: Damage, tampering, or the digest of
-  // another backup. Remedy: Compare the digest, or use another backup.
+  // The backup was changed, or does not have the digest that was given. Remedy: Compare the digest, or use another
+  // backup.
   'BACKUP_NOT_AUTHENTIC',
-  // The directory holds a partly restored log. Cause: A crash during the restore. Remedy: Restore the backup again.
+  // A restore into the directory was interrupted. Remedy: Repeat the restore. To begin anew instead, use an empty
+  // directory.
   'RESTORE_UNFINISHED',
-  // The directory or a file in it belongs to another user. Cause: The program ran as another user before. Remedy: Run
-  // it as that user, or choose another directory.
+  // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
+  // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
   // Remedy: Create or restore the directory.
   'DATA_DIRECTORY_MISSING',
-  // All users can write to the directory of a journal, and it is not empty. Cause: The directory was created manually.
-  // Remedy: Check its files and run `chmod 700` on it.
+  // Every user can write to the directory, and it is not empty. Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
@@ -135,25 +125,28 @@ export const RAFT_LOG_ERROR_CODES = [
   // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
   // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
-  // The state of a journal would take more than 256 MiB. Cause: No event removes data. Remedy: Append events that
-  // remove data.
+  // Your application's states in a manager, or the state of a journal, would take more than 256 MiB. Cause: No event
+  // removes data from a state, or a state holds a value that is not plain data. Remedy: Commit events that remove data.
+  // Only those are accepted.
   'STATE_TOO_LARGE',
-  // A higher version of your decider has written the journal. Cause: The program was downgraded. Remedy: Update the
-  // program.
+  // A higher version of your decider has written this state. Cause: An upgrade is under way, or the program was
+  // downgraded. Remedy: Update this program, or use a manager that runs the new version.
   'STATE_TOO_NEW',
-  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed. Remedy:
-  // Correct the function, or give `recover`. See [own state](../reference/own-state.md#repair-a-state).
+  // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older
+  // release](../operations/upgrades.md#steps-for-each-release) stored an event that it cannot apply. Remedy: Correct
+  // the function, or [give `recover`](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
-  // The text is not one unlock key. Cause: A part is missing, or the text has several keys. Remedy: Copy the whole key
-  // as it was printed. Spaces, quotes and line ends around it do no harm.
+  // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
+  // it do no harm.
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
-  // A call of the journal's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
-  // has a fault. Remedy: Read `cause`. The change may have been stored, so call `sync` before you try again.
+  // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
+  // `cause`, and try again. In a journal, call `sync` first.
   'STORE_FAILED',
-  // The `store` has lost records that this journal has read. Cause: The database was restored, or a replica has
-  // answered. Remedy: Open the journal again, and repeat the lost changes.
+  // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
+  // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
+  // revocations.
   'STORE_ROLLED_BACK',
 ] as const
 

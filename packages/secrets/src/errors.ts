@@ -12,8 +12,7 @@ export const SECRETS_ERROR_CODES = [
   // There are too many labels, or one is too long or not plain text. Cause: There are more than 64, or one has control
   // characters. Remedy: Shorten them.
   'SECRET_LABELS_INVALID',
-  // A secret with this name or id exists already. Names are compared without regard to case. Cause: The secret was
-  // created again in order to change its value. Remedy: Update the secret.
+  // A secret with this name or id exists already. Names are compared without regard to case. Remedy: Update the secret.
   'SECRET_EXISTS',
   // No secret has this id, or this node does not have its value. Cause: The secret was removed, or has not reached the
   // node yet. Or a source has no such path, field, file or mount, or the newest version in Vault was deleted. Remedy:
@@ -25,13 +24,13 @@ export const SECRETS_ERROR_CODES = [
   // The secret has no such version, or its value was erased. Cause: The number is wrong, or the version was retired,
   // has expired, or is older than those that are kept. Remedy: List the versions of the secret.
   'SECRET_VERSION_UNKNOWN',
-  // The value has expired. Cause: It was not updated in time. Remedy: Update the secret.
+  // The value has expired. Remedy: Update the secret.
   'SECRET_EXPIRED',
-  // The secret is being rotated, so two of its values are valid. Cause: The rotation has not ended. Remedy: Finish the
-  // rotation, or retire the value that you no longer need.
+  // The secret is being rotated, so two of its values are valid. Remedy: Finish the rotation, or retire the value that
+  // you no longer need.
   'SECRET_ROTATING',
-  // Tasks use the secret, or it is granted to nodes. The error's field `taskIds` lists the tasks. Cause: An operator
-  // removes or replaces the secret too early. Remedy: End these tasks, and revoke the secret's grants.
+  // Tasks use the secret, or it is granted to nodes. The error's field `taskIds` lists the tasks. Remedy: End these
+  // tasks, and revoke the secret's grants.
   'SECRET_IN_USE',
   // The task or the node may not read this secret. Cause: The secret is missing in the list of the task, is not granted
   // to the node, or does not exist. Or the token for Vault has ended, or its policy forbids the path. Remedy: Add it to
@@ -43,20 +42,16 @@ export const SECRETS_ERROR_CODES = [
   // The list of zones or services is empty, too long, or has an invalid name. Cause: A capital letter, or more than 64
   // names. Remedy: Use names of a-z, 0-9 and hyphen.
   'SECRET_REACH_INVALID',
-  // A secret of the task is restricted to other services. Cause: The task belongs to no service, or to another one.
-  // Remedy: Give the task a service that the secret allows.
+  // A secret of the task is restricted to other services. Remedy: Give the task a service that the secret allows.
   'SECRET_WRONG_SERVICE',
-  // A secret of the task is restricted to nodes in other zones. Cause: The task's node is not in one of those zones.
-  // Remedy: Run the task in a zone that the secret allows.
+  // A secret of the task is restricted to nodes in other zones. Remedy: Run the task in a zone that the secret allows.
   'SECRET_WRONG_ZONE',
-  // The id of a secret, task or node is not a safe file name. Cause: The application passed a text that is not an id.
-  // Remedy: Use the id that the cluster gave.
+  // The id of a secret, task or node is not a safe file name. Remedy: Use the id that the cluster gave.
   'ID_INVALID',
   // The file name, mode or owner for a secret of the task is wrong. Cause: A path in place of a file name, or a mode
   // above 0777. Or there are too many files. Remedy: Do what the message says.
   'REFERENCE_INVALID',
-  // Two secrets of the task would be files with the same name. Cause: They have the same target. Remedy: Give each
-  // secret a different target.
+  // Two secrets of the task would be files with the same name. Remedy: Give each secret a different target.
   'TARGET_DUPLICATE',
   // A template is not valid in its format, or has a secret at a position where it cannot be escaped. Cause: A comment
   // in JSON, or a command in a file for a shell. Remedy: Correct the line that the message names.
@@ -64,18 +59,16 @@ export const SECRETS_ERROR_CODES = [
   // A secret has characters that the format of the template cannot hold. Cause: The value ends with a line break,
   // because it was made with `echo`. Remedy: Set the value again with `printf`, or choose another format.
   'TEMPLATE_VALUE_UNFIT',
-  // The task already has a grant, for other secrets or another node. Cause: The id of a task was used twice. Remedy:
-  // Use a new id, or release the task first.
+  // The task already has a grant, for other secrets or another node. Remedy: Use a new id, or release the task first.
   'TASK_GRANTED',
-  // The secret files of the task exist already. Cause: They were delivered twice. Remedy: Remove them first with
-  // `withdraw`.
+  // The secret files of the task exist already. Remedy: Remove them first with `withdraw`.
   'TASK_DELIVERED',
   // The files of the task were removed before their delivery had finished. Cause: The task was removed while it
   // started. Or `update` of `placeSecrets` was called after `close`. Remedy: None is needed. Deliver the files again if
   // the task is still wanted.
   'TASK_WITHDRAWN',
-  // An earlier message of the assignment stream is missing. Cause: The message was lost. Remedy: Open the stream again.
-  // It begins with a complete set.
+  // An earlier message of the assignment stream is missing. Remedy: Open the stream again. It begins with a complete
+  // set.
   'ASSIGNMENT_GAP',
   // A message of the assignment stream is invalid. Cause: The sender is not a compatible manager. Remedy: Do not accept
   // this manager.
@@ -107,53 +100,51 @@ export const SECRETS_ERROR_CODES = [
   // The CA has no such node. Cause: The node was evicted, has been expired for a week, or is missing in a restored CA.
   // Remedy: Choose a node of `ca.nodes()`.
   'NODE_UNKNOWN',
-  // The values of `openSecrets` would exceed their total size. Cause: Many large secrets are stored. Remedy: Remove
-  // some, or keep only keys as secrets.
+  // The values of `openSecrets` would exceed their total size. Remedy: Remove some, or keep only keys as secrets.
   'STATE_TOO_LARGE',
-  // The text is not an unlock key. Cause: A part of the key is missing, or the key was mistyped. Remedy: Copy the whole
-  // key as it was printed.
+  // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
+  // it do no harm.
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
-  // The secrets are locked, and no unlock key was given. Cause: `unlockKey` is missing. Remedy: Give the unlock key.
+  // The key file or the state is locked, and no unlock key was given. Remedy: Give the unlock key. For signing keys,
+  // give `--passphrase-file`.
   'KEY_FILE_LOCKED',
-  // The unlock key does not open the secrets. Cause: It is an older unlock key, or the file was replaced. Remedy: Use
-  // the unlock key that was set last.
+  // The unlock key does not open the key file or the state. Cause: It is an older unlock key, or the file was replaced.
+  // Remedy: Use the unlock key that was set last. For signing keys, check `--passphrase-file`.
   'KEY_FILE_WRONG_KEY',
   // Other users have access to the state file. Cause: It was restored with another mode. Remedy: Run `chmod 600` on it.
   'KEY_FILE_UNSAFE',
-  // The directory is open in this or another process. Cause: The program was started twice. Remedy: Close the other
-  // instance, or set `waitForDirectoryMs`.
+  // The directory is open in this or another process. Remedy: Close the other instance, or set `waitForDirectoryMs`.
   'ALREADY_RUNNING',
-  // The object was closed. Cause: It was used after `close`. Remedy: Open it again.
+  // The object was closed. Remedy: Open it again.
   'ALREADY_CLOSED',
   // The stored secrets are not locked. Cause: `openSecrets` always locks them, so their file was replaced. Remedy:
   // Restore the file from a backup.
   'NOT_LOCKED',
-  // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Remedy: Restore the
-  // file from a backup.
+  // The state fails its integrity check. Cause: The disk is damaged, or the file or a record of the `store` was
+  // changed. Remedy: Restore the file or the store from a backup.
   'STATE_FILE_DAMAGED',
-  // A call of the host's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
-  // has a fault. Remedy: Read `cause`, and try again. The change may have been stored.
+  // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
+  // `cause`, and try again. In a journal, call `sync` first.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
-  // answered. Remedy: Open the block again, and repeat the lost changes.
+  // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
+  // revocations.
   'STORE_ROLLED_BACK',
-  // A later release wrote the state file. Cause: The program was downgraded to an older release. Remedy: Use the later
-  // release.
+  // A later release wrote the state file. Remedy: Use the later release.
   'STATE_FILE_UNSUPPORTED_VERSION',
-  // The directory or a file in it belongs to another user. Cause: The program ran as another user before. Remedy: Run
-  // it as that user, or choose another directory.
+  // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
+  // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
   // Remedy: Create or restore the directory.
   'DATA_DIRECTORY_MISSING',
-  // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
-  // `chmod 700` on it.
+  // Every user can write to the directory, and it is not empty. Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
+  // No space is left on the disk. Remedy: Free some space, and try again.
   'DISK_FULL',
 ] as const
 

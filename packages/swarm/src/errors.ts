@@ -4,16 +4,13 @@ import { recognizeCopiesOf } from '@leastwise/base'
 export const SWARM_ERROR_CODES = [
   // The text is not the address of a manager. Cause: The port is missing, or a URL has a user or a query. Remedy: Write `HOST:PORT` or `https://HOST/PATH`.
   'ADDRESS_MALFORMED',
-  // A message about tasks is missing from the stream. Cause: The message was lost in transit. Remedy: Nothing. The
-  // agent opens a new stream.
+  // A message about tasks is missing from the stream. Remedy: Nothing. The agent opens a new stream.
   'ASSIGNMENT_GAP',
-  // The call needs a certificate of the cluster. Cause: The node has not joined. Remedy: Let it join first.
+  // The call needs a certificate of the cluster. Remedy: Let it join first.
   'CALLER_ANONYMOUS',
-  // The role of the caller does not allow this call. Cause: A worker has called a method that is only for managers.
-  // Remedy: Call from a node of the right role.
+  // The role of the caller does not allow this call. Remedy: Call from a node of the right role.
   'CALLER_ROLE',
-  // The manager could not issue the certificate. Cause: The manager's events name the cause. Remedy: Look at the
-  // manager's output.
+  // The manager could not issue the certificate. Remedy: Look at the manager's output.
   'CERTIFICATE_FAILED',
   // The certificate that the manager issued is not the one that was asked for. Cause: A fault of the manager. Remedy: Join through another manager.
   'CERTIFICATE_UNACCEPTABLE',
@@ -32,7 +29,7 @@ export const SWARM_ERROR_CODES = [
   // The manager does not accept the join token. It gives an anonymous caller no reason. Cause: The token is unknown,
   // expired, used up or revoked. Remedy: Make a new token. `token ls` shows the state of each.
   'JOIN_TOKEN_REJECTED',
-  // The manager refused the call, or another service answers there. Cause: The manager's output says why. Remedy: Look at its output, or check the address.
+  // The manager refused the call, or another service answers there. Remedy: Look at its output, or check the address.
   'MANAGER_REFUSED',
   // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. With HTTP 502 or
   // 503, the proxy does not reach the server. Remedy: Check these. A node keeps trying.
@@ -47,7 +44,7 @@ export const SWARM_ERROR_CODES = [
   'MANAGER_UNTRUSTED',
   // A message of the manager is not in the format of the protocol. Cause: The server is not a manager. Remedy: Check the address.
   'MESSAGE_MALFORMED',
-  // This node was removed from the cluster. Cause: An operator removed it. Remedy: Let it join again with a new token.
+  // The node was removed from the cluster. Remedy: Let it join again with a new token.
   'NODE_EVICTED',
   // The manager does not know this node. Cause: The manager was restored from an older backup. Remedy: Let the node join again with a new token.
   'NODE_UNKNOWN',
@@ -58,13 +55,15 @@ export const SWARM_ERROR_CODES = [
   // The node does not send the output of the task. Cause: The node is not connected, runs an earlier release, or has
   // too many readers. Remedy: Wait until the node is connected, or stop other readers.
   'OUTPUT_UNREACHABLE',
-  // An operator has to approve the return of this node. Cause: The node was offline for longer than the grace period,
-  // is a manager, is missing in a restored backup, or its disk was copied. Remedy: Run `node approve`. The node keeps asking.
+  // An operator has to approve the return of the node, which keeps asking. Cause: The node was offline for longer than
+  // the grace period, is a manager, is missing in a restored backup, or its disk was copied. Remedy: Run `node approve`
+  // or `node rm`. If its disk was copied, switch off one copy first.
   'RECOVERY_AWAITS_APPROVAL',
   // The manager has just started, and lets no node return by its key links yet. Cause: Other nodes must first be able
   // to report evictions. Remedy: None. The node asks again.
   'RECOVERY_DELAYED',
-  // The cluster has issued a newer certificate to this node. Cause: The disk is an old copy, or an answer of the manager was lost. Remedy: Remove the node, and let it join again with a token.
+  // The cluster has issued a newer certificate than the one with which the node wants to return. Cause: The disk is an
+  // old copy, or an answer of the manager was lost. Remedy: Remove the node, and let it join again with a token.
   'RECOVERY_KEY_SUPERSEDED',
   // The manager did not accept the proof that this node owns the expired certificate. Cause: The key file belongs to
   // another node, or the connection is slow. Remedy: The node tries again. If it fails, let it join with a new token.
@@ -73,10 +72,9 @@ export const SWARM_ERROR_CODES = [
   'REGISTRATION_LIMIT',
   // The manager does not understand the request. Cause: The node runs another version of the protocol. Remedy: Run the same release on both.
   'REQUEST_MALFORMED',
-  // The request is over its limit. Cause: The certificate request is too large. Remedy: Send a request without
-  // attributes.
+  // The request is over its limit. Remedy: Send a request without attributes.
   'REQUEST_TOO_LARGE',
-  // The join token is for another role. Cause: The token of a worker was used for a manager. Remedy: Use a token of the right role.
+  // The join token is for another role. Remedy: Use a token of the right role.
   'ROLE_NOT_GRANTED',
   // The node has opened a newer session. Cause: Two agents have one identity. Remedy: Run one agent for each identity.
   'SESSION_REPLACED',
@@ -84,7 +82,7 @@ export const SWARM_ERROR_CODES = [
   'SESSION_UNKNOWN',
   // The new trust bundle does not trust this node. Cause: A wrong clock of this node, or a fault of the manager. Remedy: Compare the clocks, and look at this manager. The node keeps its bundle, and checks the new one again each minute.
   'TRUST_BUNDLE_UNRELATED',
-  // The cluster does not keep the unlock key. Cause: A node asked for it. Remedy: Ask the operator.
+  // The cluster does not keep the unlock key. Remedy: Ask the operator.
   'UNLOCK_KEY_NOT_KEPT',
   // The request reached the manager's URL without its `Upgrade` header. Cause: A proxy does not pass WebSockets on. Remedy: Configure the proxy as in [one port](../guides/one-port.md).
   'UPGRADE_MISSING',

@@ -2,8 +2,7 @@ import { recognizeCopiesOf } from '@leastwise/base'
 
 /** All error codes of this package. `docs/reference/errors.md` explains each code. */
 export const TOKEN_ERROR_CODES = [
-  // The text is not a join token. Cause: A part of the token is missing, or another text was given. Remedy: Copy the
-  // whole token as it was printed.
+  // The text is not a join token. Remedy: Copy the whole token as it was printed.
   'TOKEN_MALFORMED',
   // The join token has a version other than 1 and 2. Cause: A later release created the token. Remedy: Update this
   // machine.
@@ -14,75 +13,68 @@ export const TOKEN_ERROR_CODES = [
   // The join token has expired. Cause: Its lifetime is over, or `token rotate` has replaced it. Remedy: Create a new
   // token.
   'TOKEN_EXPIRED',
-  // The join token has no uses left. Cause: More machines tried to join than the token allows. Remedy: Create a new
-  // token. Check that all nodes that joined are yours.
+  // The join token has no uses left. Remedy: Create a new token. Check that all nodes that joined are yours.
   'TOKEN_EXHAUSTED',
-  // The join token was revoked. Cause: A script or an image contains an old token. Remedy: Replace it with a current
-  // token.
+  // The join token was revoked. Remedy: Replace it with a current token.
   'TOKEN_REVOKED',
-  // A token with this id or secret is already registered. Cause: The application used an id or a secret twice. Remedy:
-  // Generate a new random id and secret.
+  // A token with this id or secret is already registered. Remedy: Generate a new random id and secret.
   'TOKEN_EXISTS',
-  // The limit of 16,384 valid join tokens is reached. Cause: A script creates tokens without a lifetime. Remedy: Revoke
-  // some tokens, and give new tokens a lifetime.
+  // The limit of 16,384 valid join tokens is reached. Remedy: Revoke some tokens, and give new tokens a lifetime.
   'TOKEN_LIMIT',
-  // The join token does not match the trust bundle that the manager sends. Cause: The cluster has replaced its root,
-  // the address belongs to another cluster, or another server answers in the manager's place. Remedy: Check the address
-  // and get a new token. If the root was not replaced, suspect the network.
+  // The join token was made for another trust bundle. Cause: The root was replaced, the address belongs to another CA,
+  // or another server answers in its place. Remedy: Check the address, and get a new token. If the root was not
+  // replaced, suspect the network.
   'CA_DIGEST_MISMATCH',
-  // The text is not an unlock key. Cause: A part of the key is missing, or the key was mistyped. Remedy: Copy the whole
-  // key as it was printed.
+  // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
+  // it do no harm.
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
-  // The text is not an id. Cause: A name or a part of the id was given. Remedy: Copy the whole id.
+  // The text is not an id. Remedy: Copy the whole id.
   'ID_MALFORMED',
   // A token's lifetime is not between 1 ms and 366 days, or the overlap of a rotation is not between 0 and 366 days.
-  // Cause: The number is in another unit. Remedy: Choose a time in this range, or leave it out.
+  // Remedy: Choose a time in this range, or leave it out.
   'LIFETIME_OUT_OF_RANGE',
-  // A token's number of uses is not between 1 and 1,000,000. Cause: A typing error. Remedy: Choose a number in this
-  // range, or leave it out.
+  // A token's number of uses is not between 1 and 1,000,000. Remedy: Choose a number in this range, or leave it out.
   'USES_OUT_OF_RANGE',
-  // The tokens are locked, and no unlock key was given. Cause: They were created with `unlockKey`. Remedy: Give the
-  // unlock key.
+  // The key file or the state is locked, and no unlock key was given. Remedy: Give the unlock key. For signing keys,
+  // give `--passphrase-file`.
   'KEY_FILE_LOCKED',
-  // The unlock key does not open the tokens. Cause: It is an older unlock key, or the file was replaced. Remedy: Use
-  // the unlock key that was set last.
+  // The unlock key does not open the key file or the state. Cause: It is an older unlock key, or the file was replaced.
+  // Remedy: Use the unlock key that was set last. For signing keys, check `--passphrase-file`.
   'KEY_FILE_WRONG_KEY',
   // Other users have access to the state file. Cause: It was restored with another mode. Remedy: Run `chmod 600` on it.
   'KEY_FILE_UNSAFE',
-  // The directory is open in this or another process. Cause: The program was started twice. Remedy: Close the other
-  // instance, or set `waitForDirectoryMs`.
+  // The directory is open in this or another process. Remedy: Close the other instance, or set `waitForDirectoryMs`.
   'ALREADY_RUNNING',
-  // The object was closed. Cause: It was used after `close`. Remedy: Open it again.
+  // The object was closed. Remedy: Open it again.
   'ALREADY_CLOSED',
   // An unlock key was given, but the state is not locked. Cause: The state was created without a key, or its file was
   // replaced. Remedy: If you created it without a key, open it without one and call `lock`.
   'NOT_LOCKED',
-  // The state file fails its integrity check. Cause: The disk is damaged, or the file was edited. Remedy: Restore the
-  // file from a backup.
+  // The state fails its integrity check. Cause: The disk is damaged, or the file or a record of the `store` was
+  // changed. Remedy: Restore the file or the store from a backup.
   'STATE_FILE_DAMAGED',
-  // A call of the host's `store` has failed, or has a wrong result. Cause: The database is unreachable, or the store
-  // has a fault. Remedy: Read `cause`, and try again. The change may have been stored.
+  // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
+  // `cause`, and try again. In a journal, call `sync` first.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
-  // answered. Remedy: Open the block again, and repeat the lost evictions and revocations.
+  // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
+  // revocations.
   'STORE_ROLLED_BACK',
-  // A later release wrote the state file. Cause: The program was downgraded to an older release. Remedy: Use the later
-  // release.
+  // A later release wrote the state file. Remedy: Use the later release.
   'STATE_FILE_UNSUPPORTED_VERSION',
-  // The directory or a file in it belongs to another user. Cause: The program ran as another user before. Remedy: Run
-  // it as that user, or choose another directory.
+  // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.
+  // Remedy: Run as that user, or choose another directory.
   'DATA_DIRECTORY_FOREIGN',
   // The directory does not exist and cannot be created. Cause: A volume is not mounted, or the directory was deleted.
   // Remedy: Create or restore the directory.
   'DATA_DIRECTORY_MISSING',
-  // Every user can write to the directory. Cause: The directory was created manually. Remedy: Check its files and run
-  // `chmod 700` on it.
+  // Every user can write to the directory, and it is not empty. Remedy: Check its files and run `chmod 700` on it.
   'DATA_DIRECTORY_OPEN',
   // The data directory cannot be written, or is a file. Cause: Permissions are missing, or the mount is read-only. Remedy: Give this user write access, or choose another directory.
   'DATA_DIRECTORY_UNWRITABLE',
-  // No space is left on the disk. Cause: Other files have filled the disk. Remedy: Free some space, and try again.
+  // No space is left on the disk. Remedy: Free some space, and try again.
   'DISK_FULL',
 ] as const
 

@@ -20,8 +20,7 @@ export const TRUST_ERROR_CODES = [
   // The metadata is older than a version that this node has already seen. Cause: An old copy, or an attack. Remedy: Use
   // another source.
   'METADATA_ROLLED_BACK',
-  // The files of the source belong to different publications. Cause: They were copied during a publication. Remedy:
-  // Copy them again, in one step.
+  // The files of the source belong to different publications. Remedy: Copy them again, in one step.
   'METADATA_MIXED',
   // A delegated role is not signed by the keys of its delegation, or may not sign this name. Cause: A team changed its
   // keys without a new delegation. Remedy: Replace the keys of the role, or delegate the name to it.
@@ -30,13 +29,12 @@ export const TRUST_ERROR_CODES = [
   // error's field `cause`. The metadata that was verified last stays valid until it expires. For a registry or a Notary
   // server, check the login and the CA.
   'SOURCE_UNREACHABLE',
-  // The clock shows an earlier time than at the last refresh. Cause: The clock has no battery, or it was set back.
-  // Remedy: Set the clock.
+  // The clock shows an earlier time than at the last refresh. Remedy: Set the clock.
   'CLOCK_SET_BACK',
   // The file with the trusted root is missing. A worker's file is `trust.json` in its data directory. Cause: It was
   // deleted, or the path is wrong. Remedy: Restore it, or give the trusted root again manually.
   'STATE_LOST',
-  // A trusted root is stored here already. Cause: It was set up twice. Remedy: Open the existing one.
+  // A trusted root is stored here already. Remedy: Open the existing one.
   'STATE_EXISTS',
   // The file with the trusted root has an invalid format. Cause: The disk is damaged, or it is the wrong file. Remedy:
   // Restore it, or give the trusted root again manually.
@@ -44,7 +42,7 @@ export const TRUST_ERROR_CODES = [
   // The file with the trusted root cannot be read or written. Cause: The disk is full, or permissions are missing.
   // Remedy: Read the error's field `cause`.
   'STATE_FAILED',
-  // There is no role with this name. Cause: A typing error. Remedy: Run `trust delegate` first.
+  // There is no role with this name. Remedy: Run `trust delegate` first.
   'ROLE_UNKNOWN',
   // The name is not valid for signed work or a role. Cause: It is empty, is in use, or has a control character. Remedy:
   // Choose another name.
@@ -53,14 +51,13 @@ export const TRUST_ERROR_CODES = [
   // certificate. Or a key in a rule for images is unreadable or too weak. Remedy: Give PEM public keys of the kinds
   // Ed25519, P-256 or P-384.
   'KEY_INVALID',
-  // An earlier change is waiting for signatures. Cause: Other operators have not signed it yet. Remedy: Let them sign
-  // it with the publisher's `countersign`, or remove it with `discard`.
+  // An earlier change is waiting for signatures. Remedy: Let them sign it with the publisher's `countersign`, or remove
+  // it with `discard`.
   'DRAFT_WAITING',
   // The draft with this id does not exist, or is older than the last publication. Cause: It was published, discarded or
   // changed in the meantime. Remedy: Run `trust status` again.
   'DRAFT_CHANGED',
-  // The zone has no key for sealed secrets. Cause: A typing error, or the zone was never created. Remedy: Run
-  // `trust zone` first.
+  // The zone has no key for sealed secrets. Remedy: Run `trust zone` first.
   'ZONE_UNKNOWN',
   // The reader key cannot be used. Cause: It is damaged or incomplete, was removed, or belongs to another zone or to
   // other operators. Or the node cannot get metadata that lists the key. Remedy: Give the whole output of `trust reader
@@ -70,8 +67,7 @@ export const TRUST_ERROR_CODES = [
   // the manager has replaced the value. Remedy: Publish the newest metadata, and run `secret seal --again`. If that
   // does not help, suspect the manager.
   'SEALED_VALUE_REFUSED',
-  // The value to seal is empty or too large. Cause: Standard input was empty, or is another file. Remedy: Give 1 to
-  // 511,687 bytes.
+  // The value to seal is empty or too large. Remedy: Give 1 to 511,687 bytes.
   'SEALED_VALUE_SIZE',
   // The operator's directory lacks the zone key or a sealed value. Cause: Another operator has the file, the passphrase
   // is wrong, or the file was deleted. Remedy: Give the passphrase, or copy the file from that operator or from a
