@@ -6,6 +6,7 @@ import { dirname, join, relative } from 'node:path'
 const MOVED_PAGES = [
   ['architecture.html', 'contributing/architecture.html'],
   ['reference/benchmarks.html', 'contributing/benchmarks.html'],
+  ['operations/restore-drill.html', 'operations/backup.html'],
 ]
 /** These folders have moved into `contributing`. */
 const MOVED_FOLDERS = ['decisions', 'formats']

@@ -54,7 +54,6 @@ export const EXECUTED_WITH_PEERS: readonly string[] = [
   'docs/guides/websockets.md',
   'docs/operations/docker.md',
   'docs/operations/kubernetes.md',
-  'docs/operations/restore-drill.md',
 ]
 
 /** The pages whose files and commands `test/peers/manual-*.test.ts` run in order, each with the programs that it needs. */

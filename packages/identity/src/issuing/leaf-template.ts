@@ -111,7 +111,7 @@ const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
 // - subject key identifier | first 160 bits of SHA-256 over the key bits (RFC 7093 section 2, method 1)
 // - authority key identifier | the subject key identifier of the authority
 // - subject alternative name | DNS names: the `OU` text, the node id, and for a manager `swarm-ca`. From an intermediate, or with a zone, the node id has
-//   [its domain](../operations/intermediates.md#the-certificate-of-an-intermediate) behind it
+//   [its domain](#the-certificate-of-an-intermediate) behind it
 /**
  * Pre-encodes the fields that all node certificates of one authority, role and cluster have in common.
  *
