@@ -66,6 +66,19 @@ function keepCodeInHeadings(parser) {
   })
 }
 
+/** Gives each cell of a table with three or more columns its heading, which the style sheet shows on a narrow screen. */
+function labelCells(parser) {
+  parser.core.ruler.push('label-cells', ({ tokens }) => {
+    let [headings, column] = [[], 0]
+    for (const [at, token] of tokens.entries()) {
+      if (token.type === 'table_open') headings = []
+      if (token.type === 'tr_open') column = 0
+      if (token.type === 'th_open') headings.push(tokens[at + 1].children.map(({ content }) => content).join(''))
+      if (token.type === 'td_open' && headings.length > 2) token.attrSet('data-column', headings[column++])
+    }
+  })
+}
+
 const app = await Application.bootstrap(
   {
     name: 'Leastwise',
@@ -78,7 +91,7 @@ const app = await Application.bootstrap(
     headings: { readme: false, document: false },
     highlightLanguages: ['console', 'hcl', 'js', 'json', 'nginx', 'sh', 'sql', 'ts', 'yaml'],
     ignoredHighlightLanguages: ['text'],
-    markdownItLoader: (parser) => parser.use(keepDiagrams).use(keepCodeInHeadings),
+    markdownItLoader: (parser) => parser.use(keepDiagrams).use(keepCodeInHeadings).use(labelCells),
     customCss: join(import.meta.dirname, 'site/style.css'),
     hideGenerator: true,
     githubPages: false,
