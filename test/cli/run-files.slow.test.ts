@@ -168,7 +168,7 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     expect(await ended).toMatchObject({ code: 125, stderr: expect.stringContaining('IDENTITY_LOST') as string })
   })
 
-  it('can be sealed, and are then shared only with a process that has the reader key', async () => {
+  it('can be sealed, and are then shared only with a process that has the reader key and the same source', async () => {
     const { run, manager, root } = await openRunCluster()
     const [trust, data] = [join(root, 'trust'), ['--data', join(root, 'manager')]]
     expect(await operate(['trust', 'init', trust, '--zone', 'api', ...data])).toMatchObject({ code: 0 })
@@ -186,6 +186,8 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     const show = sh('cat "$LEASTWISE_SECRETS_DIR/pay"')
     expect(await run(...flags, ...show).ended).toMatchObject({ code: 0, stdout: 'heron' })
     expect(await run('--secret', 'pay', ...show).ended).toEqual(failure(125, 'ALREADY_RUNNING'))
+    const source = ['--trust-source', join(trust, 'public')]
+    expect(await run(...flags, ...source, ...show).ended).toEqual(failure(125, 'and --trust-source'))
   })
 
   it('must all be there, or no program starts and a code says why', async () => {

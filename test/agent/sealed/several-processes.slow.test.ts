@@ -6,6 +6,7 @@ import { openManager } from '@leastwise/cluster'
 import { type AgentOptions, openAgent } from '@leastwise/cluster/agent'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
 
 async function openCluster() {
@@ -45,6 +46,45 @@ describe('several processes with a reader key', () => {
     await open()
     for (const more of [{}, { readerKey, unsealedSecrets: ['db'] }])
       await expect(open(more)).rejects.toThrowCode('ALREADY_RUNNING')
+  })
+
+  it('need a reader key that the operators still list, which may differ from that of the holder', async () => {
+    const { open, publisher } = await openCluster()
+    await open()
+    const readerKey = await publisher.addReader({ zone: 'pay', name: 'second' })
+    expect(String(await (await open({ readerKey })).secrets.get('db'))).toBe('heron')
+    await publisher.removeReader({ zone: 'pay', name: 'second' })
+    await expect(open({ readerKey })).rejects.toThrowCode('READER_KEY_INVALID')
+  })
+
+  it('give a new process no value that the operators have replaced, while the manager withholds the new one', async () => {
+    const { open, manager, seal } = await openCluster()
+    const holder = await open()
+    await holder.secrets.get('db')
+    const sealed = await seal('db', 'egret')
+    await manager.secrets.create({ name: 'later', sealed: await seal('later', 'later') })
+    await manager.secrets.grant('later', { zone: 'pay' })
+    const follower = await open()
+    const reading = follower.secrets.get('db')
+    // This later request needs a manager. So an answer from memory would be there before it.
+    await follower.secrets.get('later')
+    expect(String(await holder.secrets.get('db'))).toBe('heron')
+    await manager.secrets.update('db', { sealed })
+    expect(String(await reading)).toBe('egret')
+  })
+
+  it('give a new process no value that has expired', async () => {
+    const { open, manager } = await openCluster()
+    await manager.secrets.import('url=one', { grant: { zone: 'pay' } })
+    const holder = await open({})
+    await holder.secrets.get('url')
+    await manager.secrets.update('url', 'two', { expiresInMs: 1000 })
+    const expiresAt = Date.now() + 1000
+    await until(
+      'the end of the value',
+      async () => Date.now() > expiresAt && String(await holder.secrets.get('url')) === 'two',
+    )
+    await expect((await open({})).secrets.get('url')).rejects.toThrowCode('SECRET_EXPIRED')
   })
 
   it('each refuses the requests of a manager that the operators have not signed', async () => {

@@ -5,6 +5,7 @@ import { systemDigest } from '@leastwise/identity/node/internal'
 import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
 import { runNode } from '../startup/run-node.ts'
 import { openChannel } from './channel.ts'
+import type { NodeValues } from './first-reads.ts'
 import {
   type FileAnswer,
   type FileSharing,
@@ -19,7 +20,7 @@ import {
 } from './messages.ts'
 import type { NodeMirror } from './node-mirror.ts'
 import { createIdentityServer, isIdentityRequest } from './shared-identities.ts'
-import { createSecretServer } from './shared-secrets.ts'
+import { createSecretServer, serializeError } from './shared-secrets.ts'
 
 /**
  * The events that every process of the node emits. All other events are about the manager session and the tasks, and
@@ -38,10 +39,13 @@ const SESSION_EVENTS: ReadonlySet<NodeAnnouncement['event']> = new Set([
 
 type RequestAnswer = FileAnswer | IdentityAnswer | SecretAnswer
 
+type HeldNode = JoinedNode & { readonly values: NodeValues }
+
 /** Answers the requests of one process for secrets and identities. */
-function createRequestServer(node: JoinedNode, send: (answer: RequestAnswer) => void, sharing?: FileSharing) {
-  const [secrets, identities] = [createSecretServer(node.secrets, send), createIdentityServer(node.identities, send)]
-  const files = sharing?.serve(send)
+function createRequestServer(node: HeldNode, send: (answer: RequestAnswer) => void, sharing?: FileSharing) {
+  const secrets = createSecretServer(node.secrets, node.values, send)
+  const identities = createIdentityServer(node.identities, send)
+  const files = sharing?.serve(send, node.values)
   return {
     take: (request: FollowerRequest): void => {
       if (isAboutFiles(request)) files?.take(request)
@@ -59,7 +63,13 @@ function createRequestServer(node: JoinedNode, send: (answer: RequestAnswer) => 
 type RequestServer = ReturnType<typeof createRequestServer>
 
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
-function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null, sharing?: FileSharing) {
+function createNodeStatePublisher(
+  mirror: NodeMirror,
+  protocol: Protocol,
+  settings: NodeSettings,
+  sharing?: FileSharing,
+) {
+  const [rule, trustSource] = [settings.join?.rule ?? null, settings.trustSource ?? null]
   /**
    * The latest update of each type. The identity comes before each update for which a `NodeMirror` needs it.
    */
@@ -67,8 +77,8 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
   const receivers = new Set([mirror.take])
   const sockets = new Set<Socket>()
   let currentSession: SessionHolderMessage | null = null
-  let setNode = (_node: JoinedNode): void => undefined
-  const joining = new Promise<JoinedNode>((resolve) => {
+  let setNode = (_node: HeldNode): void => undefined
+  const joining = new Promise<HeldNode>((resolve) => {
     setNode = resolve
   })
   const publish = (message: SessionHolderMessage): void => {
@@ -82,12 +92,28 @@ function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: 
           take(message)
         })
       else if (message.protocol === protocol) {
-        server ??= joining.then((node) => createRequestServer(node, send, sharing))
-        for (const each of [{ ...message, rule, servesIdentities: true }, ...latest.values()]) send(each)
-        if (currentSession !== null) send(currentSession)
-        receivers.add(send)
+        send({ type: 'hello', protocol, rule, servesIdentities: true, trustSource })
+        if (message.readerKey === undefined) admit()
+        else void admitReader(message.readerKey)
       } else socket.destroy()
     })
+    const admit = (): void => {
+      if (socket.destroyed) return
+      server ??= joining.then((node) => createRequestServer(node, send, sharing))
+      for (const each of latest.values()) send(each)
+      if (currentSession !== null) send(currentSession)
+      receivers.add(send)
+    }
+    const admitReader = async (readerKey: Uint8Array): Promise<void> => {
+      try {
+        await (await joining).values.sealed?.checkReaderKey(readerKey)
+        admit()
+      } catch (error) {
+        send({ type: 'reader-key-refused', ...serializeError(error) })
+      } finally {
+        readerKey.fill(0)
+      }
+    }
     sockets.add(socket.unref())
     socket.on('close', () => {
       sockets.delete(socket)
@@ -131,11 +157,12 @@ export async function runAsSessionHolder(
   const { accept, publish, publishSessionEvent, update, setNode, close } = createNodeStatePublisher(
     mirror,
     protocol,
-    settings.join?.rule ?? null,
+    settings,
     sharing,
   )
-  const own: { server?: RequestServer; onEvictions?: (view: EvictionView) => void } = {}
-  const joined = (node: JoinedNode): void => {
+  const own: { server?: RequestServer; values?: NodeValues; onEvictions?: (view: EvictionView) => void } = {}
+  const joined = (member: JoinedNode): void => {
+    const node = { ...member, values: own.values as NodeValues }
     const { credentials, evictions } = node
     own.onEvictions = (view) => {
       update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })
@@ -167,6 +194,9 @@ export async function runAsSessionHolder(
       },
       observer: {
         onConnection: accept,
+        onValues: (values) => {
+          own.values = values
+        },
         onEvictions: (view) => own.onEvictions?.(view),
         onCredentials: (credentials) => {
           // The mirror of this process has not got the update yet, so it still has the earlier id.

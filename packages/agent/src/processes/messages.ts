@@ -3,6 +3,7 @@ import type { ClockSkew } from '@leastwise/identity/internal'
 import type { NetworkKey, NodeCredentials } from '@leastwise/swarm'
 import type { Credential, CredentialName, IdentityView } from '../identities/identity-source.ts'
 import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
+import type { NodeValues } from './first-reads.ts'
 
 /**
  * The version of the protocol between a node's processes. Processes with different versions cannot share a node. Adding
@@ -18,7 +19,8 @@ export type Protocol = number | string
  * with each other.
  *
  * With a reader key, the name also has the key's zone and root, and the option `unsealedSecrets`. So a process never
- * gets a value from a process that checks less.
+ * gets a value from a process that checks less. The trust source is compared in the hello, because release 0.6 has to
+ * know the name.
  *
  * @throws TrustError `READER_KEY_INVALID`
  */
@@ -70,7 +72,8 @@ type Pairs<Value> = readonly (readonly [string, Value])[]
 
 /** A request of `leastwise run`. `names` has the names of its secrets, by ids that all other messages use. */
 export type FileRequest =
-  | { readonly type: 'files-open'; readonly names: Pairs<string> }
+  /** `isRunning` says that the program has got its values already, from an earlier process with the session. */
+  | { readonly type: 'files-open'; readonly names: Pairs<string>; readonly isRunning?: true }
   | { readonly type: 'files-read'; readonly id: string }
   | { readonly type: 'files-refused'; readonly id: string; readonly version: number; readonly reason: string }
   | {
@@ -96,9 +99,14 @@ export interface FileSharing {
     readonly connect: (send: ((request: FileRequest) => void) | null) => void
     readonly take: (answer: FileAnswer) => void
   }
-  /** Returns null unless this process holds the session. */
+  /**
+   * Returns null unless this process holds the session.
+   *
+   * @param values - Undefined for a node that has only one program.
+   */
   readonly serve: (
     send: (answer: FileAnswer) => void,
+    values?: NodeValues,
   ) => { readonly take: (request: FileRequest) => void; readonly close: () => void } | null
 }
 
@@ -109,6 +117,10 @@ interface HelloMessage {
   readonly rule?: string | null
   /** Whether the process that holds the session answers an {@link IdentityRequest}. Release 0.4 does not. */
   readonly servesIdentities?: boolean
+  /** The trust source of the process that holds the session; null for the managers. Release 0.6 does not send it. */
+  readonly trustSource?: string | null
+  /** The reader key of a process that is opening the node. Release 0.6 neither sends nor checks it. */
+  readonly readerKey?: Uint8Array
 }
 
 /** A message from the process that holds the node's session to another process of the node. */
@@ -118,6 +130,7 @@ export type SessionHolderMessage =
   | IdentityAnswer
   | FileAnswer
   | NodeStateUpdate
+  | ({ readonly type: 'reader-key-refused' } & Pick<SecretAnswer, 'error'>)
   | { readonly type: 'event'; readonly event: NodeAnnouncement }
 
 /**

@@ -27,6 +27,8 @@ import {
   type SessionHolderMessage,
 } from './messages.ts'
 import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
+import { hasSameTrustSource } from './same-trust.ts'
+import { deserializeError } from './shared-secrets.ts'
 
 const RETRY_PAUSE_MS = 50
 /**
@@ -46,11 +48,12 @@ const GROUP_OR_OTHERS_WRITE_BITS = 0o022
 const SHARING_REMEDY =
   'give it the option multiProcess, the same readerKey and unsealedSecrets, and use openAgent in all processes or openNode in all'
 const RUN_SHARING_REMEDY =
-  'use leastwise run in all processes, with the same --reader-key-file and without --leave-on-stop'
+  'use leastwise run in all processes, with the same --reader-key-file and --trust-source, and without --leave-on-stop'
 
 type FollowSessionHolderOutcome = 'absent' | 'ended' | 'refused' | 'silent'
 
-interface FollowOptions extends Pick<NodeSettings, 'announce' | 'signal'> {
+interface FollowOptions extends Pick<NodeSettings, 'signal'> {
+  readonly settings: NodeSettings
   readonly clock: Clock
   readonly protocol: Protocol
   /** How long to wait for the first answer of the process that holds the session; null for no limit. */
@@ -83,12 +86,15 @@ const createIdentityCheck =
  *
  * @returns `absent` if no process listens, `refused` if the process does not share its node, and `silent` if its first
  * answer has not come in time.
+ * @throws `READER_KEY_INVALID` if the operators do not list the reader key of this process.
  */
 async function followSessionHolder(
   path: string,
   mirror: NodeMirror,
-  { announce, signal, clock, protocol, timeoutMs, checkIdentity }: FollowOptions,
+  { settings, signal, clock, protocol, timeoutMs, checkIdentity }: FollowOptions,
 ): Promise<FollowSessionHolderOutcome> {
+  const { announce, readerKey } = settings
+  const refusal: { error?: Error } = {}
   let outcome: FollowSessionHolderOutcome = 'absent'
   const timer = new AbortController()
   const socket = connect(path)
@@ -111,6 +117,13 @@ async function followSessionHolder(
     heldBack = null
   }
   const send = openChannel<{ sent: FollowerMessage; received: SessionHolderMessage }>(socket, (message) => {
+    if (message.type === 'reader-key-refused' && message.error !== undefined)
+      refusal.error = deserializeError(message.error)
+    const isUnfit = message.type === 'hello' && !hasSameTrustSource(settings, message.trustSource)
+    if (isUnfit || message.type === 'reader-key-refused') {
+      stop()
+      return
+    }
     if (message.type === 'hello') {
       outcome = 'ended'
       holderRule = message.rule
@@ -128,12 +141,16 @@ async function followSessionHolder(
   if (timeoutMs !== null) clock.sleep(timeoutMs, { signal: timer.signal }).then(giveUp, () => undefined)
   socket.on('connect', () => {
     outcome = 'refused'
-    send({ type: 'hello', protocol })
+    // A process that has opened the node keeps it when its key is removed, as it would on a node of its own.
+    if (readerKey === undefined || mirror.nodeId() !== null) send({ type: 'hello', protocol })
+    else
+      send({ type: 'hello', protocol, readerKey: typeof readerKey === 'string' ? Buffer.from(readerKey) : readerKey })
   })
   await new Promise((done) => socket.on('close', done))
   signal.removeEventListener('abort', stop)
   timer.abort()
   mirror.connect(null)
+  if (refusal.error !== undefined) throw refusal.error
   if (!signal.aborted) await checking
   return outcome
 }
@@ -147,7 +164,7 @@ async function holdOrFollowSession(
   mirror: NodeMirror,
   sharing?: FileSharing,
 ): Promise<'evicted' | 'stopped'> {
-  const { announce, clock = systemClock } = settings
+  const { clock = systemClock } = settings
   const isRun = sharing !== undefined
   // With `--wait-for-directory`, `leastwise run` starts only when it has the directory to itself.
   const aloneUntil =
@@ -181,7 +198,7 @@ async function holdOrFollowSession(
     const outcome = !mayFollow
       ? 'absent'
       : await followSessionHolder(workerSocketPath(home.path), mirror, {
-          announce,
+          settings,
           signal,
           clock,
           protocol,

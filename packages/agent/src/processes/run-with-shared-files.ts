@@ -26,7 +26,7 @@ export function runNodeWithSharedFiles(
   let node: { readonly grants: GrantAccess; readonly addProgram: AddProgram } | null = null
   const sharing: FileSharing = {
     client,
-    serve: (send) => node && createFileServer(node.grants, node.addProgram, send),
+    serve: (send, values) => node && createFileServer(node.grants, node.addProgram, send, values),
   }
   const onGrants = (grants: GrantAccess): void => {
     node = { grants, addProgram: shareReceipts(grants) }

@@ -6,6 +6,7 @@ import { createSecretReporter } from '../secrets/secret-reports.ts'
 import { notGrantedError } from '../secrets/secret-requests.ts'
 import type { AddProgram } from '../secrets/shared-receipts.ts'
 import type { VersionsBySecretId } from '../secrets/task-secrets.ts'
+import { awaitValuesOfRunningProgram, checkValuesOfNewProgram, type NodeValues } from './first-reads.ts'
 import type { FileAnswer, FileRequest } from './messages.ts'
 import { deserializeError, serializeError } from './shared-secrets.ts'
 
@@ -16,6 +17,20 @@ export interface FileServer {
 }
 
 type OpenRequest = Extract<FileRequest, { readonly type: 'files-open' }>
+
+/** Returns the access to the values that a program may get from the memory of a shared node. */
+async function admitProgram(
+  grants: GrantAccess,
+  values: NodeValues | undefined,
+  { names, isRunning }: OpenRequest,
+  signal: AbortSignal,
+): Promise<GrantAccess> {
+  if (values === undefined) return grants
+  const own = names.map(([, name]) => name.toLowerCase())
+  if (isRunning !== true) return { ...grants, find: await checkValuesOfNewProgram(values, own, signal) }
+  await awaitValuesOfRunningProgram(values, own, signal)
+  return grants
+}
 
 /** Serves the values of one program, from its request `files-open` until the signal aborts. */
 async function serveProgram(
@@ -53,6 +68,7 @@ export function createFileServer(
   grants: GrantAccess,
   addProgram: AddProgram,
   send: (answer: FileAnswer) => void,
+  values: NodeValues | undefined,
 ): FileServer {
   let open: { readonly stop: AbortController; readonly ready: ReturnType<typeof serveProgram> } | null = null
   return {
@@ -64,7 +80,8 @@ export function createFileServer(
       const stop = new AbortController()
       const reporter = addProgram(new Map(request.names).values(), stop.signal)
       open?.stop.abort()
-      open = { stop, ready: serveProgram({ ...grants, reporter }, request, send, stop.signal) }
+      const admitted = admitProgram({ ...grants, reporter }, values, request, stop.signal)
+      open = { stop, ready: admitted.then(async (own) => await serveProgram(own, request, send, stop.signal)) }
       open.ready.catch((error: unknown) => {
         if (!stop.signal.aborted) send({ type: 'files-failed', ...serializeError(error) })
       })
@@ -155,6 +172,7 @@ export function createFileClient(now: () => number): FileClient {
     open: async (names, signal) => {
       sendAndKeep('open', { type: 'files-open', names: [...names] })
       await waitUntil(() => versions !== null, signal)
+      standing.set('open', { type: 'files-open', names: [...names], isRunning: true })
       return { versions: () => versions ?? new Map(), reader: { read }, reporter, follow }
     },
   }

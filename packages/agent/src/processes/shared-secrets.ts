@@ -13,6 +13,7 @@ import { SwarmError } from '@leastwise/swarm'
 import { validateEnvOptions } from '../secrets/secret-variables.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import { stripRotationSuffix } from '../secrets/task-contents.ts'
+import { checkFirstRead, type NodeValues } from './first-reads.ts'
 import type { SecretAnswer, SecretRequest } from './messages.ts'
 
 /** Answers the secret requests of one of the node's processes. */
@@ -32,7 +33,13 @@ interface ActiveSecretRequest {
  *
  * @param send - Sends an answer. It must copy the secret value, because the value is wiped afterwards.
  */
-export function createSecretServer(secrets: AgentSecrets, send: (answer: SecretAnswer) => void): SecretServer {
+export function createSecretServer(
+  secrets: AgentSecrets,
+  inMemory: NodeValues,
+  send: (answer: SecretAnswer) => void,
+): SecretServer {
+  /** The names of the values that the process has got, in lower case. */
+  const known = new Set<string>()
   const open = new Map<number, ActiveSecretRequest>()
   const cancel = (id: number): void => {
     open.get(id)?.stop.abort()
@@ -42,19 +49,30 @@ export function createSecretServer(secrets: AgentSecrets, send: (answer: SecretA
       .catch(() => undefined)
     open.delete(id)
   }
+  const readVariables = async (prefix: string, signal: AbortSignal): Promise<Buffer> => {
+    const isNew = (name: string): boolean => name.startsWith(prefix) && name !== prefix && !known.has(name)
+    const unread = inMemory.held().filter(({ name }) => isNew(name))
+    await Promise.all(unread.map(async ({ name }) => await checkFirstRead(inMemory, name, signal)))
+    const variables = await secrets.env({ prefix, signal })
+    for (const name of Object.keys(variables)) known.add(prefix + name.toLowerCase())
+    return Buffer.from(JSON.stringify(variables))
+  }
   const read = async (request: Exclude<SecretRequest, { type: 'cancel' }>): Promise<Buffer | undefined> => {
     const { id } = request
     const stop = open.get(id)?.stop ?? new AbortController()
     if (request.type === 'env') {
       open.set(id, { stop, values: null })
-      return Buffer.from(JSON.stringify(await secrets.env({ prefix: request.prefix, signal: stop.signal })))
+      return await readVariables(request.prefix, stop.signal)
     }
-    const { type, name } = request
+    const { type } = request
+    const name = request.name.toLowerCase()
     const values = type === 'get' ? null : (open.get(id)?.values ?? secrets.watch(name, { signal: stop.signal }))
     open.set(id, { stop, values })
-    if (values === null) return await secrets.get(name, { signal: stop.signal })
-    const next = await values.next()
-    return next.done === true ? undefined : next.value
+    if (!known.has(name)) await checkFirstRead(inMemory, name, stop.signal, type === 'get' ? undefined : 'unlimited')
+    const value = values === null ? await secrets.get(name, { signal: stop.signal }) : (await values.next()).value
+    if (value === undefined) return undefined
+    known.add(name)
+    return value
   }
   return {
     take: (request) => {

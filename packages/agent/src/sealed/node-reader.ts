@@ -8,7 +8,7 @@ import type { NodeSettings } from '../settings/node-settings.ts'
 import type { AdmittedLaunch } from '../tasks/deliver-and-start.ts'
 import { createSealedGrants } from './sealed-grants.ts'
 import { createSealedLauncher } from './sealed-launch.ts'
-import { createValueVerifier } from './value-verifier.ts'
+import { checkReaderKey, createValueVerifier } from './value-verifier.ts'
 
 /** What a node does with its reader key. A node without such a key loads no module of this folder. */
 export interface NodeReader extends Pick<ReaderKey, 'root' | 'zone'> {
@@ -80,12 +80,14 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
       checkZone(zone)
       return createSealedLauncher(createValueVerifier(key, policy), () => hasOpenedGrant)
     },
-    openGrants: (policy) => (parts) =>
-      createSealedGrants(createValueVerifier(key, policy), settings.unsealedSecrets ?? [], {
+    openGrants: (policy) => (parts) => ({
+      ...createSealedGrants(createValueVerifier(key, policy), settings.unsealedSecrets ?? [], {
         ...parts,
         onOpened: () => {
           hasOpenedGrant = true
         },
       }),
+      checkReaderKey: async (other) => await checkReaderKey(policy, other),
+    }),
   }
 }

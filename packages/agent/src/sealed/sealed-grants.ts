@@ -5,6 +5,7 @@ import { TrustError } from '@leastwise/trust'
 import {
   changedSecretIdOf,
   isGrantedSecretChange,
+  type OpenedSecret,
   type OpenSealedGrants,
   type SealedGrants,
 } from '../secrets/granted-values.ts'
@@ -50,17 +51,18 @@ export function createSealedGrants(
     signal,
     onOpened,
   }: Parameters<OpenSealedGrants>[0] & { readonly onOpened: () => void },
-): SealedGrants {
+): Omit<SealedGrants, 'checkReaderKey'> {
   const unsealed = new Set(unsealedNames.map((name) => name.toLowerCase()))
   const refused = new Map<string, RefusedValue>()
   const refusedAnother = createNotifier()
   const backoff = createRecheckBackoff()
 
-  const open = async (secret: AssignedSecret): Promise<AssignedSecret> => {
+  const open = async (secret: AssignedSecret): Promise<OpenedSecret> => {
     const { [SEALED_LABEL]: _, ...labels } = secret.labels
-    const value = await verifier.verify(secret.name, secret.value)()
+    const sealedFile = Uint8Array.from(secret.value)
+    const value = await verifier.verify(secret.name, sealedFile)()
     onOpened()
-    return { ...secret, labels, value }
+    return { ...secret, labels, value, sealedFile }
   }
   const refuse = (secret: AssignedSecret, error: Error, isFinal: boolean): AssignedSecret => {
     refused.set(secret.id, { secret, error, isFinal })
@@ -84,23 +86,26 @@ export function createSealedGrants(
   }
 
   const listWaiting = (): readonly RefusedValue[] => [...refused.values()].filter(({ isFinal }) => !isFinal)
+  const openWaiting = async (): Promise<void> => {
+    await verifier.refresh()
+    const results = await Promise.all(
+      listWaiting().map(async (one) => [one, await open(one.secret).catch(() => null)] as const),
+    )
+    const changes: AssignmentChange[] = []
+    for (const [one, opened] of results) {
+      if (opened === null) continue
+      const isWanted = refused.get(opened.id) === one && refused.delete(opened.id)
+      if (isWanted) changes.push(toUpdate(opened))
+      else opened.value.fill(0)
+    }
+    if (changes.length > 0) deliver(changes)
+  }
   /** Checks the refused values again, until their signatures have arrived. */
   const recheck = async (): Promise<void> => {
     while (!signal.aborted) {
       if (listWaiting().length === 0) await refusedAnother.wait(signal)
       await clock.sleep(backoff.next(), { signal })
-      await verifier.refresh()
-      const results = await Promise.all(
-        listWaiting().map(async (one) => [one, await open(one.secret).catch(() => null)] as const),
-      )
-      const changes: AssignmentChange[] = []
-      for (const [one, opened] of results) {
-        if (opened === null) continue
-        const isWanted = refused.get(opened.id) === one && refused.delete(opened.id)
-        if (isWanted) changes.push(toUpdate(opened))
-        else opened.value.fill(0)
-      }
-      if (changes.length > 0) deliver(changes)
+      await openWaiting()
     }
   }
   // The loop rejects only when the node ends.
@@ -126,5 +131,7 @@ export function createSealedGrants(
     forget: () => {
       refused.clear()
     },
+    refresh: openWaiting,
+    verify: verifier.verify,
   }
 }

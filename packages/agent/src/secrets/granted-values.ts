@@ -1,6 +1,7 @@
 import { type Clock, createNotifier, type Notifier } from '@leastwise/base'
 import {
   type AnnounceNodeEvent,
+  EXPIRY_LABEL,
   NODE_READER_ID_PREFIX,
   OLDER_VERSION_REASON,
   SEALED_LABEL,
@@ -13,6 +14,19 @@ import type { SecretReporter } from './secret-reports.ts'
 import { createSecretUseTracker, type SecretUseTracker } from './secret-uptake.ts'
 import { stripRotationSuffix } from './task-contents.ts'
 
+/** A value in memory, with the facts by which it is checked again for a further process of the node. */
+export interface HeldValue {
+  readonly value: Secret
+  readonly version: number
+  /** In epoch milliseconds, by the manager's clock. */
+  readonly expiresAt: number | undefined
+  /** The file from which the value was decrypted. */
+  readonly sealedFile: Uint8Array | undefined
+}
+
+/** A secret from a manager. It has `sealedFile` only after this node has decrypted the value. */
+export type OpenedSecret = AssignedSecret & Partial<Pick<HeldValue, 'sealedFile'>>
+
 /** A secret that the node's own program reads through `node.secrets`, outside any task. */
 export interface GrantedSecret {
   readonly id: string
@@ -21,7 +35,7 @@ export interface GrantedSecret {
   /** The name as the manager has sent it. */
   readonly spelling: string
   /** The values by id: the current value, and during a rotation the other valid value. */
-  readonly values: Map<string, { readonly value: Secret; readonly version: number }>
+  readonly values: Map<string, HeldValue>
   readonly uptake: SecretUseTracker
   /** Notifies at each change. */
   readonly changed: Notifier
@@ -61,6 +75,12 @@ export interface SealedGrants {
   readonly refusalOf: (name: string) => { readonly error: Error; readonly isFinal: boolean } | null
   /** Drops the refused values. */
   readonly forget: () => void
+  /** Fetches newly published metadata, and opens the refused values that it covers. */
+  readonly refresh: () => Promise<void>
+  /** Throws unless the operators have signed the file for this name. */
+  readonly verify: (name: string, file: Uint8Array) => unknown
+  /** Throws `READER_KEY_INVALID` unless the newest metadata lists the reader key of another process. */
+  readonly checkReaderKey: (readerKey: Uint8Array) => Promise<void>
 }
 
 export type OpenSealedGrants = (parts: {
@@ -94,6 +114,9 @@ export const createSpellingLookup =
 
 export const isGrantedSecretChange = (change: AssignmentChange): boolean =>
   changedSecretIdOf(change).startsWith(NODE_READER_ID_PREFIX)
+
+const expiryIn = ({ [EXPIRY_LABEL]: text }: AssignedSecret['labels']): number | undefined =>
+  text === undefined ? undefined : Number(text)
 
 const versionsOfSecret = ({ values }: Pick<GrantedSecret, 'values'>, only?: string): ReadonlyMap<string, number> =>
   new Map([...values].flatMap(([id, { version }]) => ((only ?? id) === id ? [[id, version] as const] : [])))
@@ -137,7 +160,7 @@ export function createGrantedSecretStore({
   const hasVersion = (id: string, version: number): boolean =>
     byId.get(stripRotationSuffix(id))?.values.get(id)?.version === version
 
-  const store = ({ id, name, labels, value: bytes }: AssignedSecret): void => {
+  const store = ({ id, name, labels, value: bytes, sealedFile }: OpenedSecret): void => {
     using value = new Secret(bytes)
     const version = Number(labels[VERSION_LABEL])
     if (isClosed || !id.startsWith(`${readerId}.`) || !Number.isSafeInteger(version) || version < 1) return
@@ -165,7 +188,7 @@ export function createGrantedSecretStore({
     // An unchanged value keeps its `Secret` object, so that watchers do not receive the same value again.
     const kept = before?.value.equals(value) === true ? before.value : null
     if (kept === null) drop(id)
-    secret.values.set(id, { value: kept ?? value.clone(), version })
+    secret.values.set(id, { value: kept ?? value.clone(), version, expiresAt: expiryIn(labels), sealedFile })
   }
 
   /**
@@ -181,7 +204,7 @@ export function createGrantedSecretStore({
     if (!id.startsWith(`${readerId}.`) || held.value.expose((own) => Buffer.compare(own, bytes) === 0)) return
     const secret = createGrantedSecret(id, name, reporter)
     // The value counts as the next version. So it is replaced by the next update, and by nothing older.
-    secret.values.set(id, { value: held.value, version: version + 1 })
+    secret.values.set(id, { ...held, version: version + 1 })
     lost.values.delete(lost.id)
     byId.set(id, secret)
     byName.set(secret.name, secret)

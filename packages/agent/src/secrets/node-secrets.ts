@@ -14,6 +14,7 @@ import { parseSecretName, type Secret } from '@leastwise/secrets/internal'
 import { type AskForSecrets, createSecretReportQueue, type NodeCredentials, type Worker } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
+import type { NodeValues } from '../processes/first-reads.ts'
 import type { GrantAccess } from './granted-files.ts'
 import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
 import {
@@ -40,7 +41,7 @@ import { stripRotationSuffix } from './task-contents.ts'
 /** The component of a node that fetches secrets for the node's own program. */
 export interface NodeSecretReader {
   readonly secrets: AgentSecrets
-  readonly grants: GrantAccess
+  readonly grants: GrantAccess & Pick<NodeValues, 'sealed'>
   /** The labels to add to the node's description. */
   readonly labels: Readonly<Record<string, string>>
   readonly held: GrantedSecretStore['held']
@@ -238,7 +239,7 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
     return copyToBuffer(found.value)
   }
 
-  const grants: GrantAccess = { find: values.find, load, request, received, reporter }
+  const grants: NodeSecretReader['grants'] = { find: values.find, load, request, received, reporter, sealed }
   return {
     secrets: {
       get,

@@ -58,7 +58,8 @@ export interface AgentOptions {
    * - `http.peerOf` detects a replayed proof only within one process, as with replicas.
    * - When one process reads a value with `secrets.get`, the whole node counts as using that value. Use `secrets.watch`
    *   if a rotation has to wait for each process.
-   * - `leave`, the options `trust` and `readerKey`, testbeds, Windows and a directory that other users can write are refused.
+   * - A process gets no value that has expired, or is no longer signed, at its first read of that secret.
+   * - `leave`, the option `trust`, testbeds, Windows and a directory that other users can write are refused.
    *
    * @example
    * ```ts

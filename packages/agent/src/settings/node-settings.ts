@@ -21,6 +21,7 @@ import {
   type TunnelOptions,
 } from '@leastwise/swarm/node'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
+import type { NodeValues } from '../processes/first-reads.ts'
 import type { GrantAccess } from '../secrets/granted-files.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
@@ -53,6 +54,8 @@ export interface SignedManagers {
 export interface NodeObserver {
   /** Called when another process connects to the socket in the node's directory. */
   readonly onConnection: (caller: Socket) => void
+  /** Called once, before the node's `joined`. */
+  readonly onValues: (values: NodeValues) => void
   readonly onCredentials: (credentials: NodeCredentials) => void
   readonly onEvictions: (view: EvictionView) => void
   /** Called only on a node with a reader key. */
@@ -81,6 +84,10 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly serveAt: Address | null
   /** Directories that tasks may access when the node does not run as root. */
   readonly share: readonly string[]
+  /** The files from which the command has read credentials. Tasks must not see them. */
+  readonly credentialFiles?: readonly string[]
+  /** The files from which the command has read whom it trusts. Tasks should not be able to change them. */
+  readonly trustedFiles?: readonly string[]
   /** The functions for tasks that have a handler or a spec instead of a command. */
   readonly handlers?: HandlerRegistry
   /**
@@ -88,6 +95,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
    * signature.
    */
   readonly trust?: (home: string) => NodeTrust
+  /** The absolute path or the URL from which `trust` reads. Processes compare it before they share a node. */
+  readonly trustSource?: string
   /** Receives the output of the tasks' commands. By default the output is not echoed. */
   readonly echo?: Writable
   readonly announce: AnnounceNodeEvent

@@ -73,6 +73,7 @@ export async function openRunningNode(settings: NodeSettings, member: Member, li
       const { http, tls } = own
       if (serveAt !== null) endService = await serveIdentityEndpoint(serveAt, { tls, announce })
       const nodeId = (): string => credentials.nodeId
+      observer?.onValues({ ...secretReader.grants, held: secretReader.held, clock: time })
       settings.joined?.({ credentials, nodeId, evictions, http, identities, secrets: secretReader.secrets, tls })
     },
     adopt,

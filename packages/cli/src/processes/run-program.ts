@@ -46,12 +46,20 @@ function findUsageProblem(given: ParsedArguments): string | null {
 }
 
 /** The code for sealed secrets is loaded only with a reader key. */
-async function readSealingFlags(given: ParsedArguments): Promise<Pick<NodeSettings, 'readerKey' | 'trust'>> {
+async function readSealingFlags(
+  given: ParsedArguments,
+): Promise<Pick<NodeSettings, 'readerKey' | 'trust' | 'trustSource'>> {
   if (given.options['reader-key-file'] === undefined) return {}
   const reader = await (await import('../flags/reader-key-flag.ts')).readReaderKeyFlag(given, [])
-  const { readTrustFlags } = await import('../flags/trust-flags.ts')
+  const { locateTrustSource, readTrustFlags } = await import('../flags/trust-flags.ts')
   const trust = readTrustFlags(given, new AbortController().signal, { hasManagers: true, keyRoot: reader?.root })
-  return reader === null || trust === null ? {} : { readerKey: reader.readerKey, trust }
+  if (reader === null || trust === null) return {}
+  const place = readStringOption(given, 'trust-source')
+  return {
+    readerKey: reader.readerKey,
+    trust,
+    ...(place === undefined ? {} : { trustSource: locateTrustSource(place) }),
+  }
 }
 
 /** Runs `leastwise run`. Standard output belongs to the program, so problems go to standard error. */

@@ -27,3 +27,6 @@ export const valueIdForNodeReader = (readerId: string, secretId: string): string
  */
 // Limit (Secrets and tasks): secrets that one node reads without a task | $ | `NODE_FULL`
 export const MAX_SECRETS_READ_WITHOUT_TASK = 500
+
+/** The label that holds the time at which a granted value expires, in epoch milliseconds. Release 0.6 omits it. */
+export const EXPIRY_LABEL = 'leastwise.expires'

@@ -1,11 +1,11 @@
 import { diffMaps, emptyImmutableMap, type ImmutableMap, lookUpEntry } from '@leastwise/base'
 import { valueIdForNodeReader } from '@leastwise/contract'
-import { type AssignedSecret, validValuesOf } from '@leastwise/secrets/internal'
+import { type AssignedSecret, secretVersions, validValuesOf } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { indexEntriesOf, isNodeStillReadingSecret, type NodeReaderRecord } from '../state/parts/grant-book.ts'
 import { isSealedSecret } from '../state/parts/sealed-secrets.ts'
 
-export type SecretToSend = AssignedSecret & { readonly isSealed?: boolean }
+export type SecretToSend = AssignedSecret & { readonly isSealed?: boolean; readonly expiresAt?: number | undefined }
 
 const NO_NODE_READERS = emptyImmutableMap<NodeReaderRecord>()
 
@@ -39,6 +39,8 @@ export class NodeReaderValueTracker {
               ...one,
               id: valueIdForNodeReader(reader.readerId, one.id),
               isSealed: isSealedSecret({ sealed }, secretId),
+              expiresAt: secretVersions(secrets, secretId).find(({ valueVersion }) => valueVersion === one.valueVersion)
+                ?.expiresAt,
             }))
       const before = this.#sent.get(secretId)
       const after = new Map(values.map(({ id, valueVersion }) => [id, valueVersion]))

@@ -2,6 +2,7 @@ import {
   COPY_FACTS_LABEL,
   DEFAULT_STOP_GRACE_MS,
   ENV_TEMPLATES_LABEL,
+  EXPIRY_LABEL,
   HANDLER_LABEL,
   IDENTITY_LABEL,
   RESTRICTIONS_LABEL,
@@ -71,12 +72,23 @@ export function toWireTask(task: TaskRecord, reaches: readonly Reach[], keyId: s
 }
 
 /** Converts a secret to the form that a node receives. The result contains a copy of the value. */
-export const toWireSecret = ({ id, name, value, valueVersion = 1, isSealed }: SecretToSend): AssignedItem => ({
+export const toWireSecret = ({
+  id,
+  name,
+  value,
+  valueVersion = 1,
+  isSealed,
+  expiresAt,
+}: SecretToSend): AssignedItem => ({
   kind: 'secret',
   secret: {
     id,
     name,
-    labels: { [VERSION_LABEL]: String(valueVersion), ...(isSealed === true ? { [SEALED_LABEL]: '' } : {}) },
+    labels: {
+      [VERSION_LABEL]: String(valueVersion),
+      ...(isSealed === true ? { [SEALED_LABEL]: '' } : {}),
+      ...(expiresAt === undefined ? {} : { [EXPIRY_LABEL]: String(expiresAt) }),
+    },
     value: value.expose((bytes) => Uint8Array.from(bytes)),
   },
 })
