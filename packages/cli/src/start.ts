@@ -11,8 +11,9 @@ const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 /** Runs the command line of this process. */
 export async function start(command: CommandProfile['command']): Promise<void> {
   keepDebuggerShut()
-  enableCompileCache()
   const [, , ...args] = process.argv
+  // An earlier task may have put its own cache into a shared directory, for example by replacing a link.
+  if (!(args.includes('worker') && args.some((word) => /^--share(?:=|$)/.test(word)))) enableCompileCache()
   if (args[0] === 'run') keepSharedStreamsBlocking()
   // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
   // even if its output is not read.

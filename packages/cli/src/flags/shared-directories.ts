@@ -1,6 +1,8 @@
 import { realpathSync, statSync } from 'node:fs'
-import { ClusterError } from '@leastwise/contract'
-import { type ParsedArguments, readListOption } from './command.ts'
+import { resolve } from 'node:path'
+import type { NodeSettings } from '@leastwise/agent'
+import { ClusterError, isFingerprint } from '@leastwise/contract'
+import { type ParsedArguments, readListOption, readStringOption } from './command.ts'
 
 function resolveSharedDirectory(path: string): string {
   try {
@@ -19,3 +21,15 @@ function resolveSharedDirectory(path: string): string {
  */
 export const readSharedDirectories = (given: ParsedArguments): readonly string[] =>
   readListOption(given, 'share').map(resolveSharedDirectory)
+
+/** Returns the files that the flags of a worker name, and that a shared directory must not expose. */
+export function listWorkerFiles(given: ParsedArguments): Pick<NodeSettings, 'credentialFiles' | 'trustedFiles'> {
+  const pathsOf = (...flags: string[]): readonly string[] =>
+    flags.flatMap((flag) => readStringOption(given, flag) ?? [])
+  const headers = readListOption(given, 'tunnel-header').flatMap((text) => (text.startsWith('@') ? text.slice(1) : []))
+  const trusted = pathsOf('trust-root', 'tunnel-ca').filter((path) => !isFingerprint(path))
+  return {
+    credentialFiles: [...pathsOf('token-file', 'reader-key-file'), ...headers].map((path) => resolve(path)),
+    trustedFiles: trusted.map((path) => resolve(path)),
+  }
+}

@@ -7,7 +7,7 @@ import { toParserOptions } from '../flags/flag-table.ts'
 import { readJoinSettings } from '../flags/join-flags.ts'
 import { workerFlags } from '../flags/process-flags.ts'
 import { readReaderKeyFlag } from '../flags/reader-key-flag.ts'
-import { readSharedDirectories } from '../flags/shared-directories.ts'
+import { listWorkerFiles, readSharedDirectories } from '../flags/shared-directories.ts'
 import { readTrustFlags } from '../flags/trust-flags.ts'
 import { createEventPrinter } from '../output/event-lines.ts'
 import type { CommandProfile } from '../profile.ts'
@@ -44,6 +44,7 @@ export async function runWorker(given: ParsedArguments, profile: CommandProfile)
   const end = await runNode({
     ...settings,
     ...readContainerFlags(given),
+    ...listWorkerFiles(given),
     secrets: readStringOption(given, 'secrets') ?? null,
     openPrograms: openNodePrograms,
     waitsForEngine: true,

@@ -11,6 +11,18 @@ import { systemClock } from '@leastwise/base/node'
 import { connectEngineIfConfigured } from '../containers/prepare-container.ts'
 import { openDeliveryLocation, openSecretsTmpfs } from '../mounts/mount.ts'
 import { createProgramRuntime } from './program-runtime.ts'
+import { warnOfSharedWorkerFiles } from './worker-files.ts'
+
+async function warnOfShares(settings: NodeSettings): Promise<void> {
+  const { containers, credentialFiles = [], directory, share, trustedFiles = [] } = settings
+  if (share.length === 0 || process.geteuid?.() === 0) return
+  const engine =
+    containers === undefined
+      ? null
+      : (await import('../containers/container-options.ts')).parseContainerOptions(containers)
+  const ofEngine = [engine?.socket, engine?.registryAuth].flatMap((path) => path ?? [])
+  warnOfSharedWorkerFiles(share, [directory, ...credentialFiles], [...trustedFiles, ...ofEngine])
+}
 
 /**
  * Gives a node the ability to start programs and containers. Call this function before the node joins, so that a wrong
@@ -23,9 +35,10 @@ export async function openNodePrograms(
   dataDirectory: string,
   openLocation = openDeliveryLocation,
 ): Promise<NodePrograms> {
-  const { announce, clock = systemClock, secrets, share, signal } = settings
+  const { announce, clock = systemClock, credentialFiles = [], secrets, share, signal } = settings
   const jwtFile = settings.join?.jwtFile
   if (jwtFile !== undefined) listJwtDirectoriesToHide(jwtFile, share)
+  await warnOfShares(settings)
   // At the first start of `openNode`, an unreachable engine is more probably a wrong option than a late start.
   const ofProgram = existsSync(join(dataDirectory, 'node.key')) ? 'go-on' : 'fail'
   const openContainers = await connectEngineIfConfigured(settings.containers, {
@@ -42,7 +55,8 @@ export async function openNodePrograms(
       place ??= await openLocation({ nodeId, chosen, dataDirectory, announce, signal, writeToDisk })
       const containers = await openContainers?.(nodeId, place.mount)
       const hasReaderKey = settings.readerKey !== undefined
-      return createProgramRuntime({ ...place, dataDirectory, hasReaderKey, jwtFile, nodeId, share }, containers)
+      const options = { ...place, credentialFiles, dataDirectory, hasReaderKey, jwtFile, nodeId, share }
+      return createProgramRuntime(options, containers)
     },
     close: async () => {
       await (place?.mount ?? chosen)?.remove()

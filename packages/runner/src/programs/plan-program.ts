@@ -11,6 +11,7 @@ import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import { readerKeyExposedError } from './program-obstacle.ts'
 import type { TaskUser } from './service-users.ts'
+import { listWorkerFilesToHide } from './worker-files.ts'
 
 /** The options that a worker needs to plan programs. */
 export interface PlanOptions {
@@ -19,6 +20,8 @@ export interface PlanOptions {
   readonly dataDirectory: string
   /** The file that holds the JWT with which the node has joined. Tasks must not read this file. */
   readonly jwtFile?: string | undefined
+  /** The other files with credentials of the node. They are hidden in shared directories. */
+  readonly credentialFiles?: readonly string[]
   /** Whether the node has a reader key. A program without isolation could read that key. */
   readonly hasReaderKey?: boolean
   /** Directories that tasks may use when they do not run as separate users. */
@@ -62,17 +65,22 @@ export function createProgramPlanner(
   return (command, args, { env = {}, cwd }) => {
     // The data directory may have been renamed, so its current path is looked up.
     const home = realpathSync(options.dataDirectory)
-    const { jwtFile } = options
+    const { credentialFiles = [], jwtFile, share } = options
+    const where = cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }
+    const hide = [home, ...(jwtFile === undefined ? [] : listJwtDirectoriesToHide(jwtFile, share, home))]
+    // The working directory is shared too.
+    if (user === null && capabilities.levels[0] === 'namespace')
+      hide.push(...listWorkerFilesToHide(credentialFiles, [...share, where.cwd ?? '/'], [mount.root, ...hide]))
     const request = {
       deliveryRoot: mount.root,
       taskId: id,
       exchangeable: true,
       command,
       args,
-      ...(cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }),
+      ...where,
       env: { PATH: TASK_PATH_ENV_VALUE, HOME: '/', ...env, LEASTWISE_TASK_ID: id, LEASTWISE_NODE_ID: options.nodeId },
-      hide: [home, ...(jwtFile === undefined ? [] : listJwtDirectoriesToHide(jwtFile, options.share, home))],
-      share: options.share,
+      hide,
+      share,
       ...(user === null ? {} : { user, sharesUser: runsAs?.isShared === true }),
     }
     const { secretsDirectory, level } = planIsolation(capabilities, request)

@@ -1,4 +1,5 @@
-import { isAbsolute, join, resolve } from 'node:path'
+import { realpathSync, statSync } from 'node:fs'
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { checkArray, checkString } from '@leastwise/base'
 import { checkUser } from '../reference.ts'
 import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from './isolation-capabilities.ts'
@@ -57,7 +58,10 @@ export interface IsolationRequest {
    * process group are then killed only when the last of these tasks ends.
    */
   readonly sharesUser?: boolean
-  /** Further directories to hide from the task at level `namespace`, such as the worker's own state. */
+  /**
+   * Further directories to hide from the task at level `namespace`, such as the worker's own state. If `share` applies,
+   * they may also be files, and the task cannot rename a directory above one of them.
+   */
   readonly hide?: readonly string[]
   /**
    * The directories to share with a task that runs as the worker's user, at level `namespace`. With this option, the
@@ -146,10 +150,54 @@ function openView(request: IsolationRequest, source: string, place: string, moun
 const isWithin = (path: string, directories: readonly string[]): boolean =>
   directories.some((directory) => path === directory || path.startsWith(`${directory}/`))
 
+/** Returns the real path and the kind of a file. The mount program reports a path that does not exist. */
+function locate(path: string): { readonly real: string; readonly isDirectory: boolean } {
+  try {
+    return { real: realpathSync(path), isDirectory: statSync(path).isDirectory() }
+  } catch {
+    return { real: path, isDirectory: true }
+  }
+}
+
+const hidingLine = (path: string): string =>
+  locate(path).isDirectory
+    ? mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0755')
+    : mountLine('/dev/null', path, 'none', 'bind')
+
+/**
+ * Returns the mounts that keep a task from renaming the directories on the way to a hidden path, or to another
+ * shared directory. The task could otherwise put a file or a link of its own there. Linux renames no directory that is a
+ * mount point anywhere in the namespace. These mounts lie in a copy that `/proc` covers later, so files can still move
+ * between the directories.
+ *
+ * @param pinned - The real paths of the last directory of each way.
+ */
+function pinningLines(
+  shared: string,
+  index: number,
+  pinned: readonly string[],
+  hidden: readonly string[],
+): readonly string[] {
+  const { real } = locate(shared)
+  const between = new Set<string>()
+  for (const path of pinned) for (let up = path; up.startsWith(`${real}/`); up = dirname(up)) between.add(up)
+  const deepestFirst = [...between].filter((path) => !isWithin(path, hidden)).sort((a, b) => b.length - a.length)
+  if (deepestFirst.length === 0) return []
+  const copy = `${VIEW_ROOT}/proc/${index}`
+  return [
+    mountLine(real, copy, 'none', `rbind,${MADE}`),
+    ...deepestFirst.map((path) => mountLine('pinned', join(copy, relative(real, path)), 'tmpfs', 'size=4k')),
+  ]
+}
+
 /** Returns the shell arguments for a task that sees only the system directories and the shared directories. */
 function closedView(request: IsolationRequest, source: string, place: string, mount: string): readonly string[] {
   const { deliveryRoot, command, cwd = '/', hide = [], share = [] } = request
-  const shared = [...share, cwd].map((path) => resolve(path)).filter((path) => path !== '/')
+  const given = [...new Set([...share, cwd].map((path) => resolve(path)))].filter((path) => path !== '/')
+  // A directory inside another one is visible already. An earlier task may have replaced it by a link to any place.
+  const shared = given.filter((path) => !isWithin(dirname(path), given))
+  const hidden = [deliveryRoot, ...hide]
+  const pinned = [...hidden.map((path) => dirname(locate(path).real)), ...share.map((path) => locate(path).real)]
   if (isAbsolute(command) && !isWithin(resolve(command), [...SYSTEM_DIRECTORIES, ...shared]))
     throw unavailable(
       'the command lies where a task of a worker without root sees nothing; share its directory with the tasks, or run the worker as root',
@@ -157,7 +205,8 @@ function closedView(request: IsolationRequest, source: string, place: string, mo
   const lines = [
     mountLine(source, VIEW_ROOT + place, 'none', `bind,ro,nosuid,nodev,noexec,${MADE}`),
     // Hide these at their original paths, so that they are also hidden inside a shared parent directory.
-    ...[deliveryRoot, ...hide].map((path) => mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0755')),
+    ...hidden.map(hidingLine),
+    ...shared.flatMap((path, index) => pinningLines(path, index, pinned, hidden)),
     ...shared.map((path) => mountLine(path, VIEW_ROOT + path, 'none', `rbind,${MADE}`)),
   ]
   return [CLOSED_VIEW, 'sh', mount, lines.join('\n'), cwd]

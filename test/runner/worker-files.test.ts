@@ -1,0 +1,68 @@
+import { existsSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { listWorkerFilesToHide, warnOfSharedWorkerFiles } from '../../packages/runner/src/programs/worker-files.ts'
+import { tempDir } from '../support/temp-dir.ts'
+
+/** A home directory with a token, and the link `link` to that directory. */
+function createHome() {
+  const root = realpathSync(tempDir())
+  const [home, link] = [join(root, 'home'), join(root, 'link')]
+  mkdirSync(home)
+  symlinkSync(home, link)
+  writeFileSync(join(home, 'token'), '')
+  vi.stubEnv('HOME', link)
+  vi.stubEnv('XDG_CACHE_HOME', '')
+  const emit = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => {
+    vi.unstubAllEnvs()
+    emit.mockRestore()
+  })
+  const warnings = (): string[] => emit.mock.calls.map(([text]) => String(text).replace(/;.*/, ''))
+  return { root, home, link, cache: join(home, '.cache/leastwise'), token: join(home, 'token'), warnings }
+}
+
+describe('the files of a worker in a shared directory', () => {
+  it('are hidden at their real places, and a missing cache is created', () => {
+    const { link, cache, token } = createHome()
+    expect(listWorkerFilesToHide([join(link, 'token'), join(link, 'none')], [link], [])).toEqual([cache, token])
+    expect(existsSync(cache)).toBe(true)
+  })
+
+  it('are left alone outside of the shared directories, and inside a hidden one', () => {
+    const { home, cache, token } = createHome()
+    expect(listWorkerFilesToHide([token], [`${home}-2`, '/'], [])).toEqual([])
+    expect(listWorkerFilesToHide([token], [home], [home])).toEqual([])
+    expect(listWorkerFilesToHide([], [cache], [])).toEqual([])
+    expect(existsSync(cache)).toBe(false)
+  })
+
+  it('include the cache below XDG_CACHE_HOME, and a loop of links is skipped', () => {
+    const { home } = createHome()
+    symlinkSync('.cache', join(home, '.cache'))
+    vi.stubEnv('XDG_CACHE_HOME', join(home, 'xdg'))
+    expect(listWorkerFilesToHide([], [home], [])).toEqual([join(home, 'xdg/leastwise')])
+  })
+
+  it('cause a warning if they stay visible, or if a task can replace a link to them', () => {
+    const { root, home, link, token, warnings } = createHome()
+    warnOfSharedWorkerFiles([home], [token], [join(root, 'root.json')])
+    expect(warnings()).toEqual([])
+    symlinkSync(join(root, 'data'), join(home, 'data'))
+    warnOfSharedWorkerFiles([home], [join(link, 'data')], [join(link, 'root.json')])
+    expect(warnings()).toEqual([
+      `tasks can use or change ${home}/root.json, a file of this worker`,
+      `tasks can replace the link ${home}/data, which this worker follows`,
+    ])
+  })
+
+  it("cause a warning if they are the worker's own code", () => {
+    const { home, link, warnings } = createHome()
+    writeFileSync(join(home, 'main.js'), '')
+    const { argv } = process
+    onTestFinished(() => void (process.argv = argv))
+    process.argv = [process.execPath, join(link, 'main.js')]
+    warnOfSharedWorkerFiles([home], [], [])
+    expect(warnings()).toEqual([`tasks can change the code of this worker, such as ${home}/main.js`])
+  })
+})
