@@ -72,7 +72,7 @@ export const RUN_IN_ORDER: Readonly<Record<string, readonly Program[]>> = {
   'docs/guides/programs.md': [],
   'docs/guides/request-proofs.md': ['curl', 'openssl'],
   'docs/guides/run.md': ['initdb', 'psql', 'openssl'],
-  'docs/guides/sealed-secrets.md': [],
+  'docs/guides/sealed-secrets.md': ['openssl'],
   'docs/guides/secret-rotation.md': ['initdb', 'psql', 'openssl'],
   'docs/guides/secret-updates.md': [],
   'docs/guides/secrets.md': [],
