@@ -29,22 +29,7 @@ A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise to
 
 The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.
 
-The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data:
-
-${table(
-  ['', '`leastwise`', '`leastwise-orchestrator`'],
-  [
-    ['first start of a manager', 'says what to do next', 'prints a join token for each role'],
-    ['new join tokens', 'for one node, within an hour', 'for any number of nodes, without an end'],
-    ['advice on a new token or unlock key', 'on standard error', 'on standard output'],
-    ['`status`', 'the whole cluster', 'one line about the manager'],
-    ['times', 'local, to the minute', 'in UTC, exact'],
-    ['`node ls`', 'fits 100 columns', 'has serial numbers, too, and cuts no name'],
-    ['`task ls`', 'has host, service and reason, too', "has the node's full id"],
-    ["a manager's events", 'all', 'without `task-ended` and `node-removed`'],
-    ['an empty list, and `root status`', 'in words', 'as the first release had them'],
-  ],
-)}`
+The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data. Its tokens have no limits by default, and [its output differs](../contributing/mixed-releases.md#the-command-of-the-first-release).`
 
 const told = spawnSync(process.execPath, [join(root, 'packages/cluster/src/leastwise.js'), 'help', '--json'], {
   encoding: 'utf8',

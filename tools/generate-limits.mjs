@@ -16,10 +16,12 @@ const SECTIONS = [
   'Connections to a manager',
   'Forward proxies',
   'Proofs of requests',
-  'Node protocol',
   'Audit trail',
   'Console',
 ]
+
+/** Only an implementer of the protocol needs these limits, so they have a page for contributors. */
+const PROTOCOL = 'Node protocol'
 
 /** The files of each package. */
 const packages = PACKAGES.map((name) => {
@@ -50,22 +52,35 @@ const rows = packages
         /\/\/ Limit \((.+?)\): (.+)\n *(?:export )?(?:const )?(\w+)(?:: number)?(?: =|:) (.+?),?\n/g,
       ),
     ].map(([, section, row, name, expression]) => {
-      if (!SECTIONS.includes(section)) throw new Error(`no such section: ${section}`)
+      if (![...SECTIONS, PROTOCOL].includes(section)) throw new Error(`no such section: ${section}`)
       return { section, row: row.includes('$') ? row.replace('$', show(valueOf(expression, files), name)) : row }
     }),
   )
 const wordsOf = ([row]) => row.split(' | ')[0].replaceAll('`', '')
 const byWords = (left, right) => wordsOf(left).localeCompare(wordsOf(right), 'en')
-const tables = SECTIONS.map((section) => {
+function tableOf(section) {
   const own = rows.filter((each) => each.section === section).map(({ row }) => [row])
-  return `## ${section}\n\n${table(['what', 'limit', 'above it'], own.sort(byWords))}`
-})
+  return table(['what', 'limit', 'above it'], own.sort(byWords))
+}
+const tables = SECTIONS.map((section) => `## ${section}\n\n${tableOf(section)}`)
 const page = `<!-- npm run generate makes this page from the constants in the packages. -->
 
 # Limits
 
-What is within these limits can also be stored, sent and restored. What is above one is refused by the code in the last column, and [errors](errors.md) says what to do then.
+What is within these limits can also be stored, sent and restored. What is above one is refused by the code in the last column, and [errors](errors.md) says what to do then. The node protocol has [further limits](../contributing/formats/protocol-limits.md).
 
 ${tables.join('\n\n')}
 `
 writePage('docs/reference/limits.md', page)
+
+writePage(
+  'docs/contributing/formats/protocol-limits.md',
+  `<!-- npm run generate makes this page from the constants in the packages. -->
+
+# Limits of the node protocol
+
+These limits hold for [the node protocol](wire-protocol.md), and for the transports of nodes and operators. The manual has [the numbers of connections](../../reference/limits.md#connections-to-a-manager).
+
+${tableOf(PROTOCOL)}
+`,
+)

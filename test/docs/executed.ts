@@ -19,7 +19,6 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/blocks/root-rotation.md',
     'docs/blocks/secrets.md',
     'docs/blocks/stores.md',
-    'docs/concepts/join-tokens.md',
     'docs/concepts/node-kinds.md',
     'docs/guides/labels.md',
     'docs/guides/network-keys.md',

@@ -16,7 +16,7 @@ import type { RemoteManager } from './remote-manager.ts'
 
 // A manager closes an operator's oldest connection when the operator has more than 64 connections. The sum of the next
 // two limits is below 64.
-// Limit (Connections to a manager): calls that a client sends at once | $ | the others wait for their turn
+// Limit (Node protocol): calls that a client sends at once | $ | the others wait for their turn
 const MAX_CONCURRENT_CALLS = 12
 // Limit (Connections to a manager): waits and streams of a client that connects by address | $ | `TOO_MANY_WAITS`
 const MAX_CONCURRENT_WAITS_AND_STREAMS = 48

@@ -44,7 +44,7 @@ export const RAFT_LOG_ERROR_CODES = [
   'KEYS_MALFORMED',
   // The entries of one append have more than 16 MiB together. Remedy: Split the value.
   'ENTRY_TOO_LARGE',
-  // No space is left on the disk. Remedy: Free some space, then open the log again.
+  // No space is left on the disk. Remedy: Free some space. A journal then goes on by itself. Open any other log again.
   'DISK_FULL',
   // Other users can write to the directory, or read the key file. Cause: Wrong owner or permissions, or a symbolic
   // link. Remedy: Use mode 0700 for the directory, and 0600 for the key file. After a copy without modes, run `chmod -R

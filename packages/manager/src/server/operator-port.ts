@@ -35,11 +35,11 @@ const CONNECTION_LIMITS = {
 const OPERATOR_TIMEOUTS = {
   handshakeMs: DEFAULT_SERVER_LIMITS.handshakeTimeoutMs,
   firstCallMs: DEFAULT_SERVER_LIMITS.firstCallTimeoutMs,
-  // Limit (Connections to a manager): time for a request to arrive, from an operator | $ | the connection is closed
+  // Limit (Node protocol): time for a request to arrive, from an operator | $ | the connection is closed
   requestMs: 60_000,
 }
 
-// Limit (Connections to a manager): request of a CI job for its identity | $ | the connection is closed
+// Limit (Node protocol): request of a CI job for its identity | $ | the connection is closed
 const MAX_LOGIN_BYTES = 32_768
 
 /** The idle time after which TCP sends a keep-alive probe, as on the port for nodes. */

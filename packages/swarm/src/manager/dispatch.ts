@@ -31,7 +31,7 @@ import { waitingOf } from './waiting.ts'
  * The pause between two complete assignment sets in one session, in milliseconds. For each set, the manager copies all
  * secrets of the node.
  */
-// Limit (Connections to a manager): complete sets of assignments for a node | one a second | the next one waits
+// Limit (Node protocol): complete sets of assignments for a node | one a second | the next one waits
 const COMPLETE_ASSIGNMENT_SET_PAUSE_MS = 1000
 
 /** How often a session is checked while a second process may be using the node's identity, in milliseconds. */

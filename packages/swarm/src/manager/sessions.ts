@@ -18,7 +18,7 @@ export const HEARTBEAT_SPREAD_MS = 500
 export const HEARTBEAT_GRACE = 3
 
 /** A node may register this many times within {@link REGISTRATION_WINDOW_MS}. */
-// Limit (Connections to a manager): sessions that a node opens | $ within 8 seconds | `REGISTRATION_LIMIT`
+// Limit (Node protocol): sessions that a node opens | $ within 8 seconds | `REGISTRATION_LIMIT`
 export const MAX_REGISTRATIONS = 3
 
 /** The window of the registration limit, in milliseconds. */

@@ -40,19 +40,19 @@ export interface ServerLimits {
 
 /** The defaults allow a thousand nodes on a small machine, and keep unauthenticated callers from filling its memory. */
 export const DEFAULT_SERVER_LIMITS: ServerLimits = {
-  // Limit (Connections to a manager): open calls of a node | $ | the call is refused
+  // Limit (Node protocol): open calls of a node | $ | the call is refused
   maxStreamsPerConnection: 64,
   // Limit (Connections to a manager): connections in all | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: an unknown caller is disconnected
   maxConnections: 10_000,
   // Limit (Connections to a manager): callers that are not known yet, from one address | $, or `--max-connections-per-address` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
   maxConnectionsPerAddress: 1024,
-  // Limit (Connections to a manager): TLS handshake | $, without its wait at an overloaded manager | the connection is closed
+  // Limit (Node protocol): TLS handshake | $, without its wait at an overloaded manager | the connection is closed
   handshakeTimeoutMs: 10_000,
-  // Limit (Connections to a manager): time until the first call | $ | the connection is closed
+  // Limit (Node protocol): time until the first call | $ | the connection is closed
   firstCallTimeoutMs: 10_000,
-  // Limit (Connections to a manager): quiet time of a caller that is not known yet | $ | the connection is closed
+  // Limit (Node protocol): quiet time of a caller that is not known yet | $ | the connection is closed
   anonymousIdleMs: 60_000,
-  // Limit (Connections to a manager): header list of a call | $ | the call is refused
+  // Limit (Node protocol): header list of a call | $ | the call is refused
   maxHeaderBytes: 16_384,
   maxCallMs: 3_600_000,
 }

@@ -24,7 +24,7 @@ const OVERLOAD_LENGTH = 64
 const OVERLOAD_WAIT_MS = 2000
 
 /** No node waits longer for its handshake. */
-// Limit (Connections to a manager): wait of a TLS handshake at an overloaded manager | $ | the connection is closed
+// Limit (Node protocol): wait of a TLS handshake at an overloaded manager | $ | the connection is closed
 const MAX_QUEUED_MS = 60_000
 
 /**

@@ -14,11 +14,11 @@ interface QuotaLimits {
  * certificate request with a JWT of 16 KiB.
  */
 const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
-  // Limit (Connections to a manager): open calls of a caller that is not known yet | $ | the call is refused
+  // Limit (Node protocol): open calls of a caller that is not known yet | $ | the call is refused
   calls: 4,
-  // Limit (Connections to a manager): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
+  // Limit (Node protocol): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
   bytes: 18_432,
-  // Limit (Connections to a manager): time for a request to arrive, from a caller that is not known yet | $ | the call is refused
+  // Limit (Node protocol): time for a request to arrive, from a caller that is not known yet | $ | the call is refused
   requestMs: 10_000,
 }
 
@@ -28,9 +28,9 @@ const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
  */
 const nodeQuotaLimits = (calls: number): QuotaLimits => ({
   calls,
-  // Limit (Connections to a manager): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
+  // Limit (Node protocol): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
   bytes: 2 * MAX_REQUEST_BYTES,
-  // Limit (Connections to a manager): time for a request to arrive, from a node | $ | the call is refused
+  // Limit (Node protocol): time for a request to arrive, from a node | $ | the call is refused
   requestMs: 60_000,
 })
 

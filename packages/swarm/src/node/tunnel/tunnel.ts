@@ -7,7 +7,7 @@ export type TunnelService = 'nodes' | 'operators'
 /** The WebSocket subprotocol that selects a service. */
 export const subprotocolOf = (service: TunnelService): string => `leastwise.${service}.v1`
 
-// Limit (Connections to a manager): one WebSocket message | $ | the connection is closed
+// Limit (Node protocol): one WebSocket message | $ | the connection is closed
 const MAX_MESSAGE_BYTES = 65_536
 
 type WebSocketOptionName = 'autoPong' | 'maxBufferedChunks' | 'maxFragments' | 'maxPayload' | 'perMessageDeflate'
