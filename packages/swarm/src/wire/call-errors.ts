@@ -90,6 +90,10 @@ export const isCertificateValidityPeriodError = (error: unknown): boolean =>
   error instanceof SwarmError &&
   [...iterateErrorCauseCodes(error.cause)].some((code) => VALIDITY_ERROR_CODE_PATTERN.test(code))
 
+/** Whether the machine of a manager has refused the connection, because nothing listens on the port. */
+export const isClosedPortError = (error: unknown): boolean =>
+  [...iterateErrorCauseCodes(error)].includes('ECONNREFUSED')
+
 const GRPC_CODES_MEANING_NO_ANSWER: ReadonlySet<Code> = new Set([
   Code.Unavailable,
   Code.DeadlineExceeded,

@@ -1,10 +1,5 @@
 import { awaitUnlessAborted, type Backoff, createBackoff, joinSignals, raceJobs, whenAborted } from '@leastwise/base'
-import {
-  MAX_SESSION_BACKOFF_MS,
-  MIN_SESSION_MS_FOR_BACKOFF_RESET,
-  nextSessionBackoff,
-  randomFraction,
-} from '../../client/backoff.ts'
+import { MAX_SESSION_BACKOFF_MS, MIN_SESSION_MS_FOR_BACKOFF_RESET, randomFraction } from '../../client/backoff.ts'
 import { createEventQueue } from '../../client/event-queue.ts'
 import type { AgentEvent } from '../../client/events.ts'
 import { pickRandomDurationUpTo } from '../../client/heartbeat-pause.ts'
@@ -13,6 +8,7 @@ import { createRegistrationRateLimit } from '../../client/registration-pace.ts'
 import { createRetryPauses, type RetryPauses } from '../../client/retry-pauses.ts'
 import { type PreparedSession, runSessionsWithHandover } from '../../client/session-handover.ts'
 import { planSessionReconnect } from '../../client/session-move.ts'
+import { createSessionPauses } from '../../client/session-pauses.ts'
 import { createSessionTimeout, RESPONSIVE_MANAGER_TIMEOUT_MS } from '../../client/session-timeout.ts'
 import { buildTlsReport } from '../../client/tls-report.ts'
 import { errorCodeForEvent, errorCodeOf } from '../../wire/status.ts'
@@ -68,7 +64,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
   const { certified, expiryEnded } = renewal
   let address = pool.pick(randomFraction(random))
   const registrations = createRegistrationRateLimit()
-  const sessionTimeout = createSessionTimeout()
+  const [sessionTimeout, sessionPauses] = [createSessionTimeout(), createSessionPauses(clock, random)]
   const evictionOffers = options.afterRestore && createEvictionOffers(options.afterRestore.signedLists)
   let lastSessionId = ''
   /** While the current session is with a manager that is cut off: the next address to try, and the pauses. */
@@ -82,6 +78,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
     if (event.type === 'session') {
       registrations.note(clock.now())
       sessionTimeout.reset()
+      sessionPauses.accepted()
       renewal.watch.accepted()
       lastSessionId = event.sessionId
     }
@@ -153,7 +150,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
   }
 
   const keepSession = async (signal: AbortSignal): Promise<void> => {
-    for (let backoffMs = 0, wasExpired = expired(); ; ) {
+    for (let wasExpired = expired(); ; ) {
       const startedAt = clock.now()
       try {
         await runSessionsWithHandover(signal, session, async (error, waiting) => {
@@ -170,13 +167,12 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
         // Only a long session resets the backoff. A server that ends every session at once must not be retried in a
         // tight loop.
         const good = clock.now() - startedAt >= MIN_SESSION_MS_FOR_BACKOFF_RESET
-        backoffMs = nextSessionBackoff(good ? 0 : backoffMs)
+        const pauseMs = sessionPauses.next(error, good)
         const limitMs = errorCodeOf(error) === 'REGISTRATION_LIMIT' ? registrations.pauseMs(clock.now()) : 0
         // A node with an expired certificate cannot open a session. Such a node retries with long pauses, but retries
         // at once when its identity is recovered. So does a node that a restored manager does not know.
         const slowMs = expired() ? RECOVERY_POLL_MS : renewal.isReturning() ? RETURN_PAUSES.maxMs : 0
-        const retryInMs =
-          slowMs > 0 ? slowMs * (1 - randomFraction(random) / 2) : Math.max(backoffMs * randomFraction(random), limitMs)
+        const retryInMs = slowMs > 0 ? slowMs * (1 - randomFraction(random) / 2) : Math.max(pauseMs, limitMs)
         if (!renewal.isReturning()) await renewal.watch.failed(error, signal)
         emit({ type: 'disconnected', code: errorCodeForEvent(error), address, retryInMs })
         // The manager no longer accepts the current certificate. That means that an earlier renewal request was
