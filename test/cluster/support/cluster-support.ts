@@ -78,7 +78,7 @@ export const goingThrough = (states: Iterable<ClusterState>, onSeen: () => void)
   follow: async function* (_concerned, follower) {
     let before: ClusterState | null = null
     for (const state of states) {
-      const value = follower.look(state, before)
+      const value = follower.look(state, before, { wake: () => undefined })
       before = state
       if (value !== null) yield value
       onSeen()

@@ -6,6 +6,11 @@ import type { Notifier } from '@leastwise/base'
  */
 export type FindAffectedFollowers<State> = (before: State, after: State) => Iterable<string> | null
 
+/** The iterator of a follower that may hold a value back. */
+export interface Wakeable {
+  readonly wake: () => void
+}
+
 /** A subscriber to changes of a state. There may be thousands, and each gets only the changes that affect it. */
 export interface Follower<State, Value> {
   /** The name by which {@link FindAffectedFollowers} refers to this follower. */
@@ -13,8 +18,12 @@ export interface Follower<State, Value> {
   /**
    * Returns the value to yield, or null to yield nothing. `before` is the state before the oldest change that affects
    * this follower and that the follower has not seen yet. `before` is null at the first call.
+   *
+   * @param iterator - Its `wake` causes another call of `look`, also without a change.
    */
-  readonly look: (after: State, before: State | null) => Value | null
+  readonly look: (after: State, before: State | null, iterator: Wakeable) => Value | null
+  /** Called when the iteration ends. */
+  readonly end?: () => void
 }
 
 /**
@@ -49,6 +58,10 @@ class FollowerGroup<State> {
     this.state = state
     this.#changed = changed
     this.#concerned = concerned
+  }
+  /** Returns the state from which the group computes its next change. */
+  seen(): State {
+    return this.#seen ?? this.state()
   }
   join(name: string, member: FollowerGroupMember<State>): void {
     this.#seen ??= this.state()
@@ -127,6 +140,9 @@ class FollowerIterator<State, Value> implements AsyncIterableIterator<Value, voi
     this.#isDue = true
     if (this.#resolve !== null) this.#look()
   }
+  wake(): void {
+    this.notify(this.#group.seen())
+  }
   #look(): void {
     const follower = this.#follower
     if (follower === null) {
@@ -140,7 +156,7 @@ class FollowerIterator<State, Value> implements AsyncIterableIterator<Value, voi
     this.#isDue = false
     this.#before = null
     try {
-      const value = follower.look(this.#group.state(), before)
+      const value = follower.look(this.#group.state(), before, this)
       if (value === null) return
       this.#resolve?.({ done: false, value })
       this.#resolve = null
@@ -155,6 +171,7 @@ class FollowerIterator<State, Value> implements AsyncIterableIterator<Value, voi
   }
   #end(): void {
     if (this.#hasJoined && this.#follower !== null) this.#group.leave(this.#follower.name, this)
+    this.#follower?.end?.()
     this.#follower = null
   }
 }
