@@ -52,6 +52,8 @@ const LONGEST_PAUSE_MS = 2000
 const FIRST_ANSWER_MS = 5000
 const LONGEST_ANSWER_MS = 60_000
 const ISSUED = 3
+/** Our managers answer a request with its certificate. */
+const CERTIFICATE_FIELD = 1000
 const JOIN_TRIES = 5
 /** The state 576 in the second field. */
 const COMPLETE = Buffer.from([0x10, 0xc0, 0x04])
@@ -86,14 +88,13 @@ async function join(node: Node, token: string): Promise<void> {
   await ask('CA/GetRootCACertificate', Buffer.alloc(0))
   const asked = Buffer.concat([field(2, node.csr), field(3, token)])
   const issued = fieldsOf(await ask('NodeCA/IssueNodeCertificate', asked))
-  for (;;) {
+  let cert = issued.get(CERTIFICATE_FIELD)
+  while (cert === undefined) {
     const answer = fieldsOf(await ask('NodeCA/NodeCertificateStatus', field(1, issued.get(1)!)))
-    if (numberIn(fieldsOf(answer.get(1)!), 1) !== ISSUED) continue
-    const cert = fieldsOf(answer.get(2)!).get(4)!
-    node.context = createSecureContext({ ...GROUPS, key: node.key, cert })
-    session.close()
-    return
+    if (numberIn(fieldsOf(answer.get(1)!), 1) === ISSUED) cert = fieldsOf(answer.get(2)!).get(4)!
   }
+  node.context = createSecureContext({ ...GROUPS, key: node.key, cert })
+  session.close()
 }
 
 /** A node that lost its connection asks again, as one of ours does; a machine that is busy with others may have held up both ends for too long. */

@@ -10,6 +10,7 @@ export { SWARM_ERROR_CODES, SwarmError } from './errors.ts'
 export type { LogBroker } from './manager/log-broker.ts'
 export { createLogBroker, LOG_NODE_WAIT_MS, MAX_LOG_READERS } from './manager/log-broker.ts'
 export type {
+  CertificateAnswer,
   CertificateStatus,
   EnrollRequest,
   EvictionsPort,

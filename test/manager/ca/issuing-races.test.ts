@@ -6,12 +6,15 @@ import {
   nodeOf,
   openAuthority,
   parseCertificateChain,
+  parseZone,
   type SigningAuthority,
 } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { hashPublicKey } from '@leastwise/tokens/parts'
 import { describe, expect, it } from 'vitest'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
+import type { Admission } from '../../../packages/manager/src/ports/issuing.ts'
+import type { RootSigner } from '../../../packages/manager/src/ports/root-signer.ts'
 import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
 import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
 import { requireFoundedAuthority } from '../../../packages/manager/src/state/founded-cluster.ts'
@@ -136,5 +139,59 @@ describe('a cluster change while a certificate is being signed', () => {
     }
     const chain = await issue(store, { first: localAuthority(issuer.authority, tools), now, meanwhile })
     expect(chain.map(({ issuer: { der } }) => der)).toEqual([cluster.root.subject.der])
+  })
+})
+
+describe('a certificate that is signed before the admission of its node', () => {
+  const { signal } = new AbortController()
+  async function scene(rootSigner: RootSigner | null = null) {
+    const cluster = await testCluster()
+    const { now } = cluster
+    const store = await storeOf(cluster, await cluster.issue({ role: 'manager' }))
+    const csr = await createCsr(createNodeKey())
+    const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)
+    const admission: Admission = {
+      type: 'admit',
+      nodeId: testNodeId(8),
+      role: 'worker',
+      csr: csr.pem,
+      publicKeyHash,
+      now,
+    }
+    const issuing = createCertificateIssuing({ store, now: () => now, rootSigner, signal })
+    const record = await issuing.signAhead(admission, csr, 'token')
+    const recordedFor = (changes: Partial<Admission>) =>
+      record?.(store.state(), [{ part: 'membership', command: { ...admission, ...changes } }])
+    return { cluster, store, record, recordedFor }
+  }
+
+  it('is recorded only with the admission for which it was signed', async () => {
+    const { store, record, recordedFor } = await scene()
+    expect(recordedFor({})).toMatchObject([{ command: { type: 'record-certificate' } }])
+    expect(record?.(store.state(), [])).toEqual([])
+    const others: Partial<Admission>[] = [
+      { nodeId: WORKER },
+      { csr: 'another' },
+      { role: 'manager' },
+      { zone: parseZone('other') },
+      { removeAfterMs: 60_000 },
+    ]
+    for (const changes of others) expect(recordedFor(changes)).toEqual([])
+  })
+
+  it('is dropped if a new root has begun to issue', async () => {
+    const { cluster, store, recordedFor } = await scene()
+    const { now } = cluster
+    const next = await testRoot('swarm-ca-2', now)
+    const commands = [
+      start(next, await crossed(next, rootOfCluster(cluster), now), now),
+      { type: 'begin-reissue', now } as const,
+    ]
+    await store.commit(() => commands.map((command) => ({ part: 'authority', command })))
+    expect(recordedFor({})).toEqual([])
+  })
+
+  it('is not requested from a signer outside the process', async () => {
+    expect((await scene({} as RootSigner)).record).toBeNull()
   })
 })

@@ -2,6 +2,7 @@ import { createNodeKey, systemDigest, systemVerifier } from '@leastwise/identity
 import { createCsr, MAX_EVICTIONS, nodeOf, parseCertificateChain, verifyPeerSync } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { describe, expect, it } from 'vitest'
+import { JOIN_RULE_CERTIFICATE_LIFETIME_MS } from '../../../packages/contract/src/nodes/temporary-nodes.ts'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
 import { buildDuplicatedIdentityCommands } from '../../../packages/manager/src/nodes/duplicated-identity.ts'
 import { planJoinByRule, type RuleJoinRequest } from '../../../packages/manager/src/nodes/join-rules/plan-join.ts'
@@ -120,12 +121,24 @@ describe('a request with a valid JWT of a join rule', () => {
     expect(nodeOf(store.state().membership, nodeId)).toMatchObject({ status: 'issued' })
   })
 
+  it('stores the node and its certificate in one commit, and answers joins and renewals with the certificate', async () => {
+    const { store, join, renew } = await openPort()
+    let commits = 0
+    store.onChange(() => (commits += 1))
+    const { nodeId, issuedCertificate } = await join((await newCsr()).pem)
+    const stored = () => nodeOf(store.state().membership, nodeId)?.certificate ?? ''
+    expect(commits).toBe(1)
+    expect(issuedCertificate).toEqual({ certificate: encode(stored()), temporary: true })
+    expect(parseCertificateChain(stored())[0]?.notAfter).toBeLessThanOrEqual(NOW + JOIN_RULE_CERTIFICATE_LIFETIME_MS)
+    expect((await renew(nodeId)).issuedCertificate).toEqual({ certificate: encode(stored()), temporary: true })
+  })
+
   it('renews no certificate while two machines use the identity of the node', async () => {
     const { store, join, renew } = await openPort()
     const { nodeId } = await join((await newCsr()).pem)
     await store.commit((state) => buildDuplicatedIdentityCommands(state, nodeId, NOW))
     await expect(renew(nodeId)).rejects.toThrowCode('RECOVERY_AWAITS_APPROVAL')
     await store.commit(() => [{ part: 'recoveries', command: { type: 'forget-recovery', nodeId } }])
-    expect(await renew(nodeId)).toEqual({ nodeId })
+    expect(await renew(nodeId)).toEqual({ nodeId, issuedCertificate: expect.any(Object) as unknown })
   })
 })

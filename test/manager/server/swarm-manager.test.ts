@@ -3,9 +3,10 @@ import { memoryLog } from '@leastwise/raftlog'
 import type { EnrollRequest, NodeSession, TaskStatusUpdate } from '@leastwise/swarm'
 import { createPendingKey } from '@leastwise/swarm/node'
 import { listTokens } from '@leastwise/tokens/parts'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
+import { buildCertificateAnswer } from '../../../packages/manager/src/nodes/certificate-answer.ts'
 import { prepareJoinToken } from '../../../packages/manager/src/nodes/create-token.ts'
 import { createSwarmManager } from '../../../packages/manager/src/server/swarm-manager.ts'
 import { buildEvictionCommands } from '../../../packages/manager/src/state/eviction-commands.ts'
@@ -30,6 +31,8 @@ async function scene() {
   const { order, answer } = prepareJoinToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
   await store.commit(() => [order])
   const issuing = createCertificateIssuing({ store, now, rootSigner: null, signal: stop.signal })
+  const signAhead = vi.spyOn(issuing, 'signAhead')
+  const unknown = prepareJoinToken(bundle, { role: 'worker', ttlMs: null, maxUses: 1, overlapMs: null }, at)
   const manager = createSwarmManager({
     joinRefusals: { report: () => undefined },
     store,
@@ -44,7 +47,7 @@ async function scene() {
     return { csr, token: answer.token, requestedRole: 'worker', availability: 'active' }
   }
   const uses = (): number | undefined => listTokens(store.state().tokens, at).find(({ id }) => id === answer.id)?.uses
-  return { store, manager, request, uses, now }
+  return { store, manager, request, uses, now, signAhead, unknownToken: unknown.answer.token }
 }
 
 /** The same request with a changed signature: the last bytes of a request are its own signature. */
@@ -75,11 +78,51 @@ describe('a join request', () => {
   it('the manager refuses a removed node that repeats its join request', async () => {
     const { manager, request, store, now } = await scene()
     const mine = await request()
-    const { nodeId } = await manager.enroll(mine, call())
-    expect(await manager.enroll(mine, call())).toEqual({ nodeId })
+    const answer = await manager.enroll(mine, call())
+    const { nodeId } = answer
+    expect(await manager.enroll(mine, call())).toEqual(answer)
     await store.commit((state) => buildEvictionCommands(state, nodeId, 'over', now()))
     await expect(manager.enroll(mine, call())).rejects.toThrowCode('NODE_EVICTED')
     expect(nodeOf(store.state().membership, nodeId)).toBeNull()
+  })
+})
+
+describe('the certificate of a joining node', () => {
+  it('one commit stores the node and its certificate, and the answer has the certificate', async () => {
+    const { manager, request, store } = await scene()
+    let commits = 0
+    store.onChange(() => (commits += 1))
+    const { nodeId, issuedCertificate } = await manager.enroll(await request(), call())
+    expect(commits).toBe(1)
+    const stored = nodeOf(store.state().membership, nodeId)?.certificate ?? ''
+    expect(issuedCertificate).toEqual({ certificate: new TextEncoder().encode(stored), temporary: false })
+  })
+
+  it('a refused commit drops the certificate: of two nodes with the last use of a token, only one gets it', async () => {
+    const { manager, request, store, signAhead } = await scene()
+    const requests = [await request(), await request()]
+    const results = await Promise.allSettled(requests.map(async (one) => await manager.enroll(one, call())))
+    expect(signAhead).toHaveBeenCalledTimes(2)
+    expect(results.filter(({ status }) => status === 'rejected')).toMatchObject([
+      { reason: { code: 'TOKEN_EXHAUSTED' } },
+    ])
+    expect(listNodes(store.state().membership).filter(({ role }) => role === 'worker')).toHaveLength(1)
+  })
+
+  it('a token that is used up or unknown causes no signature', async () => {
+    const { manager, request, signAhead, unknownToken } = await scene()
+    await manager.enroll(await request(), call())
+    await expect(manager.enroll(await request(), call())).rejects.toThrowCode('TOKEN_EXHAUSTED')
+    await expect(manager.enroll({ ...(await request()), token: unknownToken }, call())).rejects.toThrowCode(
+      'TOKEN_UNKNOWN',
+    )
+    expect(signAhead).toHaveBeenCalledTimes(1)
+  })
+
+  it('the answer has no certificate that was issued for another request', async () => {
+    const { manager, request, store } = await scene()
+    const { nodeId } = await manager.enroll(await request(), call())
+    expect(buildCertificateAnswer(store.state(), nodeId, 'another request')).toEqual({ nodeId })
   })
 })
 

@@ -19,10 +19,13 @@ import {
   parseJoinToken,
   redemptionOf,
   TokenError,
+  type TokenRecord,
   trustDigestOf,
 } from '@leastwise/tokens/internal'
 import { systemDigest, systemRandom } from '@leastwise/tokens/node/internal'
 import type { ManagerComponents } from '../ports/components.ts'
+import type { Admission } from '../ports/issuing.ts'
+import type { ClusterCommand } from '../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import { buildSetLabelsCommand, labelsOf } from '../state/parts/labels.ts'
@@ -72,8 +75,23 @@ async function admitNode(
     throw new TokenError('TOKEN_UNKNOWN', 'the join token belongs to another cluster')
   const secretHash = hashTokenSecret(parsed.secret, systemDigest)
   const publicKeyHash = hashPublicKey(request.publicKey, systemDigest)
-  const at = now()
   let nodeId: NodeId = parseNodeId(createId(systemRandom))
+  const admissionBy = (granted: TokenRecord | null, at: number): Admission => ({
+    type: 'admit',
+    nodeId,
+    role: granted?.role ?? 'worker',
+    csr: csrText,
+    publicKeyHash,
+    availability,
+    ...(granted?.zone === undefined ? {} : { zone: parseZone(granted.zone) }),
+    ...(granted === null ? {} : { tokenId: granted.id }),
+    ...(granted?.removeAfterMs === undefined ? {} : { removeAfterMs: granted.removeAfterMs }),
+    now: at,
+  })
+  // Only a live token causes a signature. The commit checks the token again, and it alone decides.
+  const live = findToken(store.state().tokens, secretHash, now())
+  const recordCertificate = live === null ? null : await issuing.signAhead(admissionBy(live, now()), request, 'token')
+  const at = now()
   await store.commit((state) => {
     const before = redemptionOf(state.tokens, secretHash, publicKeyHash, at)
     const granted = findToken(state.tokens, secretHash, at)
@@ -96,26 +114,13 @@ async function admitNode(
       return []
     }
     if (granted?.removeAfterMs !== undefined) checkEvictionListHasRoom(state)
-    return [
+    const commands: readonly ClusterCommand[] = [
       { part: 'tokens', command: { type: 'redeem', secretHash, publicKeyHash, nodeId, now: at } },
-      {
-        part: 'membership',
-        command: {
-          type: 'admit',
-          nodeId,
-          role: role ?? 'worker',
-          csr: csrText,
-          publicKeyHash,
-          availability,
-          ...(granted?.zone === undefined ? {} : { zone: parseZone(granted.zone) }),
-          ...(granted === null ? {} : { tokenId: granted.id }),
-          ...(granted?.removeAfterMs === undefined ? {} : { removeAfterMs: granted.removeAfterMs }),
-          now: at,
-        },
-      },
+      { part: 'membership', command: admissionBy(granted, at) },
       buildSetLabelsCommand('nodes', nodeId, labelsOf(state.labels, 'tokens', granted?.id ?? '')),
       buildAuditCommand({ kind: 'node', id: nodeId }, 'node/join', at),
     ]
+    return [...commands, ...(recordCertificate?.(state, commands) ?? [])]
   })
   await issuing.issueOrRetry(nodeId, request)
   return { nodeId }

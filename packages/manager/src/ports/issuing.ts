@@ -1,4 +1,14 @@
-import type { Csr, IssuingLoad, IssuingParts, SigningAuthority } from '@leastwise/identity/internal'
+import type { Csr, IssuingLoad, IssuingParts, MembershipCommand, SigningAuthority } from '@leastwise/identity/internal'
+import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
+
+/** The command that admits a node. */
+export type Admission = Extract<MembershipCommand, { readonly type: 'admit' }>
+
+/**
+ * Returns the commands that record a certificate, for the end of the commit with `commands`. Returns none if `commands`
+ * lack the signed admission, or if the issuer is no longer valid.
+ */
+type RecordFirstCertificate = (latest: ClusterState, commands: readonly ClusterCommand[]) => readonly ClusterCommand[]
 
 /** Signs pending certificate requests. */
 export interface CertificateIssuing {
@@ -13,6 +23,17 @@ export interface CertificateIssuing {
    * @param request - The pending request, if the caller already has it. The request is then not validated again.
    */
   readonly issueOrRetry: (nodeId: string, request?: Csr) => Promise<void>
+  /**
+   * Signs the first certificate of a node before its admission, so that one commit stores both. A refused commit drops
+   * the certificate. Call it only after the node's token or JWT was verified.
+   *
+   * @returns Null if this process cannot sign now. In each case, call {@link issueOrRetry} after the commit.
+   */
+  readonly signAhead: (
+    admission: Admission,
+    request: Csr,
+    by: 'rule' | 'token',
+  ) => Promise<RecordFirstCertificate | null>
   /** Like {@link issueOrRetry}, but rejects whenever the request could not be signed, and does not retry. */
   readonly issueNow: (nodeId: string) => Promise<void>
   /** Signs the requests that a crash left unsigned. Refused requests are retried later. */

@@ -3,6 +3,7 @@ import { systemVerifier } from '@leastwise/identity/node/internal'
 import { type CertificateStatus, SwarmError, type SwarmManager } from '@leastwise/swarm'
 import { hashPublicKey, trustDigestOf } from '@leastwise/tokens/internal'
 import { systemDigest } from '@leastwise/tokens/node/internal'
+import { buildCertificateAnswer } from '../nodes/certificate-answer.ts'
 import { checkIdentityNotDuplicated } from '../nodes/duplicated-identity.ts'
 import { type RedemptionParts, redeemToken } from '../nodes/redeem-token.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
@@ -39,7 +40,10 @@ export function createCertificateCalls(
       return own ?? encodeUtf8(joinBundleAt(authority, now()))
     },
 
-    enroll: async (request) => await redeemToken(parts, request),
+    enroll: async (request) => {
+      const { nodeId } = await redeemToken(parts, request)
+      return buildCertificateAnswer(store.state(), nodeId, decodeUtf8(request.csr))
+    },
 
     renew: async ({ caller, csr }) => {
       const csrText = decodeUtf8(csr)
@@ -54,7 +58,7 @@ export function createCertificateCalls(
         return [{ part: 'membership', command: { type: 'renew', ...asked } }]
       })
       await issuing.issueOrRetry(caller.nodeId, request)
-      return { nodeId: caller.nodeId }
+      return buildCertificateAnswer(store.state(), caller.nodeId, csrText)
     },
 
     certificateStatus: async (nodeId, _caller, { signal }) => {

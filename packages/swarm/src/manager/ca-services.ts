@@ -10,7 +10,7 @@ import { malformedFieldError, validateIdField } from '../wire/fields.ts'
 import { MAX_CSR_BYTES, MAX_TOKEN_CHARS } from '../wire/limits.ts'
 import { errorCodeOf } from '../wire/status.ts'
 import { TRUST_DIGEST_HEADER } from '../wire/trust-digest-header.ts'
-import type { SwarmManager } from './port.ts'
+import type { CertificateAnswer, SwarmManager } from './port.ts'
 import { waitingOf } from './waiting.ts'
 
 /**
@@ -48,6 +48,16 @@ function checkCertificateRequest({ csr, token }: IssueNodeCertificateRequest): v
     )
 }
 
+/** Returns the fields that the answers to all certificate requests have. */
+export function encodeCertificateAnswer({ nodeId, issuedCertificate: issued }: CertificateAnswer): {
+  readonly nodeId: string
+  readonly certificate?: Uint8Array
+  readonly temporary?: boolean
+} {
+  if (issued === undefined) return { nodeId }
+  return { nodeId, certificate: issued.certificate, ...(issued.temporary === true ? { temporary: true } : {}) }
+}
+
 /** Implements the gRPC service `CA`: the calls for the trust bundle and the unlock key. */
 export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
   return {
@@ -64,10 +74,10 @@ export function caService(manager: SwarmManager): ServiceImpl<typeof CA> {
 
 /** Implements the gRPC service `NodeCA`: the calls that request a certificate and wait for it. */
 export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<typeof NodeCA> {
-  const renew = async (request: IssueNodeCertificateRequest, context: HandlerContext): Promise<string> => {
+  const renew = async (request: IssueNodeCertificateRequest, context: HandlerContext): Promise<CertificateAnswer> => {
     const caller = context.values.get(callerKey)
     if (caller === null) {
-      const { nodeId } = await manager.enroll(
+      return await manager.enroll(
         {
           csr: request.csr.slice(),
           token: request.token,
@@ -76,11 +86,10 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
         },
         waitingOf(context),
       )
-      return nodeId
     }
     // The caller's certificate alone authorizes a renewal. A token in the same request is ignored.
     try {
-      return (await manager.renew({ caller, csr: request.csr.slice() }, waitingOf(context))).nodeId
+      return await manager.renew({ caller, csr: request.csr.slice() }, waitingOf(context))
     } catch (error) {
       if (!IMMEDIATE_REFUSAL_CODES.has(errorCodeOf(error) ?? ''))
         await clock.sleep(RENEWAL_REFUSAL_DELAY_MS, { signal: context.signal })
@@ -90,7 +99,7 @@ export function nodeCaService(manager: SwarmManager, clock: Clock): ServiceImpl<
   return {
     issueNodeCertificate: async (request, context) => {
       checkCertificateRequest(request)
-      return { nodeId: await renew(request, context), nodeMembership: Membership.ACCEPTED }
+      return { ...encodeCertificateAnswer(await renew(request, context)), nodeMembership: Membership.ACCEPTED }
     },
     nodeCertificateStatus: async (request, context) => {
       const caller = context.values.get(callerKey)

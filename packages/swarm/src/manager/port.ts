@@ -108,6 +108,16 @@ export interface MetadataPort {
  */
 export type SecretReportsPort = (nodeId: string, reports: readonly SecretReport[], options: Waiting) => Promise<void>
 
+/** The answer to a node's certificate request. */
+export interface CertificateAnswer {
+  readonly nodeId: string
+  /**
+   * Set it if the certificate for exactly this request is stored already. The node then does not ask for the status.
+   * The members are those of {@link CertificateStatus}.
+   */
+  readonly issuedCertificate?: { readonly certificate: Uint8Array; readonly temporary?: boolean }
+}
+
 /** The status of a node's certificate request. */
 export interface CertificateStatus {
   readonly state: IssuanceState
@@ -159,13 +169,13 @@ export interface SwarmManager {
    * Admits a node, and starts to issue its certificate. Must be idempotent for the same token and CSR key, because
    * answers can get lost. Reject with any token code, or `JOIN_TOKEN_REJECTED`, or `ROLE_NOT_GRANTED`.
    */
-  readonly enroll: (request: EnrollRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
+  readonly enroll: (request: EnrollRequest, options: Waiting) => Promise<CertificateAnswer>
   /**
    * Starts a renewal. The role must come from the application's own record, never from the request. Do not refuse a
    * renewal that is due, because a stock Docker engine repeats a refused request without a pause. Leave the request
    * pending, or delay the answer.
    */
-  readonly renew: (request: RenewRequest, options: Waiting) => Promise<{ readonly nodeId: string }>
+  readonly renew: (request: RenewRequest, options: Waiting) => Promise<CertificateAnswer>
   /**
    * Waits until the certificate request has a final state (`issued`, `failed`, `rotate`), and returns the status.
    * Returns `null` for an unknown node. Rejects with `signal.reason` when the caller cancels the call.
@@ -197,6 +207,11 @@ export interface SwarmManager {
   readonly assignmentsFailed?: (nodeId: string, code: string) => void
   /** Receives a node's task statuses. Ignore updates for tasks of other nodes. */
   readonly taskStatus: (session: NodeSession, updates: readonly TaskStatusUpdate[], options: Waiting) => Promise<void>
+  /**
+   * Set it if each assignment set that is yielded after `taskStatus` has resolved comes from a state that is at least as
+   * new as that call. A node then starts the tasks of such a set without an empty report, for one second.
+   */
+  readonly reportsConfirmAssignments?: boolean
   /** Recovers expired identities. Without it, a node whose certificate has expired must join again with a token. */
   readonly recovery?: RecoveryPort
   /**
@@ -214,7 +229,7 @@ export interface SwarmManager {
       readonly rejoinSecret?: string
       /** The id of the worker's last identity. Empty if it has had none. */
       readonly formerNodeId?: string
-    }) => Promise<{ readonly nodeId: string }>
+    }) => Promise<CertificateAnswer>
     /**
      * Tells an anonymous worker the standing of its identity, and the current digest of the cluster. Without this
      * member, a running worker that loses its identity ends, and does not join again.
@@ -224,7 +239,7 @@ export interface SwarmManager {
       readonly serial: string
       readonly rule: string
     }) => Promise<{ readonly standing: 'lost' | 'member' | 'other-rule' | 'removed'; readonly cluster: string }>
-    readonly renew: (request: RenewRequest & { readonly jwt: string }) => Promise<{ readonly nodeId: string }>
+    readonly renew: (request: RenewRequest & { readonly jwt: string }) => Promise<CertificateAnswer>
   }
   /**
    * Handles nodes that stop or leave. Without this member, a node cannot remove itself from the cluster. `nodeId` is

@@ -1,7 +1,8 @@
 import { lookUpEntry, valuesOfMap } from '@leastwise/base'
 import { evictNode, JOIN_RULE_NODE_REMOVE_AFTER_MS } from '@leastwise/contract'
-import { type MembershipCommand, type NodeRecord, nodeOf, parseZone } from '@leastwise/identity/internal'
+import { type NodeRecord, nodeOf, parseZone } from '@leastwise/identity/internal'
 import { inspectSecret } from '@leastwise/secrets/internal'
+import type { Admission } from '../../ports/issuing.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { buildStoreGrantCommands } from '../../state/grant-commands.ts'
 import { planGrantsOfSuccessor } from '../../state/kept-grants.ts'
@@ -27,7 +28,7 @@ import type { VerifiedJwt } from './verify-jwt.ts'
 export interface RuleJoinRequest {
   readonly rule: JoinRule
   readonly jwt: VerifiedJwt
-  readonly admission: Pick<MembershipCommand & { type: 'admit' }, 'csr' | 'nodeId' | 'now' | 'publicKeyHash'>
+  readonly admission: Pick<Admission, 'csr' | 'nodeId' | 'now' | 'publicKeyHash'>
   /** The hash of the worker's rejoin secret; undefined if the worker has sent none. */
   readonly secretHash: string | undefined
   /** The last identity that the worker claims to have had. */
@@ -136,6 +137,15 @@ function planRemovals(state: ClusterState, request: RuleJoinRequest): readonly C
   return [...commands, ...buildNodeRemovalCommands(state, dead, away, admission.now)]
 }
 
+/** Returns the command that admits a node with the terms of its rule. */
+export const buildAdmissionByRule = ({ zone }: JoinRule, admission: RuleJoinRequest['admission']): Admission => ({
+  type: 'admit',
+  ...admission,
+  role: 'worker',
+  removeAfterMs: JOIN_RULE_NODE_REMOVE_AFTER_MS,
+  ...(zone === undefined ? {} : { zone: parseZone(zone) }),
+})
+
 /**
  * Plans the join of an instance (the pod or `jti` of a verified JWT). One commit records both the node and the
  * instance, so concurrent managers admit only one node. If the public key has joined before, the existing node is
@@ -161,14 +171,12 @@ export function planJoinByRule(
     isPod,
     ...(secretHash === undefined ? {} : { secretHash }),
   }
-  const zone = rule.zone === undefined ? {} : { zone: parseZone(rule.zone) }
-  const terms = { role: 'worker', removeAfterMs: JOIN_RULE_NODE_REMOVE_AFTER_MS, ...zone } as const
   return {
     nodeId,
     commands: [
       ...removals,
       buildAuditCommand({ kind: 'manager' }, evictNode.path, admission.now),
-      { part: 'membership', command: { type: 'admit', ...admission, ...terms } },
+      { part: 'membership', command: buildAdmissionByRule(rule, admission) },
       buildSetLabelsCommand('nodes', nodeId, rule.labels),
       { part: 'joinRules', command: { type: 'add-node', node } },
       buildMarkJwtUsedCommand(node, rule, jwt),

@@ -7,9 +7,10 @@ import { systemDigest, systemRandom } from '@leastwise/tokens/node/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
+import { buildCertificateAnswer } from '../certificate-answer.ts'
 import { checkIdentityNotDuplicated } from '../duplicated-identity.ts'
 import type { JoinRefusalReporter } from '../join-refusals.ts'
-import { buildMarkJwtUsedCommand, planJoinByRule } from './plan-join.ts'
+import { buildAdmissionByRule, buildMarkJwtUsedCommand, planJoinByRule } from './plan-join.ts'
 import { checkRuleUnchanged, createRuleCheck, requireJoinRule } from './rule-check.ts'
 import { clusterDigestOf, standingOfIdentity } from './standing.ts'
 
@@ -60,16 +61,18 @@ export function createJoinByRulePort({
         await store.upToDate()
         const rule = requireJoinRule(store.state(), name)
         const verified = await verify(jwt, rule)
+        const expected = buildAdmissionByRule(rule, { ...key, nodeId: freshId, now: now() })
+        const recordCertificate = await issuing.signAhead(expected, request, 'rule')
         await store.commit((state) => {
           checkRuleUnchanged(state, rule)
           const admission = { ...key, nodeId: freshId, now: now() }
           const plan = planJoinByRule(state, { rule, jwt: verified, admission, secretHash, formerNodeId, awayMsOf })
           nodeId = plan.nodeId
-          return plan.commands
+          return [...plan.commands, ...(recordCertificate?.(state, plan.commands) ?? [])]
         })
       })
       await issuing.issueOrRetry(nodeId, request)
-      return { nodeId }
+      return buildCertificateAnswer(store.state(), nodeId, key.csr)
     },
 
     renew: async ({ caller, jwt, csr: bytes }) => {
@@ -88,7 +91,7 @@ export function createJoinByRulePort({
       }
       await announcingRefusal(node?.rule ?? '', renew, nodeId)
       await issuing.issueOrRetry(nodeId, request)
-      return { nodeId }
+      return buildCertificateAnswer(store.state(), nodeId, key.csr)
     },
   }
 }

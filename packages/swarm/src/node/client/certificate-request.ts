@@ -2,7 +2,7 @@ import { awaitUnlessAborted } from '@leastwise/base'
 import { parseTrustBundle } from '@leastwise/identity/internal'
 import { type PendingKey, systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '../../client/events.ts'
-import { type CertificateIssuanceClient, obtainCertificate } from '../../client/obtain.ts'
+import { type CertificateIssuanceClient, type CertificateStatusAnswer, obtainCertificate } from '../../client/obtain.ts'
 import { validateIssuedCertificate } from '../../client/validate-issued.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
@@ -58,11 +58,20 @@ export function requireRuleJoin({ ruleJoin }: ManagerLink): NonNullable<ManagerL
   throw new SwarmError('MANAGER_REFUSED', 'this connection has no calls for join rules; use openManagerLink')
 }
 
+/** A manager's answer to a certificate request. Docker's managers, and ours before 0.7, send only the node id. */
+interface RequestAnswer {
+  readonly nodeId: string
+  readonly certificate?: Uint8Array | undefined
+  readonly temporary?: boolean | undefined
+}
+
 function createIssuanceClient(
   link: ManagerLink,
   { key, token = '', proof, expected, availability = 'active', issue, fetchInstead, reopen }: ObtainCredentialsOptions,
 ): CertificateIssuanceClient {
   let isSilent = false
+  /** The certificate that came with the answer to the request. It is validated like one from a status. */
+  let given: CertificateStatusAnswer | null = null
   return {
     issue: async ({ signal }) => {
       if (issue !== undefined) return await issue({ signal })
@@ -72,21 +81,24 @@ function createIssuanceClient(
         role: roleCodec.encode(expected.role ?? 'worker'),
         availability: availabilityCodec.encode(availability),
       }
-      const asking = runUnaryCall(signal, async (options): Promise<{ readonly nodeId: string }> => {
+      const asking = runUnaryCall(signal, async (options): Promise<RequestAnswer> => {
         if (proof === undefined) return await link.nodeCa.issueNodeCertificate(request, options)
         const method = proof.rule === undefined ? 'renew' : 'join'
         return await requireRuleJoin(link)[method]({ ...proof, csr: key.csr }, options)
       })
-      const answer = await asking.catch((error: unknown) => {
+      const answer = await asking.catch((error: unknown): RequestAnswer => {
         // The certificate was already issued, and the old one is still accepted. So the node may discard the key later.
         if (fetchInstead !== undefined && expected.nodeId !== null && isKeyReusedError(error))
           return { nodeId: expected.nodeId }
         if (fetchInstead === undefined || !ANONYMOUS_CALLER_CODES.has(errorCodeOf(error) ?? '')) throw error
         return { nodeId: fetchInstead() }
       })
+      const { certificate = new Uint8Array(), temporary } = answer
+      if (certificate.length > 0) given = { state: 'issued', csr: key.csr, certificate, temporary }
       return validateIdField(answer.nodeId, 'manager', 'node id')
     },
     status: async (nodeId, { signal }) => {
+      if (given !== null) return given
       using fresh = isSilent ? reopen?.() : undefined
       const { nodeCa } = fresh ?? link
       const asking = runUnaryCall(signal, async (options) => await nodeCa.nodeCertificateStatus({ nodeId }, options))

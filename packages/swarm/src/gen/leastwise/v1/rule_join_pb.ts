@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file leastwise/v1/rule_join.proto.
  */
 export const file_leastwise_v1_rule_join: GenFile = /*@__PURE__*/
-  fileDesc("ChxsZWFzdHdpc2UvdjEvcnVsZV9qb2luLnByb3RvEgxsZWFzdHdpc2UudjEiRAoTUmVhZFN0YW5kaW5nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBnNlcmlhbBgCIAEoCRIMCgRydWxlGAMgASgJIjkKFFJlYWRTdGFuZGluZ1Jlc3BvbnNlEhAKCHN0YW5kaW5nGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkiEQoPSWRlbnRpZnlSZXF1ZXN0IiYKEElkZW50aWZ5UmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCSKTAQoLSm9pblJlcXVlc3QSDAoEcnVsZRgBIAEoCRILCgNqd3QYAiABKAkSCwoDY3NyGAMgASgMEhoKDXJlam9pbl9zZWNyZXQYBCABKAlIAIgBARIbCg5mb3JtZXJfbm9kZV9pZBgFIAEoCUgBiAEBQhAKDl9yZWpvaW5fc2VjcmV0QhEKD19mb3JtZXJfbm9kZV9pZCIfCgxKb2luUmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCSIoCgxSZW5ld1JlcXVlc3QSCwoDand0GAEgASgJEgsKA2NzchgCIAEoDCIgCg1SZW5ld1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAky1gEKCFJ1bGVKb2luEkkKCElkZW50aWZ5Eh0ubGVhc3R3aXNlLnYxLklkZW50aWZ5UmVxdWVzdBoeLmxlYXN0d2lzZS52MS5JZGVudGlmeVJlc3BvbnNlEj0KBEpvaW4SGS5sZWFzdHdpc2UudjEuSm9pblJlcXVlc3QaGi5sZWFzdHdpc2UudjEuSm9pblJlc3BvbnNlEkAKBVJlbmV3EhoubGVhc3R3aXNlLnYxLlJlbmV3UmVxdWVzdBobLmxlYXN0d2lzZS52MS5SZW5ld1Jlc3BvbnNlMmEKEElkZW50aXR5U3RhbmRpbmcSTQoEUmVhZBIhLmxlYXN0d2lzZS52MS5SZWFkU3RhbmRpbmdSZXF1ZXN0GiIubGVhc3R3aXNlLnYxLlJlYWRTdGFuZGluZ1Jlc3BvbnNlYgZwcm90bzM");
+  fileDesc("ChxsZWFzdHdpc2UvdjEvcnVsZV9qb2luLnByb3RvEgxsZWFzdHdpc2UudjEiRAoTUmVhZFN0YW5kaW5nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBnNlcmlhbBgCIAEoCRIMCgRydWxlGAMgASgJIjkKFFJlYWRTdGFuZGluZ1Jlc3BvbnNlEhAKCHN0YW5kaW5nGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkiEQoPSWRlbnRpZnlSZXF1ZXN0IiYKEElkZW50aWZ5UmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCSKTAQoLSm9pblJlcXVlc3QSDAoEcnVsZRgBIAEoCRILCgNqd3QYAiABKAkSCwoDY3NyGAMgASgMEhoKDXJlam9pbl9zZWNyZXQYBCABKAlIAIgBARIbCg5mb3JtZXJfbm9kZV9pZBgFIAEoCUgBiAEBQhAKDl9yZWpvaW5fc2VjcmV0QhEKD19mb3JtZXJfbm9kZV9pZCJvCgxKb2luUmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRIYCgtjZXJ0aWZpY2F0ZRgCIAEoDEgAiAEBEhYKCXRlbXBvcmFyeRgDIAEoCEgBiAEBQg4KDF9jZXJ0aWZpY2F0ZUIMCgpfdGVtcG9yYXJ5IigKDFJlbmV3UmVxdWVzdBILCgNqd3QYASABKAkSCwoDY3NyGAIgASgMInAKDVJlbmV3UmVzcG9uc2USDwoHbm9kZV9pZBgBIAEoCRIYCgtjZXJ0aWZpY2F0ZRgCIAEoDEgAiAEBEhYKCXRlbXBvcmFyeRgDIAEoCEgBiAEBQg4KDF9jZXJ0aWZpY2F0ZUIMCgpfdGVtcG9yYXJ5MtYBCghSdWxlSm9pbhJJCghJZGVudGlmeRIdLmxlYXN0d2lzZS52MS5JZGVudGlmeVJlcXVlc3QaHi5sZWFzdHdpc2UudjEuSWRlbnRpZnlSZXNwb25zZRI9CgRKb2luEhkubGVhc3R3aXNlLnYxLkpvaW5SZXF1ZXN0GhoubGVhc3R3aXNlLnYxLkpvaW5SZXNwb25zZRJACgVSZW5ldxIaLmxlYXN0d2lzZS52MS5SZW5ld1JlcXVlc3QaGy5sZWFzdHdpc2UudjEuUmVuZXdSZXNwb25zZTJhChBJZGVudGl0eVN0YW5kaW5nEk0KBFJlYWQSIS5sZWFzdHdpc2UudjEuUmVhZFN0YW5kaW5nUmVxdWVzdBoiLmxlYXN0d2lzZS52MS5SZWFkU3RhbmRpbmdSZXNwb25zZWIGcHJvdG8z");
 
 /**
  * @generated from message leastwise.v1.ReadStandingRequest
@@ -153,6 +153,18 @@ export type JoinResponse = Message<"leastwise.v1.JoinResponse"> & {
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
+
+  /**
+   * As in `IssueNodeCertificateResponse`.
+   *
+   * @generated from field: optional bytes certificate = 2;
+   */
+  certificate?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: optional bool temporary = 3;
+   */
+  temporary?: boolean | undefined;
 };
 
 /**
@@ -194,6 +206,18 @@ export type RenewResponse = Message<"leastwise.v1.RenewResponse"> & {
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
+
+  /**
+   * As in `IssueNodeCertificateResponse`.
+   *
+   * @generated from field: optional bytes certificate = 2;
+   */
+  certificate?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: optional bool temporary = 3;
+   */
+  temporary?: boolean | undefined;
 };
 
 /**
