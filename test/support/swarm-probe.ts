@@ -50,7 +50,7 @@ export interface ProbeOptions extends Pick<Parameters<typeof runAgent>[0], 'find
   readonly recoveryKey?: PendingKey
   readonly saveRecoveryKey?: (key: PendingKey) => Promise<void>
   readonly evictions?: HeldEvictions
-  readonly apply?: (set: AssignmentSet, count: number) => Promise<void>
+  readonly apply?: (set: AssignmentSet, count: number, confirmedAt?: number) => Promise<void>
   readonly saveCredentials?: (credentials: NodeCredentials) => Promise<void>
   readonly saveManagers?: () => Promise<void>
   readonly taskOutput?: Worker['taskOutput']
@@ -70,9 +70,9 @@ export function probeAgent(options: ProbeOptions): AgentProbe {
   const worker: Worker = {
     ...(options.taskOutput === undefined ? {} : { taskOutput: options.taskOutput }),
     ...(options.secretReports === undefined ? {} : { secretReports: options.secretReports }),
-    applyAssignments: async (set) => {
+    applyAssignments: async (set, { confirmedAt }) => {
       count += 1
-      await options.apply?.(set, count)
+      await options.apply?.(set, count, confirmedAt)
       applied.push(set)
     },
     taskStatuses: async function* ({ signal }) {

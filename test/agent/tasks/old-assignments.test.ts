@@ -34,12 +34,12 @@ describe('the check that assignments are still current', () => {
   function checkWith(answerMs: (request: number) => number) {
     const state = { now: 0, requests: 0 }
     const check = createStaleAssignmentGuard({ ...systemClock, now: () => state.now })
-    const receive = (): number =>
+    const receive = (confirmedAt?: number): number =>
       check.received(async () => {
         state.requests += 1
         state.now += answerMs(state.requests)
         await Promise.resolve()
-      })
+      }, confirmedAt)
     return { state, check, receive }
   }
 
@@ -58,6 +58,35 @@ describe('the check that assignments are still current', () => {
   it("the worker asks the manager again if the worker process was suspended before it read the manager's confirmation", async () => {
     const { state, check, receive } = checkWith((request) => (request === 1 ? 60_000 : 1))
     await check.confirmed(receive(), signal)
+    expect(state.requests).toBe(2)
+  })
+
+  it.each([
+    [1000, 0],
+    [1001, 1],
+    [-1001, 1],
+    [Number.NaN, 1],
+  ])('a set that a report of %d ms ago confirms needs %d requests', async (ageMs, requests) => {
+    const { state, check, receive } = checkWith(() => 1)
+    const set = receive(state.now - ageMs)
+    await check.reachable(set, signal)
+    await check.confirmed(set, signal)
+    expect(state.requests).toBe(requests)
+  })
+
+  it('a report confirms its set and the earlier sets, but no later set', async () => {
+    const { state, check, receive } = checkWith(() => 1)
+    for (const set of [receive(), receive(0)]) await check.confirmed(set, signal)
+    expect(state.requests).toBe(0)
+    await check.confirmed(receive(), signal)
+    expect(state.requests).toBe(1)
+  })
+
+  it('the confirmation by a report expires while the task waits, and does not lengthen the next confirmation', async () => {
+    const { state, check, receive } = checkWith((request) => (request === 1 ? 1001 : 1))
+    const set = receive(0)
+    state.now += 1001
+    await check.confirmed(set, signal)
     expect(state.requests).toBe(2)
   })
 

@@ -13,8 +13,12 @@ const RETRY_PAUSE_MS = 1_000
  * minutes while the worker is suspended or the network is down. The task may have been removed meanwhile.
  */
 export interface StaleAssignmentGuard {
-  /** Records a new set of assignments, and returns its number. */
-  readonly received: (confirm: ConfirmAssignments) => number
+  /**
+   * Records a new set of assignments, and returns its number.
+   *
+   * @param confirmedAt - When this node sent a report that the manager had answered before it made the set.
+   */
+  readonly received: (confirm: ConfirmAssignments, confirmedAt?: number) => number
   /** Resolves when the manager has just confirmed this set or a later one. One confirmation can cover many tasks. */
   readonly confirmed: (setNumber: number, signal: AbortSignal) => Promise<void>
   /**
@@ -38,10 +42,14 @@ export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
   const neverCancelled = { signal: createSharedAbortController().signal }
   let newest: { readonly number: number; readonly confirm: ConfirmAssignments } = { number: 0, confirm: undefined }
   let last = { number: 0, askedAt: 0 }
+  let byReport = last
   let pending: PendingConfirmation | null = null
 
-  const covers = (setNumber: number, validMs: number): boolean =>
-    last.number >= setNumber && Math.abs(clock.now() - last.askedAt) <= validMs
+  const holds = ({ number, askedAt }: typeof last, setNumber: number, validMs: number): boolean =>
+    number >= setNumber && Math.abs(clock.now() - askedAt) <= validMs
+  // Only a requested confirmation can get a longer validity.
+  const covers = (setNumber: number, validMs = ASSIGNMENT_CONFIRMATION_TTL_MS): boolean =>
+    holds(last, setNumber, validMs) || holds(byReport, setNumber, ASSIGNMENT_CONFIRMATION_TTL_MS)
 
   /** Asks the manager for a confirmation, unless a pending request covers the set. */
   const request = (setNumber: number): PendingConfirmation => {
@@ -81,15 +89,16 @@ export function createStaleAssignmentGuard(clock: Clock): StaleAssignmentGuard {
     }
   }
   return {
-    received: (confirm) => {
+    received: (confirm, confirmedAt) => {
       newest = { number: newest.number + 1, confirm }
+      if (confirmedAt !== undefined) byReport = { number: newest.number, askedAt: confirmedAt }
       setReceived.notify()
       return newest.number
     },
     confirmed,
     reachable: async (setNumber, signal) => {
-      if (!covers(1, ASSIGNMENT_CONFIRMATION_TTL_MS)) await confirmed(setNumber, signal)
-      else if (last.number < setNumber) request(setNumber)
+      if (!covers(1)) await confirmed(setNumber, signal)
+      else if (!covers(setNumber)) request(setNumber)
     },
   }
 }

@@ -236,7 +236,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
 
   return {
     worker: {
-      applyAssignments: async (set, { confirm }) => {
+      applyAssignments: async (set, { confirm, confirmedAt }) => {
         await Promise.resolve()
         // A stopping worker drops further assignments, and gets a complete set after a restart. It does not block the
         // stream, because the stream also carries the values of `node.secrets`.
@@ -244,7 +244,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
           wipeSecretSet(toSecretSet(set))
           return
         }
-        apply(set, check.received(confirm))
+        apply(set, check.received(confirm, confirmedAt))
         starting = starting.then(startWaiting)
       },
       taskStatuses: board.updates,

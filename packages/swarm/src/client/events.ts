@@ -40,13 +40,15 @@ export interface Worker {
    *
    * A set may have been delayed for a long time. `confirm` asks the manager whether the session is still alive.
    * `confirm` rejects if the session or the stream of this set has ended. Call `confirm` before a task starts, without
-   * delaying the next set.
+   * delaying the next set. If `confirmedAt` is given, the set is newer than that time of the agent's clock. That is as
+   * good as a call of `confirm` at that time.
    */
   readonly applyAssignments: (
     set: AssignmentSet,
     options: {
       readonly signal: AbortSignal
       readonly confirm?: (options: { readonly signal: AbortSignal }) => Promise<void>
+      readonly confirmedAt?: number
     },
   ) => Promise<void>
   /**

@@ -7,9 +7,9 @@ import type {
   Dispatcher,
   SessionMessage,
   SessionRequest,
+  UpdateTaskStatusRequest,
 } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import type { Clock } from '../ports.ts'
-import type { SecretReport } from '../secret-report.ts'
 import type { ManagerList, ManagerPeer, SessionUpdate } from '../session-update.ts'
 import type { AssignmentSet } from '../task.ts'
 import { ASSIGNMENT_PARTS_HEADER, readAssignmentFailureCode, splitAssignmentSet } from '../wire/assignment-parts.ts'
@@ -20,6 +20,7 @@ import { validateIdField } from '../wire/fields.ts'
 import { decodeSecretReports } from '../wire/secret-report.ts'
 import { encodeSessionMessage } from '../wire/session-message.ts'
 import { decodeTaskStatuses } from '../wire/task-status.ts'
+import { type AnsweredReports, createAnsweredReports } from './answered-reports.ts'
 import { CLOCK_STEP_NOTICE_DELAY_MS, createClockStepNotice } from './clock-step-notice.ts'
 import { createHeartbeatMonitor } from './heartbeats.ts'
 import type { SwarmManager, Waiting } from './port.ts'
@@ -79,11 +80,48 @@ const createSessionUpdateEncoder =
   (update: SessionUpdate): readonly SessionMessage[] => [
     encodeSessionMessage(nodeId, sessionId, { ...update, managers: withDialableAddresses(update.managers, reached) }),
   ]
-function* encodeAssignmentSetInParts(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
-  for (const part of splitAssignmentSet(set, true)) yield encodeAssignmentSet(part)
+
+function* encodeParts(
+  set: AssignmentSet,
+  takesParts: boolean,
+  confirmedAt: number | undefined,
+): Generator<AssignmentsMessage, void, void> {
+  for (const part of splitAssignmentSet(set, takesParts)) {
+    const message = encodeAssignmentSet(part)
+    // An earlier part confirms nothing, because the removals of tasks come last.
+    if (confirmedAt !== undefined && part.resultsIn === set.resultsIn) message.confirmedAt = confirmedAt
+    yield message
+  }
 }
-function* encodeWholeAssignmentSet(set: AssignmentSet): Generator<AssignmentsMessage, void, void> {
-  for (const part of splitAssignmentSet(set, false)) yield encodeAssignmentSet(part)
+
+/** The confirmation is read when the set is made. A slow node may fetch the parts after a later report. */
+const createAssignmentSetEncoder =
+  (session: Session, reports: AnsweredReports, takesParts: boolean) =>
+  (set: AssignmentSet): Iterable<AssignmentsMessage> =>
+    encodeParts(set, takesParts, reports.confirmedAt(session))
+
+/** Passes a node's statuses, and its reports about secrets, to the host application. */
+async function takeReport(
+  manager: SwarmManager,
+  { nodeId, sessionId }: Session,
+  request: UpdateTaskStatusRequest,
+  waiting: Waiting,
+): Promise<{ readonly hasAcceptedReports?: true }> {
+  const [updates, reports] = [
+    decodeTaskStatuses(request),
+    decodeSecretReports(request.secretReports ?? { reports: [] }),
+  ]
+  const acceptReports = async (): Promise<boolean> => {
+    if (reports.length === 0 || manager.secretReports === undefined) return false
+    await manager.secretReports(nodeId, reports, waiting)
+    return true
+  }
+  // Both begin in one turn, so that they share a flush. A failure of the reports must not end the node's session.
+  const [hasAcceptedReports] = await Promise.all([
+    acceptReports().catch(() => false),
+    manager.taskStatus({ nodeId, sessionId }, updates, waiting),
+  ])
+  return hasAcceptedReports ? { hasAcceptedReports } : {}
 }
 
 /** The dependencies that all handlers of the dispatcher service share. */
@@ -125,6 +163,7 @@ export function dispatcherService(
     sessions.find(requireCaller(context).nodeId, validateIdField(sessionId, 'caller', 'session id'))
 
   const nodes = createHeartbeatMonitor(manager, { clock, sessions })
+  const reports = createAnsweredReports(clock)
   const sessionStreams = new OneStreamPerNode('its session', nodes.leave)
   const assignmentStreams = new OneStreamPerNode('assignments')
   const endStreams = ({ nodeId }: Session, reason: unknown): void => {
@@ -186,15 +225,9 @@ export function dispatcherService(
       if (failure !== null) manager.assignmentsFailed?.(live.nodeId, failure)
       return {
         values: manager.assignments({ nodeId: live.nodeId, sessionId: live.sessionId }, waitingOf(stream)),
-        encode: header === null ? encodeWholeAssignmentSet : encodeAssignmentSetInParts,
+        encode: createAssignmentSetEncoder(live, reports, header !== null),
       }
     })
-
-  const acceptReports = async (nodeId: string, reports: readonly SecretReport[], waiting: Waiting) => {
-    if (reports.length === 0 || manager.secretReports === undefined) return false
-    await manager.secretReports(nodeId, reports, waiting)
-    return true
-  }
 
   const answerFor = createHeartbeatAnswerCache()
   const missesClockStep = createClockStepNotice(clock)
@@ -222,18 +255,11 @@ export function dispatcherService(
       return wantsTime === true ? { ...answer, ...tellTime() } : answer
     },
     updateTaskStatus: async (request, context) => {
-      const { nodeId, sessionId } = sessionOf(context, request.sessionId)
-      const [updates, reports] = [
-        decodeTaskStatuses(request),
-        decodeSecretReports(request.secretReports ?? { reports: [] }),
-      ]
-      const waiting = waitingOf(context)
-      // Both begin in one turn, so that they share a flush. A failure of the reports must not end the node's session.
-      const [hasAcceptedReports] = await Promise.all([
-        acceptReports(nodeId, reports, waiting).catch(() => false),
-        manager.taskStatus({ nodeId, sessionId }, updates, waiting),
-      ])
-      return hasAcceptedReports ? { hasAcceptedReports } : {}
+      const live = sessionOf(context, request.sessionId)
+      const answered = reports.arrived(live, manager.reportsConfirmAssignments === true ? request.sentAt : undefined)
+      const answer = await takeReport(manager, live, request, waitingOf(context))
+      answered()
+      return answer
     },
     assignments: ({ sessionId }, context) => assignments(sessionId, context),
   }

@@ -21,7 +21,7 @@ async function sendStatuses(running: RunningSession, statuses: readonly TaskStat
     const offer = await offers.take()
     try {
       const offered = offer === null ? {} : { secretReports: { reports: offer.reports } }
-      const request = { sessionId, updates: batch.map(encodeTaskStatus), ...offered }
+      const request = { sessionId, updates: batch.map(encodeTaskStatus), sentAt: running.clock.now(), ...offered }
       const answer = await runUnaryCall(
         signal,
         async (options) => await calls().dispatcher.updateTaskStatus(request, options),
@@ -72,10 +72,8 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
   const confirm = async (options: { readonly signal: AbortSignal }): Promise<void> => {
     using both = joinSignals(stream.signal, options.signal)
     both.signal.throwIfAborted()
-    await runUnaryCall(
-      both.signal,
-      async (sent) => await calls().dispatcher.updateTaskStatus({ sessionId, updates: [] }, sent),
-    )
+    const request = { sessionId, updates: [], sentAt: running.clock.now() }
+    await runUnaryCall(both.signal, async (sent) => await calls().dispatcher.updateTaskStatus(request, sent))
   }
   let cursor = ''
   const whole = createAssignmentSetAssembler()
@@ -91,7 +89,8 @@ async function readAssignmentStream(running: RunningSession, lastFailure: string
       await reportUnreadableAssignments(running, next.unreadable ?? [])
       const set = whole(next)
       if (set === null) continue
-      await worker.applyAssignments(set, { signal, confirm })
+      const { confirmedAt } = message
+      await worker.applyAssignments(set, { signal, confirm, ...(confirmedAt === undefined ? {} : { confirmedAt }) })
       emit({ type: 'assignments', kind: set.kind, resultsIn: set.resultsIn, changes: set.changes.length })
     }
   } finally {
