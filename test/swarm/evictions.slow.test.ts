@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ConnectError } from '@connectrpc/connect'
 import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
@@ -289,6 +290,27 @@ describe('an agent', () => {
     ahead = 25 * HOUR_MS
     expect(await alone.next('evictions-stale')).toEqual({ type: 'evictions-stale', since: evictions.view.validUntil })
     expect(rechecked).toBe(1)
+  })
+
+  it('reports a lost stream of eviction lists only when it stays lost', async () => {
+    let [streams, ahead] = [0, 0]
+    const lists = (): AsyncIterable<Uint8Array> => {
+      streams += 1
+      return Readable.from([])
+    }
+    const manager = await startManager({ evictions: { lists } })
+    const credentials = await manager.member()
+    const began = systemClock.now()
+    const clock: Clock = { ...hurried, now: () => began + ahead }
+    const agent = probeAgent({ credentials, managers: [manager.address], evictions: holding(manager), clock })
+    await until(() => streams >= 3)
+    expect(agent.events.filter(({ type }) => type === 'evictions-refused')).toEqual([])
+    for (const seconds of [3, 6]) {
+      const before = streams
+      ahead = seconds * 1000
+      await until(() => streams >= before + 2)
+    }
+    expect(await agent.next('evictions-refused')).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
 
   it('reports a failed save of an eviction list, and still refuses the evicted nodes', async () => {

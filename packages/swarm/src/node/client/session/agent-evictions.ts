@@ -4,7 +4,7 @@ import { nextSessionBackoff, randomFraction } from '../../../client/backoff.ts'
 import { SwarmError } from '../../../errors.ts'
 import { isUnimplementedError } from '../../../wire/call-errors.ts'
 import { errorCodeForEvent } from '../../../wire/status.ts'
-import { runStreamingCall } from '../manager-link.ts'
+import { CALL_TIMEOUT_MS, runStreamingCall } from '../manager-link.ts'
 import type { AgentSessionOptions } from './session-options.ts'
 
 /** Options of {@link followEvictions}. */
@@ -57,10 +57,12 @@ async function readEvictionStream({
  * An invalid list is reported, and requested again after a pause. An invalid list does not end the session, because the
  * node's tasks do not depend on the list. A Docker manager does not have this service. The missing service is reported
  * once.
+ *
+ * A lost stream is reported only if it stays lost. It usually ends a moment before its session, which has its own event.
  */
 export async function followEvictions(options: FollowEvictionsOptions): Promise<void> {
   const { address, clock, random, emit, signal } = options
-  for (let backoffMs = 0; ; ) {
+  for (let backoffMs = 0, workedAt = clock.now(); ; ) {
     const startedAt = clock.now()
     try {
       await readEvictionStream(options)
@@ -75,7 +77,9 @@ export async function followEvictions(options: FollowEvictionsOptions): Promise<
       if (code === 'NODE_EVICTED') throw error
       backoffMs = nextSessionBackoff(clock.now() - startedAt >= MIN_STREAM_MS_FOR_BACKOFF_RESET ? 0 : backoffMs)
       const retryInMs = backoffMs * randomFraction(random)
-      emit({ type: 'evictions-refused', code, retryInMs })
+      if (clock.now() - startedAt >= CALL_TIMEOUT_MS) workedAt = clock.now()
+      const mayEndWithSession = code === 'MANAGER_UNREACHABLE' && clock.now() - workedAt < CALL_TIMEOUT_MS
+      if (!mayEndWithSession) emit({ type: 'evictions-refused', code, retryInMs })
       await clock.sleep(retryInMs, { signal })
     }
   }
