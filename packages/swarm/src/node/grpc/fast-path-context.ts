@@ -104,9 +104,12 @@ export class FastPathContext implements HandlerContext, ContextWithRawHeaders {
     const late =
       leftMs === undefined
         ? undefined
-        : setTimeout(() => {
-            controller.abort(timeoutError())
-          }, leftMs)
+        : setTimeout(
+            () => {
+              controller.abort(timeoutError())
+            },
+            Math.max(0, leftMs),
+          )
     this.#call.stream.whenOver(() => {
       clearTimeout(late)
       controller.abort(CALL_ABORTED_ERROR)
