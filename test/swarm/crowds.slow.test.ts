@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import type { ClientHttp2Session } from 'node:http2'
 import { fromBinary } from '@bufbuild/protobuf'
 import { clientContextOptions } from '@leastwise/identity/node/parts'
 import type { AssignmentChange, NodeCredentials } from '@leastwise/swarm'
@@ -35,9 +36,38 @@ describe('many nodes behind one IP address', () => {
     const { port, member, refused } = await startManager({ limits: { maxConnections: 3 } })
     const nodes = []
     for (let count = 0; count < 3; count += 1) nodes.push(await register(port, await member()))
-    for (let count = 0; count < 3; count += 1) await expect(rawTls(port, tlsOf(await member()))).rejects.toThrow()
+    for (let count = 0; count < 3; count += 1) {
+      const session = await rawHttp2(port, tlsOf(await member()))
+      const closed = new Promise((resolve) => session.once('close', resolve))
+      expect(await rawCall(session, 'Dispatcher/Session')).not.toMatchObject({ grpcStatus: 0 })
+      await closed
+    }
     expect(await Promise.all(nodes.map(async ({ beat }) => await beat()))).toEqual([0, 0, 0])
     expect(refused).toMatchObject([{ address: '127.0.0.1', error: { code: 'CONNECTIONS_TOO_MANY' } }])
+  })
+})
+
+describe('a manager at its limit of connections', () => {
+  const isAnswered = async (session: ClientHttp2Session, path: string): Promise<boolean> =>
+    typeof (await rawCall(session, path)).grpcStatus === 'number'
+
+  it('answers the renewal calls of a node with a session, and of a node without one', async () => {
+    const { port, member } = await startManager({ limits: { maxConnections: 1 }, periodMs: 60_000 })
+    const credentials = await member()
+    const { beat } = await register(port, credentials)
+    for (const renewing of [credentials, await member()])
+      expect(await isAnswered(await rawHttp2(port, tlsOf(renewing)), 'NodeCA/IssueNodeCertificate')).toBe(true)
+    expect(await beat()).toBe(0)
+  })
+
+  it('refuses the calls of a join, and still gives a granted certificate to an anonymous caller', async () => {
+    const { port, member } = await startManager({ limits: { maxConnections: 1 }, periodMs: 60_000 })
+    const ask = async (path: string) => await isAnswered(await rawHttp2(port, { ALPNProtocols: ['h2'] }), path)
+    expect(await ask('NodeCA/IssueNodeCertificate')).toBe(true)
+    await register(port, await member())
+    expect(await ask('CA/GetRootCACertificate')).toBe(false)
+    expect(await ask('NodeCA/IssueNodeCertificate')).toBe(false)
+    expect(await ask('NodeCA/NodeCertificateStatus')).toBe(true)
   })
 })
 

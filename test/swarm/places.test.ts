@@ -3,9 +3,11 @@ import type { Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import {
   addressGroupOf,
+  type ConnectionSlot,
   createConnectionSlots,
   MAX_UNAUTHENTICATED_CONNECTIONS,
 } from '../../packages/swarm/src/node/server/connection-slots.ts'
+import { createRenewalRoom } from '../../packages/swarm/src/node/server/renewal-room.ts'
 
 let port = 0
 
@@ -117,5 +119,89 @@ describe('connections of authenticated nodes', () => {
     for (const connection of connections) connection.destroy()
     expect([...places.sockets()]).toEqual([])
     for (const { socket } of several(4)) expect(places.take(socket)).toBe(true)
+  })
+})
+
+describe('the room for renewals', () => {
+  const ROOM = 64
+
+  /** A server in which the nodes `node0`, `node1` and so on have taken all places. */
+  function fullServer(maxConnections = 100) {
+    const clock = { now: 0 }
+    const room = createRenewalRoom<ConnectionSlot>(maxConnections, () => clock.now)
+    const slots = createConnectionSlots({ ...LIMITS, maxConnections, maxConnectionsPerAddress: 1024 }, undefined, room)
+    const connect = (node: string): Connection => {
+      const connection = new Connection()
+      expect(slots.take(connection.socket)).toBe(true)
+      expect(slots.assign(connection, node)).toBe(connection.isOpen)
+      return connection
+    }
+    const connectEach = (count: number): Connection[] => Array.from({ length: count }, (_, at) => connect(`node${at}`))
+    return { clock, room, slots, connect, connectEach, sessions: connectEach(maxConnections) }
+  }
+
+  it.each([
+    [100, ROOM],
+    [1000, 250],
+  ])('a limit of %i leaves room for %i renewals, and the next one waits for them', (limit, size) => {
+    const { connect, connectEach, sessions } = fullServer(limit)
+    const renewals = connectEach(size)
+    expect(connect('node99').isOpen).toBe(false)
+    expect(openOf([...sessions, ...renewals])).toBe(limit + size)
+    renewals[0]!.destroy()
+    expect(connect('node99').isOpen).toBe(true)
+  })
+
+  it('strangers cannot use the room up, and their own number stays limited', () => {
+    const { slots, connectEach, sessions } = fullServer()
+    const strangers = several(500, '10.0.0.2')
+    for (const { socket } of strangers) slots.take(socket)
+    expect(openOf(strangers)).toBe(ROOM)
+    const renewing = new Connection()
+    slots.take(renewing.socket)
+    for (const { socket } of several(500, '10.0.0.2')) slots.take(socket)
+    expect(slots.assign(renewing, 'node99')).toBe(true)
+    expect(openOf([...sessions, renewing, ...connectEach(ROOM - 1)])).toBe(100 + ROOM)
+  })
+
+  it('nodes with more connections than a renewal needs lose them to the renewals of other nodes', () => {
+    const { connect, connectEach, sessions } = fullServer()
+    const greedy = ['node90', 'node91', 'node92', 'node93', 'node94'].flatMap((node) =>
+      Array.from({ length: 15 }, () => connect(node)),
+    )
+    expect(openOf(connectEach(ROOM))).toBe(ROOM - 5 * 3)
+    expect(openOf(greedy)).toBe(5 * 3)
+    expect(openOf(sessions)).toBe(100)
+  })
+
+  it('a spare connection that is over a minute old gives way to a renewal', () => {
+    const { clock, connect, connectEach, sessions } = fullServer()
+    const idle = connectEach(ROOM)
+    clock.now = 60_000
+    expect(connect('node99').isOpen).toBe(false)
+    clock.now += 1
+    expect(connect('node99').isOpen).toBe(true)
+    expect(idle.filter(({ isOpen }) => !isOpen)).toEqual([idle[0]])
+    expect(openOf(sessions)).toBe(100)
+  })
+
+  it('a node keeps its place when its session moves to a newer connection', () => {
+    const { clock, room, connect, connectEach, sessions } = fullServer()
+    const moved = connect('node99')
+    sessions[99]!.destroy()
+    connect('late')
+    expect([room.claim('late'), room.claim('node99')]).toEqual([false, true])
+    clock.now = 100_000
+    connectEach(ROOM + 1)
+    expect(moved.isOpen).toBe(true)
+  })
+
+  it('a free place goes to the next node, even while the room is full', () => {
+    const { room, connect, connectEach, sessions } = fullServer()
+    sessions[99]!.destroy()
+    const renewals = connectEach(ROOM + 1)
+    expect(room.claim('node99')).toBe(false)
+    expect(connect('late').isOpen).toBe(true)
+    expect([room.taken(), openOf(renewals)]).toEqual([100, ROOM])
   })
 })

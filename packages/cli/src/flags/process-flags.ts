@@ -96,7 +96,11 @@ export const managerFlags: readonly FlagDefinition<AnyManagerOptions>[] = [
     'with --join, wait that long for a manager that is not up yet',
     { option: 'waitForManagerMs' },
   ],
-  ['--max-connections N', 'connections of nodes and others in all; 10000 unless given', { option: 'maxConnections' }],
+  [
+    '--max-connections N',
+    'connections of nodes and others, without renewals; 10000 unless given',
+    { option: 'maxConnections' },
+  ],
   [
     '--max-connections-per-address N',
     'those from one address whose callers are not known yet; 1024 unless given',

@@ -13,7 +13,7 @@ import { listenOnAddress } from './listen.ts'
 
 /** The listener to which nodes connect. */
 export interface NodeListener
-  extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions'>,
+  extends Pick<SwarmServer, 'close' | 'recheck' | 'sessions' | 'use'>,
     Pick<StreamServer, 'accept'> {
   /** The port on which the manager listens for nodes. Zero for a manager that has no port of its own. */
   readonly port: number

@@ -135,8 +135,8 @@ export interface ManagerOptions<States extends Deciders> {
    */
   readonly trustPublic?: string
   /**
-   * The maximum number of connections. The default is 10,000. A node uses two connections, and sometimes four for a few
-   * seconds.
+   * The limit on connections, and so on connected nodes. The default is 10,000, and `status` warns at 80 %. Renewals
+   * have room above the limit, so let the process open half as many files again.
    */
   readonly maxConnections?: number
   /**

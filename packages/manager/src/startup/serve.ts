@@ -6,12 +6,14 @@ import { createOperations } from '../operations/all-operations.ts'
 import type { FindResponder } from '../operations/dispatch.ts'
 import { createHealthConditionTracker } from '../operations/health/condition-tracker.ts'
 import { createLogHealth } from '../operations/health/log-health.ts'
+import type { SharedContext } from '../operations/operation-context.ts'
 import { createCallRecorder } from '../operations/record-calls.ts'
 import { createEraser } from '../secrets/eraser.ts'
 import { createExternalSources } from '../secrets/sources/external-sources.ts'
 import { createJobLogin } from '../server/job-login.ts'
 import { listenOnAddress } from '../server/listen.ts'
 import { createHttpAttachMethod, createUrlTunnelServer } from '../server/manager-url.ts'
+import type { NodeListener } from '../server/node-listener.ts'
 import { createOperatorEndpoint, type OperatorEndpoint } from '../server/serve-operators.ts'
 import { createServiceReconciler } from '../services/service-reconciler.ts'
 import { announceChanges } from '../state/audit/announce-changes.ts'
@@ -30,6 +32,11 @@ export interface ServeOptions
   /** Routes the requests of remote operators. By default the requests go to the manager's operations. */
   readonly find?: FindResponder
 }
+
+const observeConnections = (swarm: NodeListener): Pick<SharedContext, 'connectionUse' | 'connectionsOf'> => ({
+  connectionUse: swarm.use,
+  connectionsOf: (of) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
+})
 
 /** Opens the cluster's state, and serves nodes and operators until the manager is closed. */
 export async function serveCluster(opened: UnlockedManager, options: ServeOptions): Promise<ServingManager> {
@@ -96,7 +103,7 @@ export async function serveCluster(opened: UnlockedManager, options: ServeOption
     logs:
       engine.replicas?.outputThrough(listening.logs, presence) ??
       createClusterTaskOutputReader({ nodeId, here: listening.logs, presence, store, identity: keys.identity }),
-    connectionsOf: (of: string) => swarm.sessions().filter(({ peer }) => peer?.nodeId === of).length,
+    ...observeConnections(swarm),
   }
   const operations = createOperations(context, signal)
   const login = createJobLogin({ ...context, joinRefusals: listening.joinRefusals })

@@ -16,7 +16,10 @@ export interface ServerLimits {
    * and a few unary calls.
    */
   readonly maxStreamsPerConnection: number
-  /** The limit on the total number of connections. */
+  /**
+   * The limit on connections, and so on connected nodes. Renewals and their handshakes have room above this limit: each
+   * a quarter of it, but at least 64 connections.
+   */
   readonly maxConnections: number
   /** The limit on unauthenticated connections from one address. Connections of nodes are not counted. */
   readonly maxConnectionsPerAddress: number
@@ -42,7 +45,7 @@ export interface ServerLimits {
 export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   // Limit (Node protocol): open calls of a node | $ | the call is refused
   maxStreamsPerConnection: 64,
-  // Limit (Connections to a manager): connections in all | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: an unknown caller is disconnected
+  // Limit (Connections to a manager): connected nodes | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: further nodes renew, but get no session, and no machine joins
   maxConnections: 10_000,
   // Limit (Connections to a manager): callers that are not known yet, from one address | $, or `--max-connections-per-address` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
   maxConnectionsPerAddress: 1024,

@@ -10,12 +10,19 @@ import { createLogRateLimit } from '../log-rate-limit.ts'
 import { findTunnelOfSocket } from '../tunnel/accepted-tunnel.ts'
 import { createCallHandler } from './call-handler.ts'
 import { createCallQueues } from './call-queues.ts'
-import { addressGroupOf, type ConnectionSlots, createConnectionSlots } from './connection-slots.ts'
+import {
+  addressGroupOf,
+  type ConnectionSlot,
+  type ConnectionSlots,
+  createConnectionSlots,
+  type OnLimitReached,
+} from './connection-slots.ts'
 import { createPeerQuotas, type PeerQuota } from './peer-quotas.ts'
-import type { ServedSession, SwarmServerOptions } from './server-options.ts'
+import { createRenewalRoom } from './renewal-room.ts'
+import type { ConnectionUse, ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /**
- * The connection limit of one node. A node needs two connections, and four for a few seconds when it renews its
+ * The connection limit of one node. A node needs one connection, and up to four for a few seconds when it renews its
  * certificate.
  */
 // Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest is closed
@@ -23,6 +30,16 @@ export const MAX_CONNECTIONS_PER_NODE = 16
 
 /** The shortest time between two `CONNECTIONS_TOO_MANY` reports for one address or node, in milliseconds. */
 const MIN_LIMIT_REPORT_INTERVAL_MS = 60_000
+
+const SESSION_PATH = '/docker.swarmkit.v1.Dispatcher/Session'
+
+/** The calls of a join. A full server refuses them, so that no token is used up for a node that gets no session. */
+const JOIN_PATHS: ReadonlySet<string> = new Set([
+  '/docker.swarmkit.v1.CA/GetRootCACertificate',
+  '/docker.swarmkit.v1.NodeCA/IssueNodeCertificate',
+  '/leastwise.v1.RuleJoin/Identify',
+  '/leastwise.v1.RuleJoin/Join',
+])
 
 /** The peer of a connection, and its resource quota. */
 export interface ConnectedPeer extends ServedSession {
@@ -58,6 +75,7 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
   ) => void
   readonly recheck: () => readonly PeerIdentity[]
   readonly sessions: () => readonly ServedSession[]
+  readonly use: () => ConnectionUse
   readonly connections: () => Iterable<Http2Connection>
 }
 
@@ -70,22 +88,38 @@ const isAuthorized = (authorize: Authorizer, peer: PeerIdentity): boolean => {
   }
 }
 
+function createLimitReporter({ onRefused }: SwarmServerOptions): OnLimitReached {
+  const shouldReport = createLogRateLimit(MIN_LIMIT_REPORT_INTERVAL_MS, systemClock.now)
+  return (address, nodeId) => {
+    if (!shouldReport(nodeId ?? address)) return
+    const error = new SwarmError(
+      'CONNECTIONS_TOO_MANY',
+      'the server has too many connections; check which peer opens them, or raise the limits of the server',
+    )
+    onRefused?.({ address, error, ...(nodeId === null ? {} : { nodeId }) })
+  }
+}
+
 export function createConnectedPeers(options: SwarmServerOptions, limits: ServerLimits): ConnectedPeers {
   const { routes, identify, authorize, onRefused } = options
   const served = new Map<Http2Connection, ConnectedPeer>()
   const shares = createPeerQuotas(limits.maxStreamsPerConnection)
-  const shouldReport = createLogRateLimit(MIN_LIMIT_REPORT_INTERVAL_MS, systemClock.now)
-  const slots = createConnectionSlots(
-    { ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE },
-    (address, nodeId) => {
-      if (!shouldReport(nodeId ?? address)) return
-      const error = new SwarmError(
-        'CONNECTIONS_TOO_MANY',
-        'the server has too many connections; check which peer opens them, or raise the limits of the server',
-      )
-      onRefused?.({ address, error, ...(nodeId === null ? {} : { nodeId }) })
-    },
-  )
+  const reportLimit = createLimitReporter(options)
+  const room = createRenewalRoom<ConnectionSlot>(limits.maxConnections, () => performance.now())
+  const slots = createConnectionSlots({ ...limits, maxConnectionsPerPeer: MAX_CONNECTIONS_PER_NODE }, reportLimit, room)
+  /** Whether the call asks for a place that a full server does not have. Renewals and recoveries need none. */
+  const lacksPlace = ({ peer, member }: ConnectedPeer, path = ''): boolean =>
+    member === null
+      ? peer === null && room.taken() >= limits.maxConnections && JOIN_PATHS.has(path)
+      : path === SESSION_PATH && !room.claim(member)
+  const disconnect = (connection: Http2Connection): void => {
+    // The connection is removed at once, so that none of its queued calls is handled.
+    served.delete(connection)
+    // Every reset of streams is deferred, because this code may run while input of the same peer is being processed.
+    setImmediate(() => {
+      connection.destroy()
+    })
+  }
   const queueCall = createCallQueues()
   const handle = createCallHandler({ routes, maxCallMs: limits.maxCallMs })
 
@@ -104,7 +138,7 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
       }
       // A removed node still has a certificate, but gets only the quota of an anonymous caller.
       const member = peer !== null && isAuthorized(authorize, peer) ? peer.nodeId : null
-      if (member !== null) slots.assign(socket, member)
+      if (member !== null && !slots.assign(socket, member)) return null
       return {
         peer,
         address,
@@ -127,6 +161,11 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
       shares.leave(connected.member)
     },
     receive: (connection, connected, call, headers) => {
+      if (lacksPlace(connected, headers[':path'])) {
+        reportLimit(connected.address, null)
+        disconnect(connection)
+        return
+      }
       if (!connected.share.begin()) {
         call.close(constants.NGHTTP2_REFUSED_STREAM)
         return
@@ -148,17 +187,12 @@ export function createConnectedPeers(options: SwarmServerOptions, limits: Server
       for (const [connection, { peer }] of served) {
         if (peer === null || isAuthorized(authorize, peer)) continue
         cut.push(peer)
-        // The connection is removed at once, so that none of its queued calls is handled.
-        served.delete(connection)
-        // Every reset of streams is deferred, because this code may run while input of the same peer is being
-        // processed.
-        setImmediate(() => {
-          connection.destroy()
-        })
+        disconnect(connection)
       }
       return cut
     },
     sessions: () => [...served.values()].map(({ peer, address }) => ({ peer, address })),
+    use: () => ({ nodes: room.taken(), connections: served.size, maxConnections: limits.maxConnections }),
     connections: () => served.keys(),
   }
 }

@@ -1,4 +1,5 @@
 import { isIPv6, type Socket } from 'node:net'
+import type { RenewalRoom } from './renewal-room.ts'
 
 /** Limits on the number of connections. */
 export interface ConnectionCountLimits {
@@ -13,8 +14,11 @@ export interface ConnectionCountLimits {
 export interface ConnectionSlots {
   /** Admits a connection whose peer is not authenticated yet. Returns false if a limit refuses the connection. */
   readonly take: (socket: Socket) => boolean
-  /** Records that the peer of this connection is authenticated. The connection now counts against that peer's limit. */
-  readonly assign: (end: ConnectionEndpoints, peer: string) => void
+  /**
+   * Records that the peer of this connection is authenticated. The connection now counts against that peer's limit.
+   * Returns false if a limit has closed the connection.
+   */
+  readonly assign: (end: ConnectionEndpoints, peer: string) => boolean
   readonly sockets: () => Iterable<Socket>
 }
 
@@ -45,7 +49,8 @@ export function addressGroupOf(address: string): string {
   return [...before, ...zeros, ...after].slice(0, 4).join(':')
 }
 
-interface ConnectionSlot {
+/** One counted connection. */
+export interface ConnectionSlot {
   readonly socket: Socket
   readonly end: string
   readonly address: string
@@ -82,10 +87,13 @@ function addSlotToGroup(shares: SlotGroups, name: string, slot: ConnectionSlot):
  *
  * Each authenticated peer has its own limit, even if many peers share one address. At that limit the peer's oldest
  * connection is closed.
+ *
+ * @param room - Lets the server exceed `maxConnections` for renewals. Without it, a full server refuses everybody.
  */
 export function createConnectionSlots(
   limits: ConnectionCountLimits,
   onLimitReached: OnLimitReached = () => undefined,
+  room?: RenewalRoom<ConnectionSlot>,
 ): ConnectionSlots {
   const maxUnknownPeers = Math.max(MAX_UNAUTHENTICATED_CONNECTIONS, limits.maxConnectionsPerAddress)
   const slots = new Map<string, ConnectionSlot>()
@@ -94,6 +102,7 @@ export function createConnectionSlots(
 
   const forget = (slot: ConnectionSlot): void => {
     slot.leave()
+    room?.leave(slot)
     if (slots.get(slot.end) === slot) slots.delete(slot.end)
   }
   /**
@@ -124,7 +133,9 @@ export function createConnectionSlots(
         unknown += share.size
         if (share.size > most.size) most = share
       }
-      const isFull = unknown >= maxUnknownPeers || slots.size >= limits.maxConnections
+      // Only the handshake shows whether the caller is a member that renews.
+      const hasRoom = slots.size < limits.maxConnections || unknown < (room?.handshakes() ?? 0)
+      const isFull = unknown >= maxUnknownPeers || !hasRoom
       if (own.size >= limits.maxConnectionsPerAddress) closeAt(own, own.size >> 1)
       else if (isFull && !closeAt(most, most.size >> 1)) {
         onLimitReached(address, null)
@@ -140,11 +151,14 @@ export function createConnectionSlots(
     },
     assign: (far, peer) => {
       const slot = slots.get(connectionKey(far))
-      if (slot === undefined) return
+      if (slot === undefined) return true
       slot.leave()
       slot.peer = peer
       const own = addSlotToGroup(known, peer, slot)
       if (own.size > limits.maxConnectionsPerPeer) closeAt(own, 0)
+      const excess = room?.enter(slot, peer) ?? null
+      if (excess !== null) closeAt([excess], 0)
+      return excess !== slot
     },
     sockets: () => [...slots.values()].map(({ socket }) => socket),
   }

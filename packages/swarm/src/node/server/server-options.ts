@@ -36,6 +36,15 @@ export interface ServedSession {
   readonly address: string
 }
 
+/** How near a server is to its limit of connections. */
+export interface ConnectionUse {
+  /** The connected nodes that count against `maxConnections`. */
+  readonly nodes: number
+  /** All connections whose handshake is complete. */
+  readonly connections: number
+  readonly maxConnections: number
+}
+
 /** A connection that was closed because of its certificate, or because there were too many connections. */
 export interface RefusedConnection {
   readonly address: string

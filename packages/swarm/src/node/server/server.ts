@@ -20,7 +20,7 @@ import { DEFAULT_SERVER_LIMITS, type ServerLimits } from '../limits.ts'
 import { findTunnelOfSocket, isAcceptedTunnel } from '../tunnel/accepted-tunnel.ts'
 import { type ConnectedPeer, createConnectedPeers } from './connected-peers.ts'
 import { createHandshakeQueue, createHandshakeTimer, takeHandshakeListener } from './handshakes.ts'
-import type { ServedSession, SwarmServerOptions } from './server-options.ts'
+import type { ConnectionUse, ServedSession, SwarmServerOptions } from './server-options.ts'
 
 /** Whether a connection has arrived on a public address without permission. A tunnel was checked when it was accepted. */
 const isExposed = (socket: Socket, options: SwarmServerOptions): boolean =>
@@ -50,6 +50,8 @@ export interface SwarmServer {
   readonly recheck: () => readonly PeerIdentity[]
   /** The open connections. */
   readonly sessions: () => readonly ServedSession[]
+  /** How near the server is to its limit of connections. Every server of {@link createSwarmServer} has it. */
+  readonly use?: () => ConnectionUse
   /** Stops listening, waits up to `graceMs` milliseconds for open calls, then closes the remaining connections. */
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
@@ -122,9 +124,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     session.once('close', () => {
       peers.leave(session, connected)
     })
-    session.setTimeout(limits.firstCallTimeoutMs, () => {
-      session.destroy()
-    })
+    session.setTimeout(limits.firstCallTimeoutMs, () => session.destroy())
     // After the first call, only anonymous connections have an idle timeout. A node's connection may stay idle.
     session.once('stream', () => {
       session.setTimeout(member !== null ? 0 : limits.anonymousIdleMs)
@@ -234,6 +234,7 @@ export function createSwarmServer(options: SwarmServerOptions): SwarmServer {
     },
     recheck: peers.recheck,
     sessions: peers.sessions,
+    use: peers.use,
     close: async ({ graceMs }) => {
       const closing = [...servers].map(async (server) => {
         await new Promise<void>((resolve) => {
