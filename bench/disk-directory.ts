@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, statfsSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, statfsSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 
 const TMPFS = 0x01021994
@@ -11,3 +11,10 @@ export function diskDirectory(): string {
     console.error('bench: this clone lies in memory, so appends say nothing about a disk')
   return mkdtempSync(join(parent, 'bench-'))
 }
+
+/** The size of all files below a directory. */
+export const bytesIn = (directory: string): number =>
+  readdirSync(directory, { recursive: true, encoding: 'utf8' }).reduce(
+    (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  )

@@ -10,7 +10,10 @@ export type Wish =
   | { readonly prepare: number }
   /** Addresses of managers with commas between them; the first one lets them join. */
   | { readonly join: string; readonly token: string }
-  | { readonly connect: true }
+  /** With `backsOff`, the pause between two attempts grows as on a real node. */
+  | { readonly connect: true; readonly backsOff?: boolean }
+  /** Each node gets a new certificate, and moves its session to it. */
+  | { readonly renew: true }
   /** Tasks of the node that joined first, which are to be complete. */
   | { readonly end: readonly string[] }
   | { readonly state: true }
@@ -32,11 +35,13 @@ export interface Pushed {
 }
 
 interface Node {
-  readonly key: string
-  readonly csr: string
+  key: string
+  csr: string
   context: SecureContext | null
   answerMs: number
   session: { readonly id: Buffer; readonly connection: ClientHttp2Session } | null
+  /** The session that takes over after a renewal. */
+  successor: Promise<void> | null
 }
 
 const CONCURRENCY = 16
@@ -48,6 +53,7 @@ const GROUPS = { ecdhCurve: 'X25519' }
 const ANONYMOUS = createSecureContext(GROUPS)
 /** A node that cannot get in waits for a part of this time that it draws. */
 const LONGEST_PAUSE_MS = 2000
+const LONGEST_BACKOFF_MS = 8000
 /** As on a real node, the wait for a session doubles with each failed attempt. */
 const FIRST_ANSWER_MS = 5000
 const LONGEST_ANSWER_MS = 60_000
@@ -74,18 +80,20 @@ async function prepare(): Promise<Node> {
     context: null,
     answerMs: FIRST_ANSWER_MS,
     session: null,
+    successor: null,
   }
 }
 
-/** As a node of ours joins: one connection until it has its certificate. */
+/** As a node of ours joins or renews: one connection until it has its certificate. */
 async function join(node: Node, token: string): Promise<void> {
-  const session = dial(addresses[0]!, ANONYMOUS)
+  const session = dial(addresses[0]!, node.context ?? ANONYMOUS)
   const ask = async (path: string, body: Uint8Array): Promise<Buffer> => {
     const { status, message, error } = await call(session, `docker.swarmkit.v1.${path}`, body)
-    if (status !== '0') throw new Error(`${path} ended with status ${status}`, { cause: error })
-    return message
+    if (status === '0') return message
+    session.destroy()
+    throw new Error(`${path} ended with status ${status}`, { cause: error })
   }
-  await ask('CA/GetRootCACertificate', Buffer.alloc(0))
+  if (node.context === null) await ask('CA/GetRootCACertificate', Buffer.alloc(0))
   const asked = Buffer.concat([field(2, node.csr), field(3, token)])
   const issued = fieldsOf(await ask('NodeCA/IssueNodeCertificate', asked))
   let cert = issued.get(CERTIFICATE_FIELD)
@@ -98,20 +106,20 @@ async function join(node: Node, token: string): Promise<void> {
 }
 
 /** A node that lost its connection asks again, as one of ours does; a machine that is busy with others may have held up both ends for too long. */
-async function joinInTries(node: Node, token: string): Promise<void> {
+async function inTries(obtain: () => Promise<void>): Promise<void> {
   for (let left = JOIN_TRIES - 1; ; left -= 1)
     try {
-      await join(node, token)
+      await obtain()
       return
     } catch (error) {
       if (left === 0) throw error
-      console.error('bench: a node joins again', error)
+      console.error('bench: a node asks again', error)
       await sleep(Math.random() * LONGEST_PAUSE_MS)
     }
 }
 
 /** A session as a node of ours has it, until it ends. */
-async function live(node: Node, address: string): Promise<void> {
+async function live(node: Node, address: string, onBegun?: () => void): Promise<void> {
   const session = dial(address, node.context!)
   const late = setTimeout(() => {
     session.destroy()
@@ -141,6 +149,7 @@ async function live(node: Node, address: string): Promise<void> {
     if (id !== null) return
     id = Buffer.from(fieldsOf(message).get(1)!)
     node.session = { id, connection: session }
+    onBegun?.()
     void beat()
     void open('docker.swarmkit.v1.Dispatcher/Assignments', field(1, id), 'assignments')
     void open('docker.swarmkit.v1.LogBroker/ListenSubscriptions', Buffer.alloc(0))
@@ -148,17 +157,40 @@ async function live(node: Node, address: string): Promise<void> {
     void open('leastwise.v1.Evictions/Follow', Buffer.alloc(0), 'evictions')
   })
   clearTimeout(late)
-  connected.delete(node)
+  if (node.session?.connection === session) connected.delete(node)
   session.destroy()
 }
 
-async function stay(node: Node): Promise<void> {
+async function stay(node: Node, backsOff: boolean): Promise<void> {
   await sleep(Math.random() * LONGEST_PAUSE_MS)
   // Whoever has lost a manager tries the next one.
-  for (let at = nodes.indexOf(node); ; at += 1) {
+  for (let at = nodes.indexOf(node), pauseMs = LONGEST_PAUSE_MS; ; at += 1) {
+    const former = node.session
     await live(node, addresses[at % addresses.length]!)
-    await sleep(Math.random() * LONGEST_PAUSE_MS)
+    await node.successor
+    node.successor = null
+    pauseMs = backsOff && node.session === former ? Math.min(2 * pauseMs, LONGEST_BACKOFF_MS) : LONGEST_PAUSE_MS
+    await sleep(Math.random() * pauseMs)
   }
+}
+
+/** The former session continues until the manager has begun the next one. */
+async function renew(node: Node): Promise<void> {
+  await inTries(async () => {
+    const { key, csr } = await prepare()
+    await join(Object.assign(node, { key, csr }), '')
+  })
+  await new Promise<void>((resolve) => {
+    node.successor = live(node, addresses[0]!, resolve).then(resolve)
+  })
+}
+
+async function forEach(some: readonly Node[], act: (node: Node) => Promise<void>): Promise<void> {
+  const left = [...some]
+  const work = async (): Promise<void> => {
+    for (let node = left.pop(); node !== undefined; node = left.pop()) await act(node)
+  }
+  await Promise.all(Array.from({ length: CONCURRENCY }, work))
 }
 
 /** Says of a task that it is complete. */
@@ -173,15 +205,12 @@ async function obey(wish: Wish): Promise<void> {
   if ('join' in wish) {
     addresses = wish.join.split(',')
     const fresh = prepared.splice(0)
-    const left = [...fresh]
-    const joining = async (): Promise<void> => {
-      for (let node = left.pop(); node !== undefined; node = left.pop()) await joinInTries(node, wish.token)
-    }
-    await Promise.all(Array.from({ length: CONCURRENCY }, joining))
+    await forEach(fresh, async (node) => await inTries(async () => await join(node, wish.token)))
     nodes.push(...fresh)
   }
   if ('end' in wish) for (const taskId of wish.end) await end(nodes[0]!, taskId)
-  if ('connect' in wish) for (const node of nodes) void stay(node)
+  if ('connect' in wish) for (const node of nodes) void stay(node, wish.backsOff === true)
+  if ('renew' in wish) await forEach(nodes, renew)
   process.send!({ joined: nodes.length, connected: connected.size, ...pushed } satisfies NodesState)
 }
 

@@ -11,9 +11,11 @@ export interface Nodes {
   /** Lets those join that are prepared. */
   readonly join: (manager: { readonly address: string; readonly token: string }) => Promise<void>
   /** From now on all that have joined keep a session. */
-  readonly connect: () => Promise<void>
+  readonly connect: (options?: { readonly backsOff: boolean }) => Promise<void>
+  /** Resolves when each node has a new certificate. */
+  readonly renew: () => Promise<void>
   /** Resolves when so many have one. */
-  readonly connected: (count: number) => Promise<void>
+  readonly connected: (count: number, patienceMs?: number) => Promise<void>
   /** Ends tasks of the first node. */
   readonly end: (taskIds: readonly string[]) => Promise<void>
   readonly state: () => Promise<NodesState>
@@ -51,14 +53,17 @@ export function startNodes(near: readonly string[] = []): Nodes {
     join: async ({ address, token }) => {
       await ask({ join: address, token })
     },
-    connect: async () => {
-      await ask({ connect: true })
+    connect: async (options) => {
+      await ask({ connect: true, ...options })
+    },
+    renew: async () => {
+      await ask({ renew: true })
     },
     end: async (end) => {
       await ask({ end })
     },
-    connected: async (count) => {
-      const end = performance.now() + PATIENCE_MS
+    connected: async (count, patienceMs = PATIENCE_MS) => {
+      const end = performance.now() + patienceMs
       for (;;) {
         const { connected } = await state()
         if (connected === count) return

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
-import { readdirSync, rmSync, statSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { diskDirectory } from '../disk-directory.ts'
+import { bytesIn, diskDirectory } from '../disk-directory.ts'
 import { QUICK, summarize } from '../harness.ts'
 import { retainedBytes } from '../process-use.ts'
 import type { Area } from '../row.ts'
@@ -16,12 +16,6 @@ const STEPS = 80
 /** The last quarter may exceed the third quarter by this factor. Files grow and shrink in cycles. */
 const LEVEL = 1.1
 const MB = 1024 * 1024
-
-const bytesIn = (directory: string): number =>
-  readdirSync(directory, { recursive: true, encoding: 'utf8' }).reduce(
-    (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
-    0,
-  )
 
 async function measureUse({ worker }: TaskCluster, directory: string): Promise<Record<string, number>> {
   worker.child.send('measure')
