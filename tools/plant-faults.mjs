@@ -1,5 +1,6 @@
 // Tests the simulation of a fleet. It builds a copy of the packages with the faults of `planted-faults.mjs`, and runs
-// the simulation's script with each fault. It prints the law that breaks, and exits 1 if a fault breaks none.
+// the simulation's script with each fault. It prints the law that breaks, and exits 1 if a fault breaks none. The
+// faults that the simulation is known to miss share one run, which must pass.
 //
 //   node tools/plant-faults.mjs [NAME...]   the default is all faults
 //   node tools/plant-faults.mjs --check     only checks that the place of each fault is in the sources
@@ -35,8 +36,10 @@ function editSources() {
       if (places.length !== 1)
         stop(1, `${fault}: packages/${name} has "${text}" ${places.length} times; update tools/planted-faults.mjs`)
       const [[path, code]] = places
-      const planted = replacement.replaceAll('PLANTED', `(process.env.FLEET_PLANTED === '${fault}')`)
-      edited.set(path, (edited.get(path) ?? code).replace(text, planted))
+      const planted = replacement.replaceAll('PLANTED', `(process.env.FLEET_PLANTED.includes(' ${fault} '))`)
+      const before = edited.get(path) ?? code
+      if (!before.includes(text)) stop(1, `${fault}: another fault has replaced "${text}"`)
+      edited.set(path, before.replace(text, planted))
     }
   return edited
 }
@@ -55,18 +58,26 @@ async function buildCopy(copy, edited) {
   await (await import('./bundle.mjs')).bundlePackages(copy, LOADED)
 }
 
-/** Returns the law that the fault breaks and how, or null. */
-function findBrokenLaw(copy, fault) {
-  const test = ['test/model/fleet.long', '-t', `script of seed ${PLANTED_FAULTS[fault].shape}$`]
+const [NOT_FOUND, FAILED] = ['NOT FOUND', 'FAILED without a broken law']
+
+/** Runs the script of faults with the same shape. Returns the law that breaks and how, `NOT_FOUND` or `FAILED`. */
+function findBrokenLaw(copy, faults) {
+  const test = ['test/model/fleet.long', '-t', `script of seed ${PLANTED_FAULTS[faults[0]].shape}$`]
   const { status, stdout, stderr } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...test], {
     cwd: root,
-    env: { ...process.env, FLEET_CHECKOUT: copy, FLEET_PLANTED: fault, FLEET_SEED: undefined },
+    env: {
+      ...process.env,
+      FLEET_CHECKOUT: copy,
+      FLEET_PLANTED: ` ${faults.join(' ')} `,
+      FLEET_SEED: undefined,
+      FLEET_RUNS: undefined,
+    },
     encoding: 'utf8',
   })
   const output = stripVTControlCharacters(stdout + stderr)
   const broken = /Error: seed \d+: (the law ".+)/.exec(output)?.[1] ?? null
   if (broken === null && status !== 0) console.error(output)
-  return broken
+  return broken ?? (status === 0 ? NOT_FOUND : FAILED)
 }
 
 const given = process.argv.slice(2)
@@ -81,10 +92,17 @@ if (unknown !== undefined) stop(2, `there is no fault "${unknown}"; --check list
 const copy = mkdtempSync(join(tmpdir(), 'planted-'))
 try {
   await buildCopy(copy, edited)
+  const runs = new Map()
   for (const fault of given.length > 0 ? given : Object.keys(PLANTED_FAULTS)) {
-    const broken = findBrokenLaw(copy, fault)
-    console.log(`${fault.padEnd(24)} ${broken ?? 'NOT FOUND'}`)
-    if (broken === null) process.exitCode = 1
+    const { isMissed, shape } = PLANTED_FAULTS[fault]
+    const run = isMissed ? shape : fault
+    runs.set(run, [...(runs.get(run) ?? []), fault])
+  }
+  for (const faults of runs.values()) {
+    const { isMissed = false } = PLANTED_FAULTS[faults[0]]
+    const result = findBrokenLaw(copy, faults)
+    for (const fault of faults) console.log(`${fault.padEnd(24)} ${result}${isMissed ? ' (listed as missed)' : ''}`)
+    if (result === FAILED || (result === NOT_FOUND) !== isMissed) process.exitCode = 1
   }
 } finally {
   rmSync(copy, { recursive: true, force: true })

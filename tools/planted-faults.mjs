@@ -2,6 +2,7 @@
 //
 // `shape` is the seed whose script finds the fault. An edit names a package, a text that occurs once in its sources,
 // and the replacement. There, `$&` is the text, and `PLANTED` is true only while this fault is tried.
+// `isMissed` marks a fault that the script does not find.
 export const PLANTED_FAULTS = {
   'eviction-ignored': {
     shape: 1,
@@ -34,6 +35,14 @@ export const PLANTED_FAULTS = {
   'proof-reused': {
     shape: 0,
     edits: [['peer', 'for (const guard of guards) guard.add(', 'if (!PLANTED) $&']],
+  },
+  'proof-after-restart': {
+    shape: 0,
+    edits: [['peer', 'madeAt >= now - maxAgeMs && madeAt >= startedAt', 'PLANTED ? madeAt >= now - maxAgeMs : $&']],
+  },
+  'removals-not-learnt': {
+    shape: 0,
+    edits: [['manager', 'if (lists.length > 0) await inTurn(', 'if (!PLANTED) $&']],
   },
   'lost-answer': {
     shape: 1,
@@ -79,5 +88,25 @@ export const PLANTED_FAULTS = {
   'ca-from-future': {
     shape: 1,
     edits: [['identity', 'clock.now() < current().notBefore ||', '!PLANTED && $&']],
+  },
+  'last-proof-ignored': {
+    shape: 0,
+    isMissed: true,
+    edits: [['peer', 'lastUse?.firstUnused(started,', 'PLANTED ? started : $&']],
+  },
+  'proof-target-ignored': {
+    shape: 0,
+    isMissed: true,
+    edits: [['peer', 'checkProofTarget(claims, { method: request.method,', 'if (!PLANTED) $&']],
+  },
+  'report-never-suspends': {
+    shape: 0,
+    isMissed: true,
+    edits: [['manager', "maySuspend(view, evidence, at) ? 'suspend'", '!PLANTED && $&']],
+  },
+  'foreign-list-evicts': {
+    shape: 0,
+    isMissed: true,
+    edits: [['manager', 'isRecorded && isOwn &&', 'isRecorded && (isOwn || PLANTED) &&']],
   },
 }

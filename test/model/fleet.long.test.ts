@@ -34,9 +34,13 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
       const rounds = scriptOf(shape).slice(0, isShort ? 4 : undefined)
       const { faults, exercised, history } = await simulate(seed, rounds, { endsQuietly: !isCut })
       const laws: readonly Law[] = shape.kind === 'cluster' ? LAWS_OF_CLUSTER : LAWS_OF_BLOCKS
-      expect(laws.filter((law) => !exercised.has(law))).toEqual(isCut ? ['renewal'] : [])
-      if (isShort) return
       // The simulated database has no backup.
+      const untested = [
+        ...(shape.kind === 'cluster' && shape.managers > 1 ? ['lost-eviction'] : []),
+        ...(isCut ? ['renewal'] : []),
+      ]
+      expect(new Set(laws.filter((law) => !exercised.has(law)))).toEqual(new Set(untested))
+      if (isShort) return
       const missing = Object.keys(FAULTS).filter((name) => !faults.has(name))
       expect(missing).toEqual([
         ...(shape.managers > 1 ? ['restoreManager'] : []),

@@ -190,7 +190,7 @@ export const FAULTS = {
     return true
   }),
 
-  /** The operator repeats the evictions, as the manual says. A node cannot tell a lost root from an impostor's. */
+  /** A node cannot tell a lost root from an impostor's. */
   restoreManager: onOwn('managers', async (fleet, manager) => {
     if (fleet.shape.managers > 1 || fleet.rotations > 0 || manager.machine.clockOffsetMs !== 0) return false
     const { machine } = manager
@@ -203,7 +203,7 @@ export const FAULTS = {
       node.mayLoseIdentity ||= fleet.shape.kind === 'blocks' || takesToken
     }
     Object.assign(manager, { hasLostFiles: true, mustRefuse: new Set() })
-    fleet.evicted.clear()
+    fleet.loseEvictions()
     fleet.hasLostGrants = true
     if (needsBackup(fleet, manager)) rmSync(machine.directory, { recursive: true, force: true })
     else copyDirectory(snapshotOf(manager), machine.directory)

@@ -1,5 +1,6 @@
 import { cpSync, existsSync, lstatSync, rmSync } from 'node:fs'
-import { EPOCH, type Failure, type Machine, type Report } from './machine.ts'
+import type { Law } from './law-names.ts'
+import { EPOCH, type Failure, type Machine, type Process, type Report } from './machine.ts'
 import { BALANCER, type World } from './world.ts'
 
 export const HOUR_MS = 3_600_000
@@ -34,8 +35,8 @@ export interface Member {
   isBusy: boolean
   /** The evicted nodes that this server must refuse. */
   mustRefuse: Set<string>
-  /** The proofs that this server has accepted. */
-  readonly proofs: Set<string>
+  /** The proofs that this server has accepted, each with the accepting process. */
+  readonly proofs: Map<string, Process | null>
 }
 
 export function copyDirectory(from: string, to: string): void {
@@ -55,6 +56,10 @@ export class Fleet {
   readonly stolen = new Set<string>()
   /** The ids whose eviction a manager has confirmed. */
   readonly evicted = new Set<string>()
+  /** The ids that a manager has evicted while its clock was right. A report of another eviction may only be named. */
+  readonly evictedOnTime = new Set<string>()
+  /** The evictions that a restore has lost, and that the operator does not repeat. */
+  readonly lostEvictions = new Set<string>()
   /** The names of the faults that have taken effect. */
   readonly faults = new Set<string>()
   /** Whether all calls are also tried during the faults, and twice after them. That doubles the cost of a round. */
@@ -82,16 +87,34 @@ export class Fleet {
   add(name: string, role: Member['role'], options: Member['options']): Member {
     const machine = this.world.add(name)
     const state = { nodeId: '', isOpen: false, end: null, mayLoseIdentity: false, hasLostFiles: false, isBusy: false }
-    const member: Member = { machine, role, options, ...state, mustRefuse: new Set(), proofs: new Set() }
+    const member: Member = { machine, role, options, ...state, mustRefuse: new Set(), proofs: new Map() }
     machine.onReport = (report) => this.#onReport(member, report)
     return member
   }
 
-  #onServed({ machine, mustRefuse, proofs }: Member, nodeId: string, proof?: string): void {
-    if (mustRefuse.has(nodeId)) this.world.fail('eviction', `${machine.name} has served the evicted node ${nodeId}`)
+  /** The law by which a server must refuse an evicted node. */
+  lawAgainst(nodeId: string, { role }: Member): Law {
+    return role === 'manager' && this.lostEvictions.has(nodeId) ? 'lost-eviction' : 'eviction'
+  }
+
+  #onServed(server: Member, nodeId: string, proof?: string): void {
+    const { machine, mustRefuse, proofs } = server
+    if (mustRefuse.has(nodeId))
+      this.world.fail(this.lawAgainst(nodeId, server), `${machine.name} has served the evicted node ${nodeId}`)
     if (proof === undefined) return
-    if (proofs.has(proof)) this.world.fail('proof-once', `${machine.name} has accepted a proof twice`)
-    proofs.add(proof)
+    const law = proofs.get(proof) === machine.process ? 'proof-once' : 'proof-restart'
+    if (proofs.has(proof)) this.world.fail(law, `${machine.name} has accepted a proof twice`)
+    proofs.set(proof, machine.process)
+  }
+
+  /** The outsider sends a server the last proof that it has accepted. The server's report shows a success. */
+  async replayProof({ machine, proofs }: Member): Promise<void> {
+    const proof = [...proofs.keys()].at(-1)
+    if (proof === undefined) return
+    const { failure } = await this.world.call(this.outsider, 'replay', machine.address, proof)
+    // A refusal for the proof's age says nothing about these laws.
+    if (failure?.code.startsWith('PROOF_REPLAYED') === true) this.world.exercised.add('proof-once')
+    if (failure?.code.includes('from before the start') === true) this.world.exercised.add('proof-restart')
   }
 
   #onIdentity(member: Member, nodeId: string): void {
@@ -161,8 +184,10 @@ export class Fleet {
     const keepsLastProof = options['database'] === undefined && !member.hasLostFiles
     if (this.clockErrorMs > (keepsLastProof ? HOUR_MS / 4 : 0)) member.proofs.clear()
     const { failure } = await this.world.boot(machine, program, { ...options, ...more, directory: machine.directory })
-    if (failure === undefined) member.isOpen = true
-    else if (failure.code !== 'OFF') this.#end(member, failure)
+    if (failure === undefined) {
+      member.isOpen = true
+      void this.replayProof(member)
+    } else if (failure.code !== 'OFF') this.#end(member, failure)
   }
 
   /** Evicts a node. The manager that confirms it must refuse the node from then on. */
@@ -171,9 +196,20 @@ export class Fleet {
     const { failure } = await this.world.call(manager.machine, 'evict', nodeId)
     this.world.note('operator', `evicts ${nodeId} at ${manager.machine.name}: ${failure?.code ?? 'done'}`)
     if (failure === undefined) manager.mustRefuse.add(nodeId)
+    if (failure === undefined && this.clockErrorMs === 0) this.evictedOnTime.add(nodeId)
     if (failure === undefined || failure.code === 'NOT_FOUND') this.evicted.add(nodeId)
     // A restored manager cannot evict a node that it does not know. The manual then asks for a new root.
     if (failure?.code === 'NOT_FOUND' && this.stolen.has(nodeId)) this.needsNewRoot = true
+  }
+
+  /** Call it at a restore. The operator repeats only the evictions that the manager cannot learn from its nodes. */
+  loseEvictions(): void {
+    this.lostEvictions.clear()
+    for (const id of this.evicted) {
+      const isSpread = this.evictedOnTime.has(id) && this.nodes.some(({ mustRefuse }) => mustRefuse.has(id))
+      if (this.shape.kind === 'cluster' && isSpread) this.lostEvictions.add(id)
+      else this.evicted.delete(id)
+    }
   }
 
   /** Stops all thieves but the newest `kept`. */

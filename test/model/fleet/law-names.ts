@@ -2,7 +2,14 @@
 const SHARED_LAWS = ['eviction', 'identity', 'recovery', 'remedy', 'renewal'] as const
 /** Only a node of the blocks has a task that runs all the time. */
 export const LAWS_OF_BLOCKS = [...SHARED_LAWS, 'task'] as const
-/** Only a cluster has proofs and `status`. */
-export const LAWS_OF_CLUSTER = [...SHARED_LAWS, 'proof-once', 'proof-time', 'status'] as const
+/** Only a cluster has proofs and `status`, and only its manager learns from the nodes. */
+export const LAWS_OF_CLUSTER = [
+  ...SHARED_LAWS,
+  'lost-eviction',
+  'proof-once',
+  'proof-restart',
+  'proof-time',
+  'status',
+] as const
 
 export type Law = (typeof LAWS_OF_BLOCKS | typeof LAWS_OF_CLUSTER)[number]

@@ -10,6 +10,8 @@ const STATUS_DELAY_MS = 90_000
 const QUIET_MS = 45_000
 const RETRY_MS = 25_000
 const MOST_REMEDIES = 8
+/** The warnings that ask the operator to decide on nodes. */
+const ASKING_WARNINGS = ['nodes-waiting', 'nodes-duplicated', 'removals-reported']
 
 /** The codes with which a program may end, and the remedy that the manual gives for each. */
 const REMEDIES: Record<string, 'restart' | 'join again'> = {
@@ -38,11 +40,13 @@ async function tryCalls(fleet: Fleet, node: Member): Promise<string[]> {
   const neighbour = fleet.nodes[(fleet.nodes.indexOf(node) + 1) % fleet.nodes.length]!
   const others = fleet.thieves.includes(node) ? fleet.nodes : [neighbour]
   const servers = [...fleet.managers, ...others].filter((server) => fleet.isUp(server))
-  const calls = servers.flatMap(({ machine, role, mustRefuse }) =>
+  const calls = servers.flatMap((server) =>
     ways.map(async (way) => {
+      const { machine, role, mustRefuse } = server
       const { failure } = await world.call(node.machine, way, machine.address, role === 'manager' ? role : 'worker')
       // A refusal for another cause, such as an expiry, says nothing about the eviction.
-      if (mustRefuse.has(node.nodeId) && failure?.code.includes('EVICTED') === true) world.exercised.add('eviction')
+      if (mustRefuse.has(node.nodeId) && failure?.code.includes('EVICTED') === true)
+        world.exercised.add(fleet.lawAgainst(node.nodeId, server))
       return failure && `${node.machine.name} ${way} ${machine.name}: ${failure.code}`
     }),
   )
@@ -50,14 +54,7 @@ async function tryCalls(fleet: Fleet, node: Member): Promise<string[]> {
 }
 
 async function replayProofs(fleet: Fleet): Promise<void> {
-  const { world, outsider } = fleet
-  const replays = fleet.members.flatMap(({ machine, proofs }) =>
-    [...proofs].slice(-1).map(async (proof) => {
-      const { failure } = await world.call(outsider, 'replay', machine.address, proof)
-      if (failure?.code.startsWith('PROOF_REPLAYED') === true) world.exercised.add('proof-once')
-    }),
-  )
-  await Promise.all(replays)
+  await Promise.all(fleet.members.map(async (member) => await fleet.replayProof(member)))
 }
 
 /** The attackers try their keys and the newest proofs. The servers' reports show a success. */
@@ -123,9 +120,14 @@ async function followStatus(fleet: Fleet, manager: Member): Promise<string> {
   const { value: status } = await world.call<ManagerStatus>(manager.machine, 'manager.status')
   if (status?.cluster === undefined) return 'unhealthy'
   const { warnings, workers, rotation } = status.cluster
-  const isAsked = warnings.some(({ kind }) => kind === 'nodes-waiting' || kind === 'nodes-duplicated')
+  const isAsked = warnings.some(({ kind }) => ASKING_WARNINGS.includes(kind))
   const waiting = isAsked ? ((await world.call<string[]>(manager.machine, 'unapproved')).value ?? []) : []
   for (const nodeId of waiting) {
+    // The operator does not approve a node that it had evicted before a restore.
+    if (fleet.lostEvictions.has(nodeId)) {
+      await fleet.evict(nodeId)
+      continue
+    }
     const { failure } = await world.call(manager.machine, 'manager.nodes.approve', nodeId)
     world.note('operator', `approves ${nodeId}: ${failure?.code ?? 'done'}`)
   }
