@@ -73,6 +73,24 @@ describe('the plan of a join by a rule', () => {
     expect(planWith(NOW + 60_001).nodeId).toBe(testNodeId(2))
   })
 
+  it.each([
+    ['its zone', { zone: 'web' }, true],
+    ['another zone', { zone: 'pay' }, false],
+    ['no zone', {}, false],
+    ['its zone and another issuer', { zone: 'web', issuer: 'other' }, false],
+  ])(
+    'bans the subject of a removed node only for its own zone and issuer: a rule of %s',
+    async (_of, fields, isBanned) => {
+      const own = { ...RULE, reusableJwts: true, zone: 'web' } as const
+      const rule = { ...RULE, reusableJwts: true, name: 'second', ...fields } as const
+      const joined = apply(await stateWithFirstNode(own), [setRule(rule)])
+      const state = apply(joined, buildBanSubjectCommands(joined, testNodeId(1), NOW))
+      const plan = () => planJoinByRule(state, requestOf(2, { rule }))
+      if (isBanned) expect(plan).toThrowCode('JOIN_JWT_REJECTED')
+      else expect(plan().nodeId).toBe(testNodeId(2))
+    },
+  )
+
   it('refuses a new node if the list of evictions is a quarter full', () => {
     const planWith = (size: number) =>
       planJoinByRule({ ...emptyCluster, evictions: { ...emptyCluster.evictions, size } }, requestOf(1))
