@@ -21,7 +21,10 @@ export function parsePrivateKeyFile(
   if (pem.indexOf('-----BEGIN') !== pem.lastIndexOf('-----BEGIN'))
     throw new ClusterError(code, `${name} holds several private keys; leave the one that is meant`)
   try {
-    return Uint8Array.from(createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' }))
+    const exported = createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' })
+    const copy = Uint8Array.from(exported)
+    exported.fill(0)
+    return copy
   } catch {
     // The error has no `cause`, because the original error may contain the key.
     throw new ClusterError(code, `${name} holds a private key that is damaged; bring it again`)
@@ -30,6 +33,6 @@ export function parsePrivateKeyFile(
 
 /** Converts a key from PKCS #8 DER to PEM. */
 export const formatPrivateKey = (pkcs8: Uint8Array): string =>
-  createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' })
+  createPrivateKey({ key: Buffer.from(pkcs8.buffer, pkcs8.byteOffset, pkcs8.length), format: 'der', type: 'pkcs8' })
     .export({ format: 'pem', type: 'pkcs8' })
     .toString()

@@ -18,7 +18,10 @@ export interface MemberKey {
 
 /** Creates a new box key. */
 export function createMemberKey(random: RandomSource): MemberKey {
-  return openMemberKey(random.bytes(BOX_KEY_BYTES))
+  const drawn = random.bytes(BOX_KEY_BYTES)
+  const key = openMemberKey(drawn)
+  drawn.fill(0)
+  return key
 }
 
 /**
@@ -30,8 +33,8 @@ export function openMemberKey(secretKey: Uint8Array): MemberKey {
   if (!(secretKey instanceof Uint8Array)) throw new TypeError('box key must be a Uint8Array')
   if (secretKey.length !== BOX_KEY_BYTES)
     throw new RangeError(`box key must have ${BOX_KEY_BYTES} bytes, got ${secretKey.length}`)
-  const pair = nacl.box.keyPair.fromSecretKey(new Uint8Array(secretKey))
-  return { publicKey: new Uint8Array(pair.publicKey), secretKey: new Uint8Array(pair.secretKey) }
+  const own = new Uint8Array(secretKey)
+  return { publicKey: new Uint8Array(nacl.scalarMult.base(own)), secretKey: own }
 }
 
 /** A box that only the holder of the secret part opens. */
@@ -52,5 +55,8 @@ export function openSealed(key: MemberKey, sealed: Uint8Array): Uint8Array<Array
   const sender = sealed.subarray(0, BOX_KEY_BYTES)
   const nonce = sealed.subarray(BOX_KEY_BYTES, BOX_KEY_BYTES + NONCE_BYTES)
   const plain = nacl.box.open(sealed.subarray(BOX_KEY_BYTES + NONCE_BYTES), nonce, sender, key.secretKey)
-  return plain === null ? null : new Uint8Array(plain)
+  if (plain === null) return null
+  const copy = new Uint8Array(plain)
+  plain.fill(0)
+  return copy
 }

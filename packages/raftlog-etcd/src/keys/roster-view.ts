@@ -7,6 +7,7 @@ import { closedLog } from '../shared-rules.ts'
 import { checkPin, openRoster, pinOf, type Roster } from './roster.ts'
 import {
   type ClearValue,
+  type DataKey,
   decodeValue,
   openValue,
   sealValue,
@@ -92,6 +93,25 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
   let roster: Roster | null = null
   let rosterRevision = 0n
   let isForgotten = false
+  /** Each opened roster has its own copies of the data keys. A call that is under way may still use an older copy. */
+  const copies = new Set<DataKey>()
+
+  const wipeCopiesExcept = (kept: readonly DataKey[]): void => {
+    for (const copy of copies) {
+      if (kept.some(({ id }) => id === copy.id)) continue
+      copy.dek.fill(0)
+      copies.delete(copy)
+    }
+  }
+  /** The answer to a write can arrive after a newer roster. The keys of the written one may then be wiped. */
+  const adoptIfNewer = (next: Roster, revision: bigint): void => {
+    if (revision <= rosterRevision) return
+    roster = next
+    rosterRevision = revision
+    const keys = next.previous === null ? [next.key] : [next.key, next.previous.key]
+    for (const key of keys) copies.add(key)
+    wipeCopiesExcept(keys)
+  }
 
   const currentRoster = (): Roster => {
     if (roster === null) throw new RangeError('roster was not loaded')
@@ -110,8 +130,7 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
     if (kv.modRevision <= rosterRevision) return
     const fresh = openRoster(context, kv.value, member)
     if (roster !== null) checkPin(fresh, pinOf(roster, suite), suite)
-    roster = fresh
-    rosterRevision = kv.modRevision
+    adoptIfNewer(fresh, kv.modRevision)
   }
 
   const learnRoster = async (signal: AbortSignal): Promise<void> => {
@@ -128,10 +147,7 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
     const fresh = openRoster(context, kv.value, next)
     if (roster !== null) checkPin(fresh, pinOf(roster, suite), suite)
     member = next
-    if (kv.modRevision > rosterRevision) {
-      roster = fresh
-      rosterRevision = kv.modRevision
-    }
+    adoptIfNewer(fresh, kv.modRevision)
   }
 
   return {
@@ -140,16 +156,12 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
     learnRoster,
     become,
     takeRoster,
-    wroteRoster: (written, revision) => {
-      roster = written
-      rosterRevision = revision
-    },
+    wroteRoster: adoptIfNewer,
     isRotating: () => (roster?.previous ?? null) !== null,
     checkOpen,
     forget: () => {
       isForgotten = true
-      roster?.key.dek.fill(0)
-      roster?.previous?.key.dek.fill(0)
+      wipeCopiesExcept([])
     },
     seal: (place, frame, body) => {
       checkOpen()

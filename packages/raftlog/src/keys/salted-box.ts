@@ -20,8 +20,10 @@ const BOX_AT: number = NONCE_AT + BOX_NONCE_BYTES
 /** Derives a key from the unlock key and a salt: the first 32 bytes of SHA-512(label ‖ unlock key ‖ salt). */
 export function keyOfSalt(kek: Uint8Array, salt: Uint8Array, hash: Hash512): Uint8Array<ArrayBuffer> {
   const bytes = concatBytes([LABEL, kek, salt])
-  const key = new Uint8Array(hash(bytes).subarray(0, KEY_BYTES))
+  const digest = hash(bytes)
   bytes.fill(0)
+  const key = new Uint8Array(digest.subarray(0, KEY_BYTES))
+  digest.fill(0)
   return key
 }
 

@@ -12,8 +12,11 @@ export const sealBox = (plain: Uint8Array, nonce: Uint8Array, key: Uint8Array): 
 /** Decrypts a NaCl secretbox. Returns null if the key is wrong or the box is damaged. */
 export function openBox(box: Uint8Array, nonce: Uint8Array, key: Uint8Array): Uint8Array<ArrayBuffer> | null {
   const plain = nacl.secretbox.open(box, nonce, key)
-  return plain === null ? null : new Uint8Array(plain)
+  if (plain === null) return null
+  const copy = new Uint8Array(plain)
+  plain.fill(0)
+  return copy
 }
 
 /** Returns the SHA-512 digest of `data`. */
-export const hash512 = (data: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(nacl.hash(data))
+export const hash512 = (data: Uint8Array): Uint8Array<ArrayBuffer> => nacl.hash(data) as Uint8Array<ArrayBuffer>

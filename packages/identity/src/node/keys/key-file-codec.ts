@@ -207,10 +207,13 @@ export function openSealedKeyFile(file: SealedKeyFile, clear: Uint8Array): KeyFi
   const body = sealedKey.subarray(0, -TAG_BYTES)
   const decipher = createDecipheriv(CIPHER, clear, nonce, { authTagLength: TAG_BYTES })
   decipher.setAAD(associatedData(file)).setAuthTag(sealedKey.subarray(-TAG_BYTES))
+  const plain = decipher.update(body)
   try {
-    const privateKey = copied(Buffer.concat([decipher.update(body), decipher.final()]))
-    return { privateKey, certificateChain, trustBundle, companion }
+    decipher.final()
+    return { privateKey: copied(plain), certificateChain, trustBundle, companion }
   } catch {
     return null
+  } finally {
+    plain.fill(0)
   }
 }

@@ -98,7 +98,9 @@ export const openSigner = (pkcs8: Uint8Array): LocalSigner => signerOfKey(openPr
  */
 export function openPrivateKey(pkcs8: Uint8Array): KeyObject {
   try {
-    return createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' })
+    // A copy of the key would stay in Node's shared pool of buffers.
+    const key = pkcs8 instanceof Uint8Array ? (pkcs8 as Buffer) : Buffer.from(pkcs8)
+    return createPrivateKey({ key, format: 'der', type: 'pkcs8' })
   } catch {
     // The error has no cause, because the original error may reveal something about the key.
     throw new IdentityError(
@@ -165,7 +167,10 @@ function signerOf(key: KeyObject, publicKey: Uint8Array<ArrayBuffer>, keyType: K
 export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer> {
   const key = privateKeys.get(signer)
   if (key === undefined) throw new TypeError('signer was not made by createNodeKey or openSigner')
-  return new Uint8Array(key.export({ format: 'der', type: 'pkcs8' }))
+  const exported = key.export({ format: 'der', type: 'pkcs8' })
+  const copy = new Uint8Array(exported)
+  exported.fill(0)
+  return copy
 }
 
 // A cache of imported public keys. An import costs as much as a verification, and the same few roots verify every peer.

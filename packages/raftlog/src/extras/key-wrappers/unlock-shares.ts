@@ -153,7 +153,12 @@ function combine(shares: readonly Share[]): Uint8Array<ArrayBuffer> {
   for (const chosen of subsets(points, label.k, tries)) {
     const valueAt = polynomialThrough(chosen)
     if (!leadsTo(label, valueAt)) continue
-    const wrong = points.flatMap(({ x, y }, at) => (equalBytes(valueAt(x), y) ? [] : [at + 1]))
+    const wrong = points.flatMap(({ x, y }, at) => {
+      const wanted = valueAt(x)
+      const fits = equalBytes(wanted, y)
+      wanted.fill(0)
+      return fits ? [] : [at + 1]
+    })
     if (wrong.length === 0) return valueAt(0)
     throw new RaftLogError('SHARES_WRONG', `not what was made: share ${wrong.join(', ')}; leave it out`, {
       shares: wrong,

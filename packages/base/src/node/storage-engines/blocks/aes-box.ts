@@ -19,7 +19,9 @@ export function openBox(key: Uint8Array, box: Uint8Array, context: string): Buff
   const decipher = createDecipheriv(CIPHER, key, box.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES })
   decipher.setAAD(Buffer.from(context)).setAuthTag(box.subarray(-TAG_BYTES))
   try {
-    return Buffer.concat([decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
+    const plain = decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES))
+    decipher.final()
+    return plain
   } catch {
     return null
   }
@@ -37,7 +39,10 @@ export function createBlockWrapper(unlockKey: Uint8Array, blockName: string): Ke
     wrap: (plain) => new Uint8Array(sealBox(key, plain, '')),
     unwrap: (wrapped) => {
       const plain = openBox(key, wrapped, '')
-      return plain === null ? null : new Uint8Array(plain)
+      if (plain === null) return null
+      const copy = new Uint8Array(plain)
+      plain.fill(0)
+      return copy
     },
   }
 }

@@ -127,7 +127,10 @@ export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {
         throw refused('an identity is not one that age knows; give it as it was printed')
       }
       try {
-        return new Uint8Array(await decrypter.decrypt(wrapped))
+        const plain = await decrypter.decrypt(wrapped)
+        const key = new Uint8Array(plain)
+        plain.fill(0)
+        return key
       } catch {
         // The library throws the same kind of error for a wrong identity and for damaged data.
         return null
