@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { parseTemplate, renderTemplate, Secret } from '@leastwise/secrets/parts'
 import { describe, expect, it } from 'vitest'
 import { encodeAnswer } from '../../packages/secrets/src/node/blocks/answer.ts'
+import { decideSecrets, INITIAL_SECRETS } from '../../packages/secrets/src/node/blocks/secrets-state.ts'
 import { holdsExactly } from '../../packages/secrets/src/node/placed-files.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { watchBuffers } from '../support/watched-buffers.ts'
@@ -26,8 +27,14 @@ describe('a value stays in no other buffer', () => {
     expect(copiesOf(bytes)).toEqual([])
   })
 
+  it('as base64 after the block has encoded its event', async () => {
+    const command = { type: 'create', id: 'a', name: 'a', value: bytes, labels: {}, now: 0 } as const
+    const { copiesOf } = await watchBuffers(() => decideSecrets(INITIAL_SECRETS, [command]))
+    expect(copiesOf(Buffer.from(bytes).toString('base64'))).toEqual([])
+  })
+
   it('after it is encoded in the answer for a node', async () => {
-    const changes = [{ action: 'update', item: { secret: { id: 'a', name: 'a', version: 1, value } } }]
+    const changes = [{ action: 'update', item: { kind: 'secret', secret: { id: 'a', name: 'a', value } } }]
     const answer = { tag: null, evictions: '', set: { type: 'complete', appliesTo: '', resultsIn: '1', changes } }
     const { result, copiesOf } = await watchBuffers(() => encodeAnswer('node', answer as never))
     const base64 = Buffer.from(bytes).toString('base64')

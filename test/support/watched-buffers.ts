@@ -25,7 +25,8 @@ function sourceThatCalled(callee: (...given: never[]) => unknown): string | null
   const trace: { stack?: NodeJS.CallSite[] } = {}
   Error.prepareStackTrace = (_error, sites) => sites
   Error.captureStackTrace(trace, callee)
-  const file = trace.stack?.map((site) => site.getFileName()).find(Boolean)
+  // While another stack is being formatted, V8 gives a text.
+  const file = (Array.isArray(trace.stack) ? trace.stack : []).map((site) => site.getFileName()).find(Boolean)
   Object.defineProperty(Error, 'prepareStackTrace', former ?? { value: undefined })
   return /\/packages\/([a-z-]+\/src\/.+)$/.exec(file ?? '')?.[1] ?? null
 }
@@ -41,7 +42,11 @@ export async function watchBuffers<Result>(call: () => Result | Promise<Result>)
   }
   const traps: ProxyHandler<new (...given: unknown[]) => object> = {
     apply: (target, owner, given): unknown =>
-      note(sourceThatCalled(traps.apply!), Reflect.apply(target, owner, given), given),
+      note(
+        sourceThatCalled(traps.apply!),
+        Reflect.apply(target, owner, given),
+        owner instanceof Bytes ? [owner] : given,
+      ),
     construct: (target, given) => note(sourceThatCalled(traps.construct!), Reflect.construct(target, given), given),
   }
   const typedArray = Object.getPrototypeOf(Bytes) as Uint8ArrayConstructor

@@ -42,8 +42,8 @@ function linesOf(text: string, what: string): readonly string[] {
  * @throws {@link SecretsError} `PROC_TEXT_INVALID` if the text has another format.
  */
 export function parseSwaps(text: string): readonly SwapArea[] {
-  const [head, ...lines] = linesOf(text, 'swap areas')
-  if (head === undefined || !/^Filename\s+Type\s+Size\s+Used\s+Priority\s*$/.test(head)) throw refuse('swap areas')
+  const [head = '', ...lines] = linesOf(text, 'swap areas')
+  if (!/^Filename\s+Type\s+Size\s+Used\s+Priority\s*$/.test(head)) throw refuse('swap areas')
   return lines.map((line) => {
     const [, path, size, used] = /^(\S+)\s+\S+\s+(\d{1,15})\s+(\d{1,15})\s+-?\d{1,10}\s*$/.exec(line) ?? []
     if (path === undefined) throw refuse('swap areas')
@@ -61,20 +61,10 @@ export function parseMountInfo(text: string): readonly MountEntry[] {
   return linesOf(text, 'mounts').map((line) => {
     const fields = line.split(' ')
     const dash = fields.indexOf('-', 6)
-    const mountPoint = fields[4]
-    const options = fields[5]
-    const fileSystem = fields[dash + 1]
+    const [mountPoint = '', options = '', fileSystem = ''] = [fields[4], fields[5], fields[dash + 1]]
     // Some file systems, such as those of WSL 2, do not escape the spaces in their options.
     const superOptions = fields.slice(dash + 3).join(' ')
-    if (
-      dash < 0 ||
-      fields.length < dash + 4 ||
-      mountPoint?.startsWith('/') !== true ||
-      options === undefined ||
-      fileSystem === undefined
-    ) {
-      throw refuse('mounts')
-    }
+    if (dash < 0 || fields.length < dash + 4 || !mountPoint.startsWith('/')) throw refuse('mounts')
     return {
       mountPoint: unescape(mountPoint),
       fileSystem,

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { openChannel } from '../../packages/agent/src/processes/channel.ts'
-import { tempDir } from '../support/temp-dir.ts'
-import { isWiped, watchBuffers } from '../support/watched-buffers.ts'
+import { openChannel } from '../../../packages/agent/src/processes/channel.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { isWiped, watchBuffers } from '../../support/watched-buffers.ts'
 
 interface Messages {
   readonly sent: { readonly value: Uint8Array }
