@@ -165,6 +165,13 @@ describe('the start of a task', () => {
     expect(() => planIsolation(lacking, { ...request, user })).toThrow('the program mount is missing')
   })
 
+  it('without root is refused if the task could not see its command', () => {
+    const plan = (share: string[]) =>
+      planIsolation({ ...capabilities, root: false }, { ...request, command: '/home/app/run', share })
+    expect(() => plan(['/home/ap'])).toThrow('share its directory')
+    expect(plan(['/home/app']).level).toBe('namespace')
+  })
+
   it.skipIf(process.platform !== 'linux').each(['setpriv', 'sh'])('as another user is refused without %s', (name) => {
     mockFs('accessSync', /./, (_found, path) => (path.endsWith(`/${name}`) ? failWith('ENOENT')() : undefined))
     const plan = { level: 'user', command: 'task', args: [], env: {}, cwd: '/', secretsDirectory: '/a' } as const

@@ -211,10 +211,7 @@ describe('input with one fault', () => {
 
   it.each<[string, () => unknown]>([
     ['bytes in place of a secret in a set', () => checkSet('', secretWith({ value: { sizeBytes: 1 } }))],
-    [
-      'bytes in place of a secret in a file',
-      () => checkFiles('task', [{ ...file, value: { sizeBytes: 1 } as Secret }]),
-    ],
+    ['bytes in place of a secret in a file', () => checkFiles('task', [{ ...file, value: { sizeBytes: 1 } as never }])],
     ['a consumer with the name of a user', () => planDelivery('task', [], { uid: 'root' as never, gid: 0 })],
     ['a label with an object as its value', () => checkLabels({ a: {} as never })],
     [
@@ -233,6 +230,18 @@ it.each([
   ['Z', 9, null],
 ])('a process in the state %s with the status %i has the exit code %s', (state, status, code) => {
   expect(parseExitCode(`1 (a) ${state}${' 0'.repeat(48)} ${status}`)).toBe(code)
+})
+
+it('a rotation that has switched goes back only to its former value, and only before that value expires', () => {
+  const commands = [
+    { type: 'update', id: 'a', value: Uint8Array.of(2), expiresAt: 10, keep: 5, now: 1 },
+    { type: 'update', id: 'a', value: Uint8Array.of(3), next: true, now: 2 },
+    { type: 'switch', id: 'a', valueVersion: 3, now: 3 },
+  ] as const
+  const switched = commands.reduce((state, command) => decide(state, command).reduce(evolve, state), catalogue)
+  expect(decide(switched, { type: 'rollback', id: 'a', now: 9 })).toContainEqual(expect.objectContaining({ from: 2 }))
+  expect(() => decide(switched, { type: 'rollback', id: 'a', to: 1, now: 9 })).toThrowCode('SECRET_ROTATING')
+  expect(() => decide(switched, { type: 'rollback', id: 'a', now: 10 })).toThrow('continue the rotation')
 })
 
 describe('a mount in memory', () => {

@@ -1,5 +1,4 @@
 import { cpSync, existsSync, lstatSync, rmSync } from 'node:fs'
-import type { Law } from './law-names.ts'
 import { EPOCH, type Failure, type Machine, type Process, type Report } from './machine.ts'
 import { BALANCER, type World } from './world.ts'
 
@@ -92,15 +91,11 @@ export class Fleet {
     return member
   }
 
-  /** The law by which a server must refuse an evicted node. */
-  lawAgainst(nodeId: string, { role }: Member): Law {
-    return role === 'manager' && this.lostEvictions.has(nodeId) ? 'lost-eviction' : 'eviction'
-  }
-
-  #onServed(server: Member, nodeId: string, proof?: string): void {
-    const { machine, mustRefuse, proofs } = server
-    if (mustRefuse.has(nodeId))
-      this.world.fail(this.lawAgainst(nodeId, server), `${machine.name} has served the evicted node ${nodeId}`)
+  #onServed({ machine, mustRefuse, proofs }: Member, nodeId: string, proof?: string): void {
+    if (mustRefuse.has(nodeId)) {
+      const law = this.lostEvictions.has(nodeId) ? 'lost-eviction' : 'eviction'
+      this.world.fail(law, `${machine.name} has served the evicted node ${nodeId}`)
+    }
     if (proof === undefined) return
     const law = proofs.get(proof) === machine.process ? 'proof-once' : 'proof-restart'
     if (proofs.has(proof)) this.world.fail(law, `${machine.name} has accepted a proof twice`)

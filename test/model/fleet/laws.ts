@@ -40,13 +40,12 @@ async function tryCalls(fleet: Fleet, node: Member): Promise<string[]> {
   const neighbour = fleet.nodes[(fleet.nodes.indexOf(node) + 1) % fleet.nodes.length]!
   const others = fleet.thieves.includes(node) ? fleet.nodes : [neighbour]
   const servers = [...fleet.managers, ...others].filter((server) => fleet.isUp(server))
-  const calls = servers.flatMap((server) =>
+  const calls = servers.flatMap(({ machine, role, mustRefuse }) =>
     ways.map(async (way) => {
-      const { machine, role, mustRefuse } = server
       const { failure } = await world.call(node.machine, way, machine.address, role === 'manager' ? role : 'worker')
       // A refusal for another cause, such as an expiry, says nothing about the eviction.
       if (mustRefuse.has(node.nodeId) && failure?.code.includes('EVICTED') === true)
-        world.exercised.add(fleet.lawAgainst(node.nodeId, server))
+        world.exercised.add(role === 'manager' && fleet.lostEvictions.has(node.nodeId) ? 'lost-eviction' : 'eviction')
       return failure && `${node.machine.name} ${way} ${machine.name}: ${failure.code}`
     }),
   )
