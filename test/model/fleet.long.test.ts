@@ -38,6 +38,8 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
       const untested = [
         ...(shape.kind === 'cluster' && shape.managers > 1 ? ['lost-eviction'] : []),
         ...(isCut ? ['renewal'] : []),
+        // In the first four rounds, no server starts again while its last proof is still new.
+        ...(isShort ? ['proof-restart'] : []),
       ]
       expect(new Set(laws.filter((law) => !exercised.has(law)))).toEqual(new Set(untested))
       if (isShort) return

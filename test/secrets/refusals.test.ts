@@ -244,6 +244,12 @@ it('a rotation that has switched goes back only to its former value, and only be
   expect(() => decide(switched, { type: 'rollback', id: 'a', now: 10 })).toThrow('continue the rotation')
 })
 
+it('a rollback before the switch names the rotation as the cause, also without a former value', () => {
+  const update = { type: 'update', id: 'a', value: Uint8Array.of(2), next: true, now: 1 } as const
+  const rotating = decide(catalogue, update).reduce(evolve, catalogue)
+  expect(() => decide(rotating, { type: 'rollback', id: 'a', now: 2 })).toThrowCode('SECRET_ROTATING')
+})
+
 describe('a mount in memory', () => {
   it('takes files up to its capacity, and not one byte more', async () => {
     await memoryMount({ capacityBytes: 2 }).place('task', owner, [file], options)
