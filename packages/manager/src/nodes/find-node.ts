@@ -9,6 +9,8 @@ import {
 } from '@leastwise/identity/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { PresenceTracker } from '../state/presence-tracker.ts'
+import { wordedError } from '../state/wording/error-wording.ts'
+import { aboutAllZones } from '../state/wording/wording.ts'
 
 /** The shortest accepted prefix of a node id. A shorter prefix is probably a typing error. */
 export const MIN_NODE_ID_PREFIX_CHARS = 4
@@ -53,12 +55,10 @@ export function findNode(state: ClusterState, given: string, wanted: FindNodeOpt
   const [node, ...others] = found
   if (node === undefined) {
     const called = formatNodeIdsOfHost(state, given, wanted)
-    throw new ClusterError(
-      'NOT_FOUND',
-      called === ''
-        ? `no ${role ?? 'node'} has this id; look at the list of nodes`
-        : `a node is named by its id; this host name is that of ${called}`,
-    )
+    const unknown = `no ${role ?? 'node'} has this id; look at the list of nodes`
+    if (called === '') throw new ClusterError('NOT_FOUND', unknown)
+    const hint = `a node is named by its id; this host name is that of ${called}`
+    throw wordedError(ClusterError, 'NOT_FOUND', aboutAllZones(hint, unknown))
   }
   if (others.length > 0) throw new ClusterError('NOT_FOUND', 'several ids begin with this; give more of the id')
   return node

@@ -15,6 +15,8 @@ import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { minNextVersionOf } from '../state/last-restore.ts'
 import { activeNodeReadersOf } from '../state/parts/grant-book.ts'
 import { findTask } from '../state/parts/task-list.ts'
+import { wordedError } from '../state/wording/error-wording.ts'
+import { mention, say } from '../state/wording/wording.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 
@@ -42,9 +44,10 @@ function checkNoTaskPinsCurrentVersion(state: ClusterState, id: string): void {
     ),
   )
   if (pinning === undefined) return
-  throw new SecretsError(
+  throw wordedError(
+    SecretsError,
     'SECRET_IN_USE',
-    `task ${pinning.taskId} has pinned the present value, which a rotation erases; end the task first`,
+    say`task ${mention('task', pinning.taskId)} has pinned the present value, which a rotation erases; end the task first`,
   )
 }
 

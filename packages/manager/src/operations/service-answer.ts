@@ -3,6 +3,7 @@ import { pickServiceSettings } from '../services/service-versions.ts'
 import { listServiceCopies, type ServiceRecord } from '../state/parts/service-list.ts'
 import { compareTasksByAge, findTask, hasTaskEnded } from '../state/parts/task-list.ts'
 import { listVolumeNodeIds } from '../state/parts/volumes.ts'
+import { findWording, formatWording, withWording } from '../state/wording/wording.ts'
 import type { OperationContext } from './operation-context.ts'
 import { toListedTask, toTaskDefinitionAnswer } from './task-answer.ts'
 
@@ -10,10 +11,12 @@ export function toServiceAnswer({ reconciler, store }: OperationContext, service
   const { name, current, createdAt, updatedAt } = service
   const { zone, nodeId, nodeLabels, references } = current.work
   const volumeNodeIds = listVolumeNodeIds(store.state().volumes, name)
-  return {
+  const { reason, ...status } = reconciler.describe(service)
+  const answer = {
     name,
     ...pickServiceSettings(service),
-    ...reconciler.describe(service),
+    ...status,
+    ...(reason === undefined ? {} : { reason: formatWording(reason) }),
     ...(zone === undefined ? {} : { zone }),
     ...(nodeId === undefined ? {} : { nodeId }),
     ...(nodeLabels === undefined ? {} : { nodeLabels: { ...nodeLabels } }),
@@ -25,18 +28,21 @@ export function toServiceAnswer({ reconciler, store }: OperationContext, service
     createdAt,
     updatedAt,
   }
+  return withWording(answer, reason)
 }
 
 export function toServiceDetails(context: OperationContext, service: ServiceRecord): ServiceDetails {
   const tasks = listServiceCopies(service)
     .flatMap(({ taskId, endedTaskIds }) => [taskId ?? '', ...endedTaskIds])
     .flatMap((id) => findTask(context.store.state().tasks, id) ?? [])
-  return {
-    ...toServiceAnswer(context, service),
+  const answer = toServiceAnswer(context, service)
+  const details = {
+    ...answer,
     tasks: tasks.filter((task) => !hasTaskEnded(task)).map((task) => toListedTask(context, task)),
     endedTasks: tasks
       .filter(hasTaskEnded)
       .sort(compareTasksByAge)
       .map((task) => toListedTask(context, task)),
   }
+  return withWording(details, findWording(answer))
 }

@@ -32,6 +32,8 @@ import { listNewerCopiesWithoutSlot } from '../services/newer-copies.ts'
 import { buildForgetVolumeCommand } from '../services/service-volumes.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { findService } from '../state/parts/service-list.ts'
+import { wordedError } from '../state/wording/error-wording.ts'
+import { say, verbatim } from '../state/wording/wording.ts'
 import { prepareTaskKeys } from '../tasks/identities/change-task-keys.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import { answerListRequest } from './lists.ts'
@@ -62,12 +64,13 @@ async function waitUntilServiceSettled(
   for (;;) {
     signal.throwIfAborted()
     const service = requireService(store.state(), name)
-    const { state, reason = '' } = reconciler.describe(service)
+    const { state, reason = say`` } = reconciler.describe(service)
     if (state === 'settled') return toServiceDetails(context, service)
     if (state === 'update-stopped')
-      throw new ClusterError(
+      throw wordedError(
+        ClusterError,
         'SERVICE_UPDATE_STOPPED',
-        `the update of ${name} has stopped (${reason}); change the service again, restart it, or roll it back`,
+        say`the update of ${verbatim(name)} has stopped (${reason}); change the service again, restart it, or roll it back`,
       )
     using deadline = createDeadline(signal, POLL_INTERVAL_MS, context)
     await reconciler.untilChange(name, deadline.signal)

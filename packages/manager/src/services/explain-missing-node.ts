@@ -3,6 +3,8 @@ import { nodeOf } from '@leastwise/identity/internal'
 import { SecretsError } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import type { ServiceRecord } from '../state/parts/service-list.ts'
+import { wordingOfError } from '../state/wording/error-wording.ts'
+import { mention, say, verbatim, type Wording } from '../state/wording/wording.ts'
 import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
 import {
   type DescribedNode,
@@ -35,7 +37,7 @@ function explainPortsAndVolumes(
   sources: PlacementInputs,
   service: ServiceRecord,
   { copies, dataNodeIds, isAwayForLong }: ServiceView,
-): string | null {
+): Wording | null {
   const { name } = service
   const { presence } = sources
   const nodes = listNodesForServicePlan(state, sources, service, listMemberIds(state))
@@ -43,28 +45,31 @@ function explainPortsAndVolumes(
   // Unused data matters only if a copy has no data yet.
   for (const id of dataNodeIds.length < service.replicas ? listDataNodeIds(state, service) : dataNodeIds) {
     if (presence.get(id) === 'ready' && isVolumeLost(state, presence, name, id))
-      return `its volume on the node ${id} is missing, or is another one than before; bring the volume back, or start with what is there: service forget-volume ${name} ${id}`
+      return say`its volume on the node ${mention('node', id)} is missing, or is another one than before; bring the volume back, or start with what is there: service forget-volume ${verbatim(name)} ${mention('node', id)}`
     const node = nodes.find((one) => one.id === id)
     const obstacle = describeDataNodeObstacle(node)
     if (obstacle === null || (obstacle === 'is at its limit of tasks' && running.has(id))) continue
     const isLost = node === undefined || (node.state !== 'ready' && isAwayForLong(id))
-    const remedy = isLost ? `; to start without that data: service forget-volume ${name} ${id}` : ''
-    return `its data is on the node ${id}, which ${obstacle}${remedy}`
+    const remedy = isLost
+      ? say`; to start without that data: service forget-volume ${verbatim(name)} ${mention('node', id)}`
+      : say``
+    return say`its data is on the node ${mention('node', id)}, which ${verbatim(obstacle)}${remedy}`
   }
   const free = nodes.filter(({ obstacle }) => obstacle === null)
   const offering = nodes.find(
     (node) => isSuitableNode(node) && !running.has(node.id) && offersVolume(presence, node.id, service),
   )
   if (free.length > 0 && offering !== undefined && offering.obstacle !== null)
-    return `the node ${offering.id} has a volume for it, and ${describeDataNodeObstacle(offering) ?? ''}`
+    return say`the node ${mention('node', offering.id)} has a volume for it, and ${verbatim(describeDataNodeObstacle(offering) ?? '')}`
   if (free.some(({ fitsVolumes }) => !fitsVolumes))
-    return `no free worker has a volume for it; start one with --container-volume ${name}=PATH`
+    return say`no free worker has a volume for it; start one with --container-volume ${verbatim(name)}=PATH`
   const taken = free.find(({ id, isAvoided }) => isAvoided === true && !running.has(id))
-  if (taken !== undefined) return `another container or program holds its port on the node ${taken.id}`
+  if (taken !== undefined)
+    return say`another container or program holds its port on the node ${mention('node', taken.id)}`
   // A copy that the plan is about to start is not in `running` yet.
   const hasTooFewNodes = free.length < service.replicas
   return free.length > 0 && free.every(({ id, maxCopies }) => maxCopies === 1 && (hasTooFewNodes || running.has(id)))
-    ? 'a copy holds its port or volume on each suitable worker; add a worker, or run fewer copies'
+    ? say`a copy holds its port or volume on each suitable worker; add a worker, or run fewer copies`
     : null
 }
 
@@ -74,7 +79,7 @@ export function explainMissingNode(
   sources: PlacementInputs,
   service: ServiceRecord,
   view: ServiceView,
-): string {
+): Wording {
   const reason = explainPortsAndVolumes(state, sources, service, view)
   if (reason !== null) return reason
   const { presence } = sources
@@ -84,20 +89,19 @@ export function explainMissingNode(
   const named = nodeId === undefined ? null : nodeOf(state.membership, nodeId)
   try {
     if (nodeId === undefined) chooseNode(state, needs, presence)
-    else if (named === null) return `the node ${nodeId} was removed; name another node or a zone`
+    else if (named === null) return say`the node ${mention('node', nodeId)} was removed; name another node or a zone`
     else checkRequestedNode(state, presence, nodeId, needs)
   } catch (error) {
-    if (error instanceof ClusterError || error instanceof SecretsError) return error.message
+    if (error instanceof ClusterError || error instanceof SecretsError) return wordingOfError(error)
     throw error
   }
   if (named === null)
     return work.spec === undefined
-      ? 'no worker is ready for the copies of an earlier revision; restart the service'
-      : 'no worker has a function for the spec; register one with node.run(fn)'
+      ? say`no worker is ready for the copies of an earlier revision; restart the service`
+      : say`no worker has a function for the spec; register one with node.run(fn)`
   if (work.image !== undefined && presence.abilitiesOf(named.nodeId)?.engine?.isDown === true)
-    return `the container engine of the node ${named.nodeId} does not answer; start it`
-  return (
-    needs.secretRefusalAt(named)?.message ??
-    `the node ${named.nodeId} is away, at its limit of tasks, or cannot run the work`
-  )
+    return say`the container engine of the node ${mention('node', named.nodeId)} does not answer; start it`
+  const refusal = needs.secretRefusalAt(named)
+  if (refusal !== null) return wordingOfError(refusal)
+  return say`the node ${mention('node', named.nodeId)} is away, at its limit of tasks, or cannot run the work`
 }

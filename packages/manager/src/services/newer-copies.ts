@@ -13,6 +13,7 @@ import {
   type ServiceRecord,
 } from '../state/parts/service-list.ts'
 import { findTask, hasTaskEnded, type TaskRecord } from '../state/parts/task-list.ts'
+import { formatWording, mention, say, verbatim, type Wording, withWording } from '../state/wording/wording.ts'
 
 /**
  * The handler in the record of a copy whose definition a restore has lost. The record only keeps the copy running. No
@@ -75,8 +76,8 @@ export function buildRestoreCheckCommands(
   return [{ part: 'restoreChecks', command: { type: 'restore-checked', subject, at: Math.max(now, restoredAt) } }]
 }
 
-const describeNewerCopy = (nodeId: string, task: TaskRecord | null, wayBack: string): string =>
-  `its copy on the node ${nodeId} is newer than the restored backup, and ${task === null || hasTaskEnded(task) ? 'has ended' : 'keeps running'}; give the service its present definition again, or ${wayBack}`
+const describeNewerCopy = (nodeId: string, task: TaskRecord | null, wayBack: string): Wording =>
+  say`its copy on the node ${mention('node', nodeId)} is newer than the restored backup, and ${verbatim(task === null || hasTaskEnded(task) ? 'has ended' : 'keeps running')}; give the service its present definition again, or ${verbatim(wayBack)}`
 
 /** Returns a condition for each newer copy in a slot of a service. The result is empty while an update replaces them. */
 export function listNewerCopyConditionsOf(state: ClusterState, service: ServiceRecord): readonly Condition[] {
@@ -84,18 +85,12 @@ export function listNewerCopyConditionsOf(state: ClusterState, service: ServiceR
   const since = lastRestoreTimeOf(state)
   return (since === 0 ? [] : listNewerCopiesOf(service))
     .filter(({ revision }) => update.state !== 'running' || revision === current.number)
-    .map(({ nodeId, taskId }) => ({
-      kind: 'service-failing',
-      service: name,
-      ...(taskId === null ? {} : { taskId }),
-      nodeId,
-      since,
-      reason: describeNewerCopy(
-        nodeId,
-        findTask(state.tasks, taskId ?? ''),
-        `run the definition of the backup with service restart ${name}`,
-      ),
-    }))
+    .map(({ nodeId, taskId }) => {
+      const wayBack = `run the definition of the backup with service restart ${name}`
+      const reason = describeNewerCopy(nodeId, findTask(state.tasks, taskId ?? ''), wayBack)
+      const items = { service: name, ...(taskId === null ? {} : { taskId }), nodeId }
+      return withWording<Condition>({ kind: 'service-failing', ...items, since, reason: formatWording(reason) }, reason)
+    })
 }
 
 export const listNewerCopyConditions = (state: ClusterState): readonly Condition[] =>
@@ -110,7 +105,7 @@ export const listNewerCopyConditions = (state: ClusterState): readonly Condition
             taskId: task.id,
             nodeId: task.nodeId,
             since: task.createdAt,
-            reason: describeNewerCopy(task.nodeId, task, `give the copy up with task rm ${task.id}`),
+            reason: formatWording(describeNewerCopy(task.nodeId, task, `give the copy up with task rm ${task.id}`)),
           }),
         ),
       ]

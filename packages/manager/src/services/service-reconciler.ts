@@ -1,7 +1,9 @@
 import { type Backoff, createBackoff, createNotifier, type Notifier } from '@leastwise/base'
-import { type Condition, type Job, type SteadyClock, toPublicError } from '@leastwise/contract'
+import type { Condition, Job, SteadyClock } from '@leastwise/contract'
 import type { ManagerComponents } from '../ports/components.ts'
 import { findService, type ServiceRecord } from '../state/parts/service-list.ts'
+import { wordingOfError } from '../state/wording/error-wording.ts'
+import type { Wording } from '../state/wording/wording.ts'
 import { advanceService } from './advance-service.ts'
 import { followServiceChanges } from './affected-services.ts'
 import { createNodeConnectionTimes } from './connection-times.ts'
@@ -41,7 +43,7 @@ interface ServiceReconcileState {
    * while `isPaused` is true. But the refusal of a successor does not delay the restart of a copy.
    */
   refusal: {
-    readonly message: string
+    readonly message: Wording
     readonly backoff: Backoff
     readonly revision: number
     isPaused: boolean
@@ -112,7 +114,7 @@ export function createServiceReconciler(options: ServiceReconcilerOptions): Serv
     error: unknown,
     isOfSuccessor: boolean,
   ): void => {
-    const { message } = toPublicError(error)
+    const message = wordingOfError(error)
     reportFailure(error)
     if (watch.refusal?.isPaused === true) {
       watch.refusal.isOfSuccessor &&= isOfSuccessor

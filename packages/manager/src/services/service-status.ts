@@ -2,6 +2,7 @@ import type { ServiceAnswer } from '@leastwise/contract'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { findServiceCopy, type ServiceRecord } from '../state/parts/service-list.ts'
 import { findTask } from '../state/parts/task-list.ts'
+import { findWording, mention, say, verbatim, type Wording } from '../state/wording/wording.ts'
 import { describeTaskEnd } from './copy-commands.ts'
 import { needsRestartForSecrets } from './define-service.ts'
 import { explainMissingNode } from './explain-missing-node.ts'
@@ -63,7 +64,7 @@ export interface ServiceStatusInputs extends PlacementInputs {
   readonly state: ClusterState
   readonly now: number
   /** The message of the error that prevented the last start of a copy; null if there is none. */
-  readonly refusal: string | null
+  readonly refusal: Wording | null
 }
 
 /** Says why the copies do not run a revision; null if nothing keeps them from it. */
@@ -72,59 +73,60 @@ function explainCopyProblem(
   view: ServiceView,
   revision: number,
   facts: ServiceStatusInputs,
-): string | null {
+): Wording | null {
   const { state, now, refusal } = facts
   const problem = findCopyProblem(service, view, { revision, isRefused: refusal !== null, now })
   switch (problem) {
     case null:
       return null
     case 'a copy cannot be created':
-      return `${problem}: ${refusal ?? ''}`
+      return say`${verbatim(problem)}: ${refusal ?? say``}`
     case 'a copy cannot be prepared': {
       const task = view.preparations.findLast(hasPreparationFailed)?.task ?? null
-      return `${problem} on the node ${task?.nodeId ?? ''}: ${describeTaskEnd(task)}`
+      return say`${verbatim(problem)} on the node ${mention('node', task?.nodeId ?? '')}: ${verbatim(describeTaskEnd(task))}`
     }
     case 'a copy has no node':
       return explainMissingNode(state, facts, service, view)
     case 'a copy is unhealthy':
-      return `${problem} on the node ${view.copies.find(({ isUnhealthy }) => isUnhealthy)?.copy.nodeId ?? ''}: the health check of its image fails`
+      return say`${verbatim(problem)} on the node ${mention('node', view.copies.find(({ isUnhealthy }) => isUnhealthy)?.copy.nodeId ?? '')}: the health check of its image fails`
     case 'a copy keeps failing': {
       const slot = view.copies.find((copy) => isCopyFailing(copy, revision, service.monitorMs, now))?.copy.slot ?? 0
       const lastId = findServiceCopy(service, slot)?.endedTaskIds.at(-1) ?? ''
-      return `${problem}: ${describeTaskEnd(findTask(state.tasks, lastId))}`
+      return say`${verbatim(problem)}: ${verbatim(describeTaskEnd(findTask(state.tasks, lastId)))}`
     }
   }
 }
 
 /** Says what a service without a problem waits for; null if that takes only a moment. */
-function explainProgress({ copies, replacement }: ServiceView): string | null {
+function explainProgress({ copies, replacement }: ServiceView): Wording | null {
   const away = copies.find(({ copy, isReachable }) => !isReachable && copy.state !== 'waiting')
-  if (away !== undefined) return `the node ${away.copy.nodeId} is away`
-  if (replacement?.state === 'waiting') return `the node ${replacement.successor.nodeId} prepares the next copy`
+  if (away !== undefined) return say`the node ${mention('node', away.copy.nodeId)} is away`
+  if (replacement?.state === 'waiting')
+    return say`the node ${mention('node', replacement.successor.nodeId)} prepares the next copy`
   for (const { copy, task } of copies) {
-    if (copy.state === 'stopping') return `a copy stops on the node ${copy.nodeId}`
+    if (copy.state === 'stopping') return say`a copy stops on the node ${mention('node', copy.nodeId)}`
     if (copy.state !== 'starting' || task?.image === undefined) continue
-    if (task.state === 'preparing') return `the node ${copy.nodeId} pulls the image`
+    if (task.state === 'preparing') return say`the node ${mention('node', copy.nodeId)} pulls the image`
     if (task.state === 'starting')
-      return `a copy on the node ${copy.nodeId} starts, or has not passed its health check yet`
+      return say`a copy on the node ${mention('node', copy.nodeId)} starts, or has not passed its health check yet`
   }
   return null
 }
 
 /** Says which copy has stopped an update, and how far the return to the former version is. */
-function explainStoppedUpdate(service: ServiceRecord, view: ServiceView, facts: ServiceStatusInputs): string {
-  const failure = `a new copy has failed: ${service.update.reason ?? ''}`
+function explainStoppedUpdate(service: ServiceRecord, view: ServiceView, facts: ServiceStatusInputs): Wording {
+  const failure = say`a new copy has failed: ${verbatim(service.update.reason ?? '')}`
   const fallback = findActiveFallback(facts.state, service)?.revision
   if (service.pauseOnFailure === true) {
     const updated = view.copies.filter(({ copy }) => copy.revision === service.current.number)
     const running = updated.filter(({ copy, isUnhealthy }) => copy.state === 'running' && !isUnhealthy).length
-    return `${failure}; the update is paused, and each copy keeps its version (${running} of ${updated.length} new copies run)`
+    return say`${failure}; the update is paused, and each copy keeps its version (${running} of ${updated.length} new copies run)`
   }
   if (fallback === undefined) return failure
   const problem = explainCopyProblem({ ...service, current: fallback }, view, fallback.number, facts)
-  if (problem !== null) return `the former version is not back, because ${problem}. Before that, ${failure}`
+  if (problem !== null) return say`the former version is not back, because ${problem}. Before that, ${failure}`
   const isBack = view.copies.every(({ copy }) => copy.revision === fallback.number && copy.state === 'running')
-  return `${failure}; the former version ${isBack ? 'runs' : 'comes back'}`
+  return say`${failure}; the former version ${verbatim(isBack ? 'runs' : 'comes back')}`
 }
 
 /** Returns the state of a service, and the reason for that state. */
@@ -132,14 +134,15 @@ export function describeService(
   service: ServiceRecord,
   view: ServiceView,
   facts: ServiceStatusInputs,
-): Pick<ServiceAnswer, 'reason' | 'running' | 'state'> {
+): Pick<ServiceAnswer, 'running' | 'state'> & { readonly reason?: Wording } {
   const { state } = facts
   const { copies, plan } = view
   const running = copies.filter(({ copy, isReachable }) => copy.state === 'running' && isReachable).length
-  const newer = listNewerCopyConditionsOf(state, service)[0]?.reason
+  const [condition] = listNewerCopyConditionsOf(state, service)
+  const newer = condition && findWording(condition)
   if (service.update.state === 'stopped') {
     const reason = explainStoppedUpdate(service, view, facts)
-    return { running, state: 'update-stopped', reason: newer === undefined ? reason : `${reason}; ${newer}` }
+    return { running, state: 'update-stopped', reason: newer === undefined ? reason : say`${reason}; ${newer}` }
   }
   if (newer !== undefined) return { running, state: plan.isSettled ? 'settled' : 'waiting', reason: newer }
   const problem = explainCopyProblem(service, view, service.current.number, facts)
@@ -152,7 +155,7 @@ export function describeService(
     const reason =
       staying === undefined
         ? problem
-        : `a copy stays on the ${unlabelled.has(staying) ? '' : 'drained '}node ${staying}, because ${problem}`
+        : say`a copy stays on the ${verbatim(unlabelled.has(staying) ? '' : 'drained ')}node ${mention('node', staying)}, because ${problem}`
     return { running, state: 'waiting', reason }
   }
   const isUpdating = service.update.state === 'running' || needsRestartForSecrets(state, service)

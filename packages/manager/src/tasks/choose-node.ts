@@ -1,8 +1,10 @@
 import { AGENT_LIMITS_TEXT, ClusterError, formatLabels, UNNAMED_HANDLER } from '@leastwise/contract'
-import { changedNodes, membership as life, listNodes } from '@leastwise/identity/internal'
+import { changedNodes, membership as life, listNodes, type NodeRecord } from '@leastwise/identity/internal'
 import type { ClusterState } from '../state/cluster-state.ts'
 import { isDrained } from '../state/parts/drains.ts'
 import { countActiveTasksOnNode } from '../state/parts/task-list.ts'
+import { wordedError } from '../state/wording/error-wording.ts'
+import { aboutAllZones, mention, say, verbatim, type Wording } from '../state/wording/wording.ts'
 import {
   canNodeRunTask,
   DOCKER_ENGINE_LIMITS_TEXT,
@@ -19,7 +21,7 @@ import {
   type TaskRequirements,
 } from './node-fit.ts'
 
-const noNodeReadyError = (message: string): ClusterError => new ClusterError('NO_NODE_READY', message)
+const noNodeReadyError = (wording: Wording): ClusterError => wordedError(ClusterError, 'NO_NODE_READY', wording)
 
 interface CandidateNode {
   readonly id: string
@@ -49,6 +51,18 @@ function describeRequiredAbility({
   return timeoutMs === undefined ? work : `${work}. A time limit needs a worker of release 0.3 or later`
 }
 
+/** A caller of one zone does not learn whether other zones have workers. */
+function explainEmptyZone(zone: string, workers: readonly NodeRecord[]): Wording {
+  const describe = (others: string): string =>
+    `no worker belongs to zone ${zone}${others}; let one join with a join token of this zone`
+  const zones = [...new Set(workers.flatMap((node) => node.zone ?? []))].sort()
+  const whole =
+    workers.length === 0
+      ? 'the cluster has no worker yet; let one join with a join token'
+      : describe(zones.length === 0 ? '' : `, but to ${zones.join(', ')}`)
+  return aboutAllZones(whole, describe(''))
+}
+
 /**
  * Returns the error that explains why no node can take a task. If there are several obstacles, the error names the one
  * that is most likely temporary.
@@ -61,38 +75,37 @@ function explainWhyNoNodeFits(
 ): Error {
   const { zone } = needs
   const workers = listNodes(state.membership).filter(({ role }) => role === 'worker')
-  if (workers.length === 0) return noNodeReadyError('the cluster has no worker yet; let one join with a join token')
-  const zones = new Set(workers.flatMap((node) => node.zone ?? []))
-  if (zone !== undefined && !workers.some((node) => node.zone === zone))
-    return noNodeReadyError(
-      `no worker belongs to zone ${zone}${zones.size === 0 ? '' : `, but to ${[...zones].sort().join(', ')}`}; let one join with a join token of this zone`,
-    )
+  if (workers.length === 0 || (zone !== undefined && !workers.some((node) => node.zone === zone)))
+    return noNodeReadyError(explainEmptyZone(zone ?? '', workers))
   const labels = needs.nodeLabels === undefined ? '' : ` with the labels ${formatLabels(needs.nodeLabels)}`
-  const worker = `${zone === undefined ? 'worker' : `worker of zone ${zone}`}${labels}`
+  const worker = verbatim(`${zone === undefined ? 'worker' : `worker of zone ${zone}`}${labels}`)
   const fitting = workers.filter(
     (node) => (zone ?? node.zone) === node.zone && hasRequiredLabels(state, node.nodeId, needs),
   )
-  if (fitting.length === 0) return noNodeReadyError(`there is no ${worker}; give a worker these labels with node label`)
-  const allowed = met.has('secrets') ? `${worker} that may have the secrets of the task` : worker
+  if (fitting.length === 0)
+    return noNodeReadyError(say`there is no ${worker}; give a worker these labels with node label`)
+  const allowed = met.has('secrets') ? say`${worker} that may have the secrets of the task` : worker
   if (met.has('full'))
     return noNodeReadyError(
-      `each ready ${worker} that can take the task is at its limit of tasks; wait until one has ended`,
+      say`each ready ${worker} that can take the task is at its limit of tasks; wait until one has ended`,
     )
   if (met.has('engine'))
-    return noNodeReadyError(`no ${allowed} has a container engine that answers; see status, and start the engine`)
-  if (met.has('away')) return noNodeReadyError(`no ${allowed} is ready; look at the list of nodes`)
+    return noNodeReadyError(say`no ${allowed} has a container engine that answers; see status, and start the engine`)
+  if (met.has('away')) return noNodeReadyError(say`no ${allowed} is ready; look at the list of nodes`)
   if (met.has('drained'))
     return noNodeReadyError(
-      `no ${allowed} is ready for this task, except for drained ones; end a drain with node undrain`,
+      say`no ${allowed} is ready for this task, except for drained ones; end a drain with node undrain`,
     )
   const hasReaderKey = fitting.some(({ nodeId }) => presence.abilitiesOf(nodeId)?.opensSealed === true)
   if (met.has('unable') && needs.hasSealedSecret === true && !hasReaderKey)
-    return noNodeReadyError(`no ${allowed} has a reader key; ${READER_KEY_NEEDED_TEXT}`)
-  if (met.has('unable')) return noNodeReadyError(`no ${allowed} can run ${describeRequiredAbility(needs)}`)
+    return noNodeReadyError(say`no ${allowed} has a reader key; ${verbatim(READER_KEY_NEEDED_TEXT)}`)
+  if (met.has('unable')) return noNodeReadyError(say`no ${allowed} can run ${verbatim(describeRequiredAbility(needs))}`)
   if (zone === undefined && met.has('zone'))
-    return noNodeReadyError("a worker that a zone's operator has added takes only work of that zone; name the zone")
+    return noNodeReadyError(say`a worker that a zone's operator has added takes only work of that zone; name the zone`)
   const ready = fitting.find((node) => presence.get(node.nodeId) === 'ready')
-  return (ready && needs.secretRefusalAt(ready)) ?? noNodeReadyError(`no ${worker} is ready; look at the list of nodes`)
+  return (
+    (ready && needs.secretRefusalAt(ready)) ?? noNodeReadyError(say`no ${worker} is ready; look at the list of nodes`)
+  )
 }
 
 /**
@@ -140,22 +153,26 @@ export function checkRequestedNode(
 ): void {
   if (!hasRequiredLabels(state, nodeId, work))
     throw noNodeReadyError(
-      `the node ${nodeId} lacks one of the labels ${formatLabels(work.nodeLabels)}; choose another node`,
+      say`the node ${mention('node', nodeId)} lacks one of the labels ${verbatim(formatLabels(work.nodeLabels))}; choose another node`,
     )
   if (isDrained(state.drains, nodeId))
-    throw noNodeReadyError(`the node ${nodeId} is drained; choose another one, or end the drain with node undrain`)
+    throw noNodeReadyError(
+      say`the node ${mention('node', nodeId)} is drained; choose another one, or end the drain with node undrain`,
+    )
   const abilities = presence.abilitiesOf(nodeId)
   if (abilities !== null && isProgramForAgent(abilities, work))
-    throw noNodeReadyError(`the node ${nodeId} ${AGENT_LIMITS_TEXT}`)
+    throw noNodeReadyError(say`the node ${mention('node', nodeId)} ${verbatim(AGENT_LIMITS_TEXT)}`)
   if (abilities !== null && lacksReaderKey(abilities, work))
-    throw noNodeReadyError(`the node ${nodeId} has no reader key; ${READER_KEY_NEEDED_TEXT}`)
+    throw noNodeReadyError(
+      say`the node ${mention('node', nodeId)} has no reader key; ${verbatim(READER_KEY_NEEDED_TEXT)}`,
+    )
   if (abilities?.kind === 'engine' && (work.image === undefined || !canNodeRunTask(abilities, work)))
-    throw noNodeReadyError(`${DOCKER_ENGINE_LIMITS_TEXT}; change the task, or choose another node`)
+    throw noNodeReadyError(say`${verbatim(DOCKER_ENGINE_LIMITS_TEXT)}; change the task, or choose another node`)
   if (abilities === null || (work.handler ?? work.image ?? work.timeoutMs ?? work.identity) === undefined) return
   if (canNodeRunTask(abilities, work)) return
   if (abilities.kind === 'older')
     throw noNodeReadyError(
-      `the node ${nodeId} runs a release without handlers, images, time limits and identity; update it`,
+      say`the node ${mention('node', nodeId)} runs a release without handlers, images, time limits and identity; update it`,
     )
-  throw noNodeReadyError(`the node ${nodeId} cannot run ${describeRequiredAbility(work)}`)
+  throw noNodeReadyError(say`the node ${mention('node', nodeId)} cannot run ${verbatim(describeRequiredAbility(work))}`)
 }

@@ -6,6 +6,7 @@ import type { ClusterState, StatePartName, StatesByPart } from '../../state/clus
 import { granteesOf } from '../../state/parts/grant-book.ts'
 import { isSealedSecret } from '../../state/parts/sealed-secrets.ts'
 import type { ReachQuestion, SecretWithValue } from '../../state/reach.ts'
+import { mention, say, verbatim, type Wording } from '../../state/wording/wording.ts'
 
 /** Those who have the value come before those who could get it. */
 const READER_RANKS: Readonly<Record<SecretReader['kind'], number>> = {
@@ -40,15 +41,17 @@ export function listSecretReaders(
   copies: readonly ExternalSecret[],
   now: number,
 ): readonly SecretReader[] {
-  const describe = (one: SecretSummary, what: string, isForOneTask = false): SecretWithValue => ({
+  const describe = (one: SecretSummary, what: Wording, isForOneTask = false): SecretWithValue => ({
     ...{ id: one.id, labels: one.labels, ...reachOf(one), what, isForOneTask },
     grantees: granteesOf(cluster.grants, one.id),
   })
   const others = copies.map((copy) => {
-    const what = `the same value from the source ${copy.from}`
-    return copy.taskId === null ? describe(copy, `${what} (secret ${copy.name})`) : describe(copy, what, true)
+    const what = say`the same value from the source ${verbatim(copy.from)}`
+    return copy.taskId === null
+      ? describe(copy, say`${what} (secret ${mention('secret', copy.name)})`)
+      : describe(copy, what, true)
   })
-  const secrets = [describe(secret, 'the secret'), ...others] as const
+  const secrets = [describe(secret, say`the secret`), ...others] as const
   const question = { cluster, now, secrets, isSealed: isSealedSecret(cluster, secret.id) }
   // Later parts are asked first, so that a zone's grant is listed before the tasks that the zone could get.
   return STATE_PART_NAMES.toReversed()

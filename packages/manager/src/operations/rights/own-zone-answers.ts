@@ -77,7 +77,7 @@ import {
   TOKEN,
   VERSION,
 } from './own-zone-items.ts'
-import { each, fields, ofZone, only, type Shape, sentence, whole } from './shapes.ts'
+import { each, fields, ofZone, only, type Shape, whole, withSentence } from './shapes.ts'
 import { SEES } from './zone-sight.ts'
 
 const forAll = (
@@ -135,7 +135,7 @@ export const OWN_ZONE_ANSWERS: Readonly<Partial<Record<string, Shape<never>>>> =
   [readSecretVersions.path]: each(fields<SecretVersion>(VERSION)),
   [explainSecret.path]: fields<Contract.SecretExplained>(['name', 'sealed'], {
     readers: each(
-      only(isReaderSeen, fields<Contract.SecretReader>(['kind', 'id', 'nodeId', 'zone', 'count'], { why: sentence })),
+      only(isReaderSeen, withSentence('why', fields<Contract.SecretReader>(['kind', 'id', 'nodeId', 'zone', 'count']))),
     ),
   }),
   [followSecretRotation.path]: (rotation: Item | null, view) =>

@@ -2,7 +2,7 @@ import { valuesOfMap } from '@leastwise/base'
 import type { AuditRecord, Condition, ManagerEvent, ManagerStatus, OverviewAnswer, Warning } from '@leastwise/contract'
 import { TASK_STATES } from '../../state/parts/task-list.ts'
 import { ownsTask, type ZoneView } from '../../state/zone-contents.ts'
-import { each, fields, ofZone, only, type Shape, sentence } from './shapes.ts'
+import { each, fields, ofZone, only, type Shape } from './shapes.ts'
 import { sees } from './zone-sight.ts'
 
 type Item = Readonly<Record<string, unknown>>
@@ -30,11 +30,29 @@ function isAboutZone(about: object, view: ZoneView): boolean {
   return answers.length > 0 && answers.every(Boolean)
 }
 
+/** The kinds of conditions whose reason is only about the items in the fields of the condition. */
+const KINDS_WITH_OWN_REASON: ReadonlySet<unknown> = new Set<Condition['kind']>([
+  'log-unreachable',
+  'log-unwritable',
+  'secret-stale',
+  'service-failing',
+  'task-held-back',
+])
+
+/** Adds the reason to a condition, or to its event. Any other kind gets its code as the reason. */
+const withReason =
+  <Value extends object>(shape: Shape<Value>): Shape<Value> =>
+  (value, view) => {
+    const [shown, { kind, code, reason }] = [shape(value, view) as Item | undefined, value as Item]
+    if (shown === undefined || reason === undefined) return shown
+    return { ...shown, reason: KINDS_WITH_OWN_REASON.has(kind) ? reason : (code ?? kind) }
+  }
+
 export const CONDITIONS: Shape<readonly Condition[]> = each(
-  only<Condition>(
-    isAboutZone,
-    fields(
-      [
+  withReason(
+    only<Condition>(
+      isAboutZone,
+      fields([
         'kind',
         'since',
         'secretId',
@@ -49,8 +67,7 @@ export const CONDITIONS: Shape<readonly Condition[]> = each(
         'nodeId',
         'zone',
         'code',
-      ],
-      { reason: sentence },
+      ]),
     ),
   ),
 )
@@ -121,11 +138,8 @@ export const RECORD: Shape<AuditRecord> = ofZone<AuditRecord>(
   fields(['number', 'at', 'by', 'operation', 'targets', 'omitted', 'zone']),
 )
 
-const aboutZone = (names: string, nested = {}): Shape<Item> =>
-  only<Item>(isAboutZone, fields(['at', 'event', ...names.split(' ')], nested))
-const CONDITION_EVENT = aboutZone('kind secretId secret version rule service taskId nodeId zone code', {
-  reason: sentence,
-})
+const aboutZone = (names: string): Shape<Item> => only<Item>(isAboutZone, fields(['at', 'event', ...names.split(' ')]))
+const CONDITION_EVENT = withReason(aboutZone('kind secretId secret version rule service taskId nodeId zone code'))
 
 /** All other events are hidden. */
 const EVENTS: Readonly<Partial<Record<ManagerEvent['event'], Shape<Item>>>> = {

@@ -3,8 +3,8 @@ import { listOperators } from '@leastwise/identity/internal'
 import { rightsOf } from '../../state/parts/identity/rights.ts'
 import type { ZoneView } from '../../state/zone-contents.ts'
 import { CONDITIONS } from './own-zone-health.ts'
-import { each, fields, ofZone, only, type Shape, sentence } from './shapes.ts'
-import { SEES, sees } from './zone-sight.ts'
+import { each, fields, ofZone, only, type Shape, withSentence } from './shapes.ts'
+import { isForeign, SEES, sees } from './zone-sight.ts'
 
 // What a caller with `ownZoneOnly` sees of each kind of item.
 
@@ -77,31 +77,33 @@ export const LINE = ['stream', 'at', 'text', 'missed'] as const
 
 export const SERVICE = only<Contract.ServiceDetails>(
   ({ name }, view) => SEES.service(view, name),
-  fields(
-    [
-      ...WORK,
-      'name',
-      'replicas',
-      'running',
-      'state',
-      'zone',
-      'nodeId',
-      'nodeLabels',
-      'revision',
-      'imageDigest',
-      'lostAfterMs',
-      'monitorMs',
-      'restartOnSecretChange',
-      'pauseOnFailure',
-      'createdAt',
-      'updatedAt',
-    ],
-    {
-      reason: sentence,
-      volumeNodeIds: each(only<string>((id, view) => sentence(id, view) === id)),
-      tasks: each(TASK),
-      endedTasks: each(TASK),
-    },
+  withSentence(
+    'reason',
+    fields<Contract.ServiceDetails>(
+      [
+        ...WORK,
+        'name',
+        'replicas',
+        'running',
+        'state',
+        'zone',
+        'nodeId',
+        'nodeLabels',
+        'revision',
+        'imageDigest',
+        'lostAfterMs',
+        'monitorMs',
+        'restartOnSecretChange',
+        'pauseOnFailure',
+        'createdAt',
+        'updatedAt',
+      ],
+      {
+        volumeNodeIds: each(only<string>((id, view) => !isForeign(view, 'node', id))),
+        tasks: each(TASK),
+        endedTasks: each(TASK),
+      },
+    ),
   ),
 )
 
@@ -146,7 +148,9 @@ function isStepSeen({ kind, id }: Contract.RadiusStep, view: ZoneView): boolean 
   if (kind === 'grant') return SEES.secret(view, id) || (id.startsWith('identity ') && id.endsWith(`.${view.zone}`))
   return sees(view, kind === 'identity' ? 'node' : kind, id)
 }
-export const STEPS = each(only(isStepSeen, fields(['kind', 'id', 'command', 'done'], { why: sentence })))
+export const STEPS = each(
+  only(isStepSeen, withSentence('why', fields<Contract.RadiusStep>(['kind', 'id', 'command', 'done']))),
+)
 
 /** The secret of a receipt may have been removed, and its name may be another zone's now. */
 export const isReceiptSeen = ({ secretId, zone }: Contract.Receipt, view: ZoneView): boolean =>

@@ -1,3 +1,4 @@
+import { findWording } from '../../state/wording/wording.ts'
 import type { ZoneView } from '../../state/zone-contents.ts'
 import { hideOtherZones } from './zone-sight.ts'
 
@@ -9,8 +10,17 @@ type KeyOfAny<Value> = Value extends unknown ? keyof Value & string : never
 /** For a value that has no fields, or is the same for all zones. */
 export const whole: Shape<unknown> = (value) => value
 
-/** For a message of the manager. */
-export const sentence: Shape<string> = (message, view) => hideOtherZones(view, message)
+/** Adds the field that has a sentence of the manager. A sentence without a wording is hidden, as its items are unknown. */
+export const withSentence =
+  <Value extends object>(field: NoInfer<KeyOfAny<Value>>, shape: Shape<Value>): Shape<Value> =>
+  (value, view) => {
+    const [shown, wording] = [shape(value, view) as object, findWording(value)]
+    if (Reflect.get(value, field) === undefined) return shown
+    return {
+      ...shown,
+      [field]: wording === undefined ? 'the reason may name another zone' : hideOtherZones(view, wording),
+    }
+  }
 
 /** Keeps only the named fields. So a new field of an answer is hidden until somebody lists it. */
 export function fields<Value>(

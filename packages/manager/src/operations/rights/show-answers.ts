@@ -9,8 +9,11 @@ import {
   readStatus,
   signAudit,
   signReceipts,
+  toPublicError,
 } from '@leastwise/contract'
+import type { SecretsError } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
+import { wordingOfError } from '../../state/wording/error-wording.ts'
 import type { Caller } from '../caller-check.ts'
 import { maskAnswer } from './mask-answers.ts'
 import { OWN_ZONE_ANSWERS } from './own-zone-answers.ts'
@@ -57,12 +60,17 @@ export function createAnswerFilter(
     showError: (operation, input, error) => {
       const code = errorCodeOf(error)
       if (code === null || !(error instanceof Error)) return error
-      let { message } = error
+      const view = hidesOthers ? { state: readState(), zone } : null
+      // The message of any other error, such as the caller's reason for an abort, is not the manager's.
+      const isPublic = toPublicError(error).code === code
+      let message = view !== null && isPublic ? hideOtherZones(view, wordingOfError(error)) : error.message
       // Only this error quotes a task.
       if (operation === awaitService && code === 'SERVICE_UPDATE_STOPPED')
         ({ message } = maskAnswer(readState, zone, { ...input, message }) as Error)
-      if (hidesOthers) message = hideOtherZones({ state: readState(), zone }, message, listGivenWords(input))
-      return message === error.message ? error : (Reflect.construct(error.constructor, [code, message]) as Error)
+      if (message === error.message) return error
+      const { taskIds = [] } = error as Partial<SecretsError>
+      const facts = { taskIds: taskIds.filter((id) => view === null || sees(view, 'task', id)) }
+      return Reflect.construct(error.constructor, [code, message, facts]) as Error
     },
   }
 }

@@ -3,14 +3,8 @@ import { nodeOf } from '@leastwise/identity/internal'
 import { listTokens } from '@leastwise/tokens/internal'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
-import {
-  findSecretOrNull,
-  ownsNode,
-  ownsSecret,
-  ownsService,
-  ownsTask,
-  type ZoneView,
-} from '../../state/zone-contents.ts'
+import { formatWording, type Mention, type Wording } from '../../state/wording/wording.ts'
+import { ownsNode, ownsSecret, ownsService, ownsTask, type ZoneView } from '../../state/zone-contents.ts'
 
 /** For each kind of item: whether the item with this id or name exists, and belongs to the zone. */
 export const SEES = {
@@ -31,29 +25,17 @@ export const SEES = {
 export const sees = (view: ZoneView, kind: string, id: string): boolean =>
   Object.hasOwn(SEES, kind) && SEES[kind as keyof typeof SEES](view, id)
 
-const HIDDEN = '(outside this zone)'
-
-function isForeignId(view: ZoneView, id: string): boolean {
-  const { state } = view
-  if (nodeOf(state.membership, id)?.role === 'worker') return !ownsNode(view, id)
-  if (findTask(state.tasks, id) !== null) return !SEES.task(view, id)
-  return findSecretOrNull(state, id) !== null && !ownsSecret(view, id)
+/** A manager belongs to no zone, and neither does a removed node or task. A volume can still name such a node. */
+const IS_FOREIGN: Readonly<Record<Mention['kind'], (view: ZoneView, id: string) => boolean>> = {
+  cluster: () => true,
+  node: (view, id) => nodeOf(view.state.membership, id)?.role === 'worker' && !ownsNode(view, id),
+  secret: (view, nameOrId) => !SEES.secret(view, nameOrId),
+  service: (view, name) => !SEES.service(view, name),
+  task: (view, id) => findTask(view.state.tasks, id) !== null && !SEES.task(view, id),
 }
 
-function isForeignName(view: ZoneView, kind: string, name: string): boolean {
-  const found = kind === 'secret' ? findSecretOrNull(view.state, name) : findService(view.state.services, name)
-  return found !== null && !sees(view, kind, name)
-}
+export const isForeign = (view: ZoneView, kind: Mention['kind'], id: string): boolean => IS_FOREIGN[kind](view, id)
 
-/**
- * Removes the items of other zones from a message of the manager.
- *
- * @param given - What the caller has sent. Its words stay, because a change would show that such an item exists.
- */
-export const hideOtherZones = (view: ZoneView, message: string, given = ''): string =>
-  message
-    .replace(/(belongs to zone [^\s,;]+), but to [^;]*/g, '$1')
-    .replace(/\b[0-9a-z]{25}\b/g, (id) => (!given.includes(id) && isForeignId(view, id) ? HIDDEN : id))
-    .replace(/\b(secret|service) (\w(?:[\w.-]*\w)?)/g, (both, kind: string, name: string) =>
-      !given.includes(`"${name}"`) && isForeignName(view, kind, name) ? `${kind} ${HIDDEN}` : both,
-    )
+/** Returns a text of the manager without the items of other zones. */
+export const hideOtherZones = (view: ZoneView, wording: Wording): string =>
+  formatWording(wording, ({ kind, ids }) => ids.some((id) => isForeign(view, kind, id)))

@@ -1,4 +1,6 @@
 import { ClusterError, MAX_STOP_GRACE_MS, truncateTaskMessage, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import { wordedError } from '../wording/error-wording.ts'
+import { mention, say } from '../wording/wording.ts'
 import { endedTaskIds } from './ended-tasks.ts'
 import {
   ACTIVE_TASK_STATES,
@@ -85,7 +87,11 @@ function findTaskIdsOverHistoryLimit({ ended, history }: TaskList, more: number)
 }
 
 export const taskKeyInUseError = ({ id }: TaskRecord): ClusterError =>
-  new ClusterError('TASK_KEY_IN_USE', `the task ${id} has this key, and differs; use another key, or remove that task`)
+  wordedError(
+    ClusterError,
+    'TASK_KEY_IN_USE',
+    say`the task ${mention('task', id)} has this key, and differs; use another key, or remove that task`,
+  )
 
 /**
  * Validates the fields that define what a task runs.

@@ -2,6 +2,7 @@ import { lookUpEntry, valuesOfMap, withEntry, withoutEntry } from '@leastwise/ba
 import { listNodes, type Membership } from '@leastwise/identity/internal'
 import { listSecrets, type SecretCatalogueState } from '@leastwise/secrets/internal'
 import type { StatePart } from '../state-part.ts'
+import { say, withWhy } from '../wording/wording.ts'
 import {
   activeNodeReadersOf,
   EMPTY_MAP,
@@ -138,17 +139,21 @@ export const grantsStatePart: StatePart<
     const nodes = listNodes(cluster.membership)
     for (const { id, what, grantees } of secrets) {
       const reading = new Set(activeNodeReadersOf(book, id).map(({ nodeId }) => nodeId))
-      for (const nodeId of [...reading].sort()) yield { kind: 'node', id: nodeId, why: `it reads ${what} by a grant` }
+      for (const nodeId of [...reading].sort())
+        yield withWhy({ kind: 'node', id: nodeId }, say`it reads ${what} by a grant`)
       for (const { zone, nodeId } of grantees) {
         if (zone === undefined && !reading.has(nodeId))
-          yield { kind: 'node', id: nodeId, why: `${what} is granted to it` }
+          yield withWhy({ kind: 'node', id: nodeId }, say`${what} is granted to it`)
         if (zone === undefined || isSealed) continue
         const count = nodes.filter((node) => node.zone === zone).length
-        yield { kind: 'workers', zone, count, why: `${what} is granted to the zone` }
+        yield withWhy({ kind: 'workers', zone, count }, say`${what} is granted to the zone`)
       }
       for (const { nodeId, secretIds, until } of valuesOfMap(book.kept))
         if (until > now && secretIds.includes(id))
-          yield { kind: 'node', id: nodeId, why: `it gets its grant of ${what} back if it joins again by its rule` }
+          yield withWhy(
+            { kind: 'node', id: nodeId },
+            say`it gets its grant of ${what} back if it joins again by its rule`,
+          )
     }
   },
 

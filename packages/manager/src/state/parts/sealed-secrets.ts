@@ -10,6 +10,7 @@ import type { RadiusStep } from '@leastwise/contract'
 import { type Membership, nodeOf } from '@leastwise/identity/internal'
 import { listSecrets, type SecretSummary } from '@leastwise/secrets/internal'
 import type { StatePart } from '../state-part.ts'
+import { say, withWhy } from '../wording/wording.ts'
 import { findSecretsExposedToNode, type SecretDeliveries } from './secret-exposure.ts'
 
 /**
@@ -49,9 +50,9 @@ function* listBreakInSteps(
     // The zone of a removed node is not known any more.
     const isInZone = node === null || zones === undefined || zones.includes(node.zone ?? '')
     if (isInZone && (!isManager || hadSealedValue)) {
-      const why = `it is sealed, and ${reached.get(id) ?? 'a reader key on the node opens it'}`
+      const why = say`it is sealed, and ${reached.get(id) ?? say`a reader key on the node opens it`}`
       readerZones.add(node?.zone ?? zones?.[0] ?? 'ZONE')
-      yield { kind: 'secret', id: name, why, command: ['secret', 'seal', name, ...sealFlagsOf({ zones })] }
+      yield withWhy({ kind: 'secret', id: name, command: ['secret', 'seal', name, ...sealFlagsOf({ zones })] }, why)
     } else if (isManager)
       yield { kind: 'secret', id: name, why: 'it is sealed, so a manager cannot read it', command: [], done: true }
   }

@@ -1,6 +1,7 @@
 import { valuesOfMap } from '@leastwise/base'
 import { findFirstVersionWithSameValue } from '@leastwise/contract'
 import { type SecretCatalogueState, secretVersions } from '@leastwise/secrets/internal'
+import { mention, say, type Wording } from '../wording/wording.ts'
 import { type GrantsState, indexEntriesOf, type NodeReaderRecord } from './grant-book.ts'
 import { listStoredReceipts, type ReceiptsState } from './receipt-book.ts'
 import { hasTaskEnded, type TaskList, tasksOnNode } from './task-records.ts'
@@ -61,8 +62,8 @@ function findValidVersions({ secrets }: SecretDeliveries, id: string): ValidSecr
  * Returns the ids of the secrets whose current value has reached a node, each with the reason why the node got the
  * value.
  */
-export function findSecretsExposedToNode(state: SecretDeliveries, nodeId: string): ReadonlyMap<string, string> {
-  const reached = new Map<string, string>()
+export function findSecretsExposedToNode(state: SecretDeliveries, nodeId: string): ReadonlyMap<string, Wording> {
+  const reached = new Map<string, Wording>()
   const noted = new Set<string>()
   const known = new Map<string, ValidSecretVersions>()
   const validOf = (secretId: string): ValidSecretVersions => {
@@ -77,18 +78,22 @@ export function findSecretsExposedToNode(state: SecretDeliveries, nodeId: string
     if (receipt.state !== 'refused') noted.add(`${taskId ?? '-'} ${secretId}`)
     // Only valid values count. A value that has been replaced is useless to an attacker.
     if (validOf(secretId).has(version))
-      reached.set(secretId, taskId === undefined ? 'it was granted to the node' : `task ${taskId} had it`)
+      reached.set(
+        secretId,
+        taskId === undefined ? say`it was granted to the node` : say`task ${mention('task', taskId)} had it`,
+      )
   }
   for (const reader of listNodeReaderRecords(state, nodeId))
-    if (listValidVersionsPossiblySent(state, reader).length > 0) reached.set(reader.secretId, 'the node has read it')
+    if (listValidVersionsPossiblySent(state, reader).length > 0) reached.set(reader.secretId, say`the node has read it`)
   for (const task of valuesOfMap(tasksOnNode(state.tasks, nodeId)))
     for (const { secretId, version } of task.secrets) {
       // The manager sent each new value to the task until the task ended, regardless of the node's reports.
       const wasSentIt = version === undefined && (task.endedAt ?? Infinity) >= validOf(secretId).since
-      if (!hasTaskEnded(task)) reached.set(secretId, `task ${task.id} has it`)
+      if (!hasTaskEnded(task)) reached.set(secretId, say`task ${mention('task', task.id)} has it`)
       // If no stored receipt refers to the task, the manager does not know which value the task had. The secret then
       // counts as exposed.
-      else if (wasSentIt || !noted.has(`${task.id} ${secretId}`)) reached.set(secretId, `task ${task.id} had it`)
+      else if (wasSentIt || !noted.has(`${task.id} ${secretId}`))
+        reached.set(secretId, say`task ${mention('task', task.id)} had it`)
     }
   return reached
 }

@@ -9,6 +9,7 @@ import {
   secretVersions,
 } from '@leastwise/secrets/internal'
 import type { BreakIn } from '../incident.ts'
+import { mention, say, verbatim, type Wording, withWhy } from '../wording/wording.ts'
 import { findGrantForNode } from './grant-book.ts'
 import { listStoredReceipts } from './receipt-book.ts'
 import { isSealedSecret, type SealedSecretIds } from './sealed-secrets.ts'
@@ -25,21 +26,13 @@ export const isSecretRotating = (secrets: SecretCatalogueState, id: string): boo
 const NAME_OF_VALUE_FOR_ONE_TASK = /^[0-9a-z]{25}\.\d+$/
 const SHOW_RECEIPTS = ['secret', 'receipts']
 
-const toSourceStep = (from: string, why: string): RadiusStep => ({
-  kind: 'source',
-  id: from,
-  why: `${why}; change it at the source`,
-  command: SHOW_RECEIPTS,
-})
+const toSourceStep = (from: string, why: Wording): RadiusStep =>
+  withWhy({ kind: 'source', id: from, command: SHOW_RECEIPTS }, say`${why}; change it at the source`)
 
 /** `secret update` is advised only where the manager accepts it. */
-function toSecretStep(secrets: SecretCatalogueState, { id, name, labels }: SecretSummary, why: string): RadiusStep {
-  const step = (verb: string, advice = ''): RadiusStep => ({
-    kind: 'secret',
-    id: name,
-    why: why + advice,
-    command: ['secret', verb, name],
-  })
+function toSecretStep(secrets: SecretCatalogueState, { id, name, labels }: SecretSummary, why: Wording): RadiusStep {
+  const step = (verb: string, advice = ''): RadiusStep =>
+    withWhy({ kind: 'secret', id: name, command: ['secret', verb, name] }, say`${why}${verbatim(advice)}`)
   const from = labels[SOURCE_PATH_LABEL]
   if (from === undefined)
     return isSecretRotating(secrets, id) ? step('versions', '; end its rotation, and then update it') : step('update')
@@ -63,17 +56,15 @@ function* listStepsForRemovedValues(breakIn: BreakIn<SecretDeliveries>): Generat
   for (const { secretId, secret: name, taskId } of listDeliveries(breakIn)) {
     if (inspectSecret(breakIn.cluster.secrets, secretId) !== null || names.has(name.toLowerCase())) continue
     const why = breakIn.isManager
-      ? 'a manager may have read it'
-      : `${taskId === undefined ? 'the node' : `task ${taskId}`} had it`
+      ? say`a manager may have read it`
+      : say`${taskId === undefined ? say`the node` : say`task ${mention('task', taskId)}`} had it`
     // A delivery names a value from a source as `SOURCE:PATH`. The name of a secret has no colon.
     if (name.includes(':')) yield toSourceStep(name, why)
     else if (!NAME_OF_VALUE_FOR_ONE_TASK.test(name))
-      yield {
-        kind: 'removed-secret',
-        id: name,
-        why: `${why}; change the value wherever it is still accepted`,
-        command: SHOW_RECEIPTS,
-      }
+      yield withWhy(
+        { kind: 'removed-secret', id: name, command: SHOW_RECEIPTS },
+        say`${why}; change the value wherever it is still accepted`,
+      )
   }
 }
 
@@ -87,8 +78,8 @@ export function listSecretSteps(breakIn: BreakIn<SecretNeighbours>): readonly Ra
     const isGranted = node !== null && findGrantForNode(cluster.grants, secret.id, node) !== null
     const why =
       reached.get(secret.id) ??
-      (isGranted ? 'a thief of its key can ask for it' : undefined) ??
-      (isManager ? 'a manager can read every secret' : undefined)
+      (isGranted ? say`a thief of its key can ask for it` : undefined) ??
+      (isManager ? say`a manager can read every secret` : undefined)
     return why === undefined ? [] : toSecretStep(cluster.secrets, secret, why)
   })
   const steps = [...listStepsForRemovedValues(breakIn), ...stored]

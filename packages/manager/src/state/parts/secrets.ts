@@ -13,6 +13,7 @@ import {
 } from '@leastwise/secrets/internal'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
+import { say, verbatim, withWhy } from '../wording/wording.ts'
 import { listSecretSteps, type SecretNeighbours } from './secret-steps.ts'
 import { describeSecretUses } from './secret-uses.ts'
 import { SOURCE_PATH_LABEL } from './source-labels.ts'
@@ -86,11 +87,11 @@ export const secretsStatePart: StatePart<
     for (const { id, what } of secrets)
       for (const { taskId, nodeId } of inspectSecret(catalogue, id)?.users ?? []) {
         const uses = describeSecretUses(findTask(cluster.tasks, taskId), id)
-        yield { kind: 'task', id: taskId, nodeId, why: `it has ${what} ${uses}` }
+        yield withWhy({ kind: 'task', id: taskId, nodeId }, say`it has ${what} ${verbatim(uses)}`)
       }
     const from = secrets[0].labels[SOURCE_PATH_LABEL]
     if (from !== undefined)
-      yield { kind: 'source', id: from, why: 'the value comes from there; check who has access to the source' }
+      yield withWhy({ kind: 'source', id: from }, say`the value comes from there; check who has access to the source`)
   },
   incidents: {
     breakIn: (_secrets, breakIn) => listSecretSteps(breakIn).map((step) => ({ step })),

@@ -2,6 +2,7 @@ import { emptyImmutableMap, lookUpEntry, valuesOfMap, withEntry, withoutEntry } 
 import { ClusterError, NODE_LABELS_GENERATION } from '@leastwise/contract'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
+import { say, type Wording, withWhy } from '../wording/wording.ts'
 import {
   findService,
   findServiceCopy,
@@ -181,19 +182,20 @@ export const servicesStatePart: StatePart<ServiceList, ServiceCommand, ServiceEv
   *readers(list, { secrets }) {
     for (const { id: secretId, what } of secrets)
       for (const id of listServicesUsingSecret(list, secretId))
-        yield { kind: 'service', id, why: `each new copy gets ${what}, on the node where it starts` }
+        yield withWhy({ kind: 'service', id }, say`each new copy gets ${what}, on the node where it starts`)
   },
 
   incidents: {
     *breakIn({ byName }, { isManager, nodeId }) {
       for (const service of valuesOfMap(byName)) {
-        const step = (why: string, verb: string) =>
-          ({ step: { kind: 'service', id: service.name, why, command: ['service', verb, service.name] } }) as const
+        const step = (why: Wording, verb: string) => ({
+          step: withWhy({ kind: 'service', id: service.name, command: ['service', verb, service.name] }, why),
+        })
         const isChosenByNode = ({ resolvedImage }: ServiceRevision): boolean =>
           resolvedImage?.nodeId === nodeId && resolvedImage.isLocal !== true
-        if (isManager) yield step('the manager may have created or changed it; check what it runs', 'inspect')
+        if (isManager) yield step(say`the manager may have created or changed it; check what it runs`, 'inspect')
         else if (revisionsOf(service).some(isChosenByNode))
-          yield step('the node has chosen the digest of its image; let another node look the tag up', 'restart')
+          yield step(say`the node has chosen the digest of its image; let another node look the tag up`, 'restart')
       }
     },
     *restore({ byName }) {

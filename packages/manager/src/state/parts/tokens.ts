@@ -8,6 +8,7 @@ import {
 } from '@leastwise/tokens/internal'
 import { describeReachOfNewWorker } from '../reach.ts'
 import type { StatePart } from '../state-part.ts'
+import { say, verbatim, type Wording, withWhy } from '../wording/wording.ts'
 import { requiredEventGenerationOfJoin } from './absences.ts'
 
 /** Makes all current join tokens expire at `endsAt`. A token that expires earlier is unchanged. */
@@ -43,22 +44,22 @@ export const tokensStatePart: StatePart<
   history: () => [],
   *readers(registry, question) {
     for (const { id, role, zone } of question.isSealed ? [] : listLiveTokens(registry, question.now)) {
-      const reach = role === 'manager' ? 'can join as a manager' : describeReachOfNewWorker(question, zone)
-      if (reach !== null) yield { kind: 'token', id, why: `its holder ${reach}` }
+      const reach = role === 'manager' ? say`can join as a manager` : describeReachOfNewWorker(question, zone)
+      if (reach !== null) yield withWhy({ kind: 'token', id }, say`its holder ${reach}`)
     }
   },
   incidents: {
     *breakIn(registry, { cluster, nodeId, isManager, now }) {
       for (const { id, role } of listLiveTokens(registry, now)) {
-        const step = (why: string) => ({ kind: 'token', id, why, command: ['token', 'revoke', id] }) as const
+        const step = (why: Wording) => withWhy({ kind: 'token', id, command: ['token', 'revoke', id] }, why)
         if (isManager)
           yield {
             commands: [{ type: 'revoke', id, now }],
-            step: step(`the manager may have made it, to let in a ${role}`),
+            step: step(say`the manager may have made it, to let in a ${verbatim(role)}`),
           }
         // Other machines may need this token, so the operator decides.
         else if (id === nodeOf(cluster.membership, nodeId)?.tokenId)
-          yield { step: step('the node joined with it; a copy on the machine lets a thief join again') }
+          yield { step: step(say`the node joined with it; a copy on the machine lets a thief join again`) }
       }
     },
     *restore(registry, { now }) {

@@ -8,6 +8,7 @@ import {
 } from '@leastwise/base'
 import type { StatePart } from '../state-part.ts'
 import { jsonByteLength } from '../stored-size.ts'
+import { say, withWhy } from '../wording/wording.ts'
 
 /** What the manager knows about the data of a service on one node. */
 export interface VolumeDetails {
@@ -102,12 +103,10 @@ export const volumesStatePart: StatePart<VolumeList, VolumeEvent, VolumeEvent> =
       [...valuesOfMap(volumes)]
         .filter(({ nodeIds }) => nodeIds.includes(nodeId))
         .map(({ service }) => ({
-          step: {
-            kind: 'service',
-            id: service,
-            why: 'the attacker could read and change its volume; restore its data on another node, and then forget this volume',
-            command: ['service', 'forget-volume', service, nodeId],
-          },
+          step: withWhy(
+            { kind: 'service', id: service, command: ['service', 'forget-volume', service, nodeId] },
+            say`the attacker could read and change its volume; restore its data on another node, and then forget this volume`,
+          ),
         })),
     *restore(volumes) {
       if (volumes.size > 0)

@@ -9,6 +9,7 @@ import {
 import { NODE_LABELS_GENERATION, type NodeLabels } from '@leastwise/contract'
 import { describeReachOfNewWorker, describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
+import { say, verbatim, type Wording, withWhy } from '../../wording/wording.ts'
 import { generationOfRights, parseRights, type StoredRights } from './rights.ts'
 
 export interface JoinRule extends StoredRights {
@@ -231,7 +232,7 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
         ? describeReachOfOperator(question, rightsOfRule(rule))
         : describeReachOfNewWorker(question, rule.zone)
       const holder = `the holder of a matching JWT of ${rule.issuer}${rule.operator ? ' becomes an operator;' : ''}`
-      if (reach !== null) yield { kind: 'join-rule', id: rule.name, why: `${holder} ${reach}` }
+      if (reach !== null) yield withWhy({ kind: 'join-rule', id: rule.name }, say`${verbatim(holder)} ${reach}`)
     }
   },
 
@@ -239,17 +240,26 @@ export const joinRulesStatePart: StatePart<JoinRules, JoinRuleCommand, JoinRuleE
     *breakIn(state, { nodeId, isManager }) {
       const joined = joinRuleNodeOf(state, nodeId)
       for (const { name, issuer } of valuesOfMap(state.rules)) {
-        const step = (why: string, ...words: readonly string[]) =>
-          ({ kind: 'join-rule', id: name, why, command: ['join-rule', ...words] }) as const
+        const step = (why: Wording, ...words: readonly string[]) =>
+          withWhy({ kind: 'join-rule', id: name, command: ['join-rule', ...words] }, why)
         // The manager may also have replaced the keys of a rule that looks unchanged. So every rule is removed.
         if (isManager)
           yield {
             commands: [{ type: 'remove', name }],
-            step: step(`the manager may have made or changed it, to let in workers by JWTs of ${issuer}`, 'rm', name),
+            step: step(
+              say`the manager may have made or changed it, to let in workers by JWTs of ${verbatim(issuer)}`,
+              'rm',
+              name,
+            ),
           }
         // The removal of its node bans a pod.
         else if (joined?.rule === name && !joined.isPod)
-          yield { step: step(`a thief can join again with a new JWT; end the machine's access to ${issuer}`, 'ls') }
+          yield {
+            step: step(
+              say`a thief can join again with a new JWT; end the machine's access to ${verbatim(issuer)}`,
+              'ls',
+            ),
+          }
       }
     },
     *restore({ rules }) {

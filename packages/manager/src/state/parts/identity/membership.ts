@@ -9,6 +9,7 @@ import {
 } from '@leastwise/identity/internal'
 import { describeTasksOf, reachesTasksOfZone } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
+import { say, verbatim, withWhy } from '../../wording/wording.ts'
 import { requiredEventGenerationOfJoin } from '../absences.ts'
 import { listNodesCertifiedByManager } from './intermediates.ts'
 
@@ -21,14 +22,14 @@ export const membershipStatePart: StatePart<Membership, MembershipCommand, Membe
     for (const { nodeId, role, zone } of listNodes(members))
       if (role === 'worker') workers.set(zone, (workers.get(zone) ?? 0) + 1)
       else if (!isSealed)
-        yield { kind: 'manager', id: nodeId, why: 'a manager reads every secret while it is unlocked' }
+        yield withWhy({ kind: 'manager', id: nodeId }, say`a manager reads every secret while it is unlocked`)
     for (const [at, secret] of secrets.entries()) {
       const why = isSealed
-        ? 'it is sealed, and those with a reader key of its zone can open it'
-        : `${describeTasksOf(secret)} that is started there can get ${at === 0 ? 'it' : secret.what}`
+        ? say`it is sealed, and those with a reader key of its zone can open it`
+        : say`${describeTasksOf(secret)} that is started there can get ${at === 0 ? say`it` : secret.what}`
       for (const [zone, count] of workers)
         if (reachesTasksOfZone(secret, zone))
-          yield { kind: 'workers', count, ...(zone === undefined ? {} : { zone }), why }
+          yield withWhy({ kind: 'workers', count, ...(zone === undefined ? {} : { zone }) }, why)
     }
   },
   incidents: {
@@ -36,12 +37,10 @@ export const membershipStatePart: StatePart<Membership, MembershipCommand, Membe
       const node = nodeOf(members, nodeId)
       if (node !== null)
         yield {
-          step: {
-            kind: 'identity',
-            id: nodeId,
-            why: `a thief of its key can act as this ${node.role}`,
-            command: ['node', 'rm', nodeId],
-          },
+          step: withWhy(
+            { kind: 'identity', id: nodeId, command: ['node', 'rm', nodeId] },
+            say`a thief of its key can act as this ${verbatim(node.role)}`,
+          ),
           isDone: (after) => nodeOf(after, nodeId) === null,
         }
       if (isManager)

@@ -9,6 +9,7 @@ import {
 } from '@leastwise/identity/internal'
 import { describeReachOfOperator } from '../../reach.ts'
 import type { StatePart } from '../../state-part.ts'
+import { withWhy } from '../../wording/wording.ts'
 import { isCertificateRevoked, type Makers } from './makers.ts'
 import { type OperatorLimits, rightsOf } from './rights.ts'
 
@@ -41,7 +42,7 @@ export const operatorsStatePart: StatePart<
         why !== null &&
         certificates.some(({ notAfter, serial }) => notAfter > now && !isCertificateRevoked(cluster.makers, serial))
       )
-        yield { kind: 'operator', id: name, why }
+        yield withWhy({ kind: 'operator', id: name }, why)
     }
   },
   incidents: {
