@@ -45,6 +45,7 @@ export {
   readLastGroup,
   writeBase64,
 } from './base64.ts'
+export { BLANK_VALUE_TEXT, describeBlankValue, isBlankValue } from './blank-value.ts'
 export { type ByteCursor, byteCursor, readFields } from './byte-cursor.ts'
 export { shortText, u8, u16, u32, u64 } from './byte-fields.ts'
 export { concatBytes, equalBytes } from './bytes.ts'

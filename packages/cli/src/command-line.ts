@@ -26,7 +26,7 @@ import {
   type OperatorCommand,
   type ParsedArguments,
 } from './flags/command.ts'
-import { describeTrailingLineBreak, readStandardInput } from './flags/standard-input.ts'
+import { describeDoubtfulValue, readStandardInput } from './flags/standard-input.ts'
 import { readTargetManager, targetManagerOptions } from './flags/target.ts'
 import { findMostSimilarName } from './help/similar-name.ts'
 import { reportProgress } from './output/progress.ts'
@@ -156,8 +156,7 @@ async function runOperatorCommand(
   const target = command.isLocal === true ? '' : await meant()
   const readInput = async (maxBytes: number): Promise<Uint8Array> => {
     const input = await readStandardInput(maxBytes, streams.stdin)
-    const warning =
-      command.readsValue === true && streams.stderr.isTTY === true ? describeTrailingLineBreak(input) : null
+    const warning = command.readsValue === true ? describeDoubtfulValue(input, streams.stderr.isTTY === true) : null
     if (warning !== null) streams.stderr.write(`${profile.command}: warning: ${warning}\n`)
     return input
   }

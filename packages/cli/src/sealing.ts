@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { BLANK_VALUE_TEXT } from '@leastwise/base'
 import {
   ClusterError,
   createSecret,
@@ -55,7 +56,10 @@ const MAX_VALUE_STDIN_BYTES = 512_000
 async function openLockedPublisher(place: string, given: ParsedArguments, manager: string | RemoteManager) {
   const directory = resolve(place)
   const warnings = new Set<string>()
-  const onWarning = (warning: string): void => void warnings.add(warning)
+  const onWarning = (warning: string): void => {
+    // The command has already warned of a blank value, when it read the value.
+    if (!warning.startsWith(BLANK_VALUE_TEXT)) warnings.add(warning)
+  }
   const publisher = await openPublisher({ ...(await readPublisherOptions(directory, given)), onWarning })
   const sync = createRemotePublicationSync(publisher, manager, { warn: onWarning })
   const use = async <Result>(work: (sealer: Publisher & Sealer) => Promise<Result>): Promise<Result> => {
@@ -209,7 +213,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
     },
     import: async (options, read) => {
       const imported = await importSealedValues({ zone, call, publish, send, find: findSpelled }, options, read)
-      return warnings.size === 0 ? imported : { ...imported, warnings: [...warnings] }
+      return warnings.size === 0 ? imported : { ...imported, warnings: [...(imported.warnings ?? []), ...warnings] }
     },
     rollBack: async (name) => {
       const found = await requireSecret(name)

@@ -7,6 +7,7 @@ import {
   type RotateSecret,
   type SecretMethods,
   validateOptions,
+  warnOfBlankValue,
 } from '@leastwise/contract'
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
@@ -40,6 +41,7 @@ export const createSecretRotateMethod =
       signal: until,
       prepare: async () => {
         checkArgument('secrets.rotate', 'change', change, 'a function')
+        warnOfBlankValue(secret, value)
         return await Promise.resolve({
           value,
           change: async () => {

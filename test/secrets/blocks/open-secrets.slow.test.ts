@@ -38,6 +38,14 @@ describe('openSecrets', () => {
     await expect(secrets.remove('db')).rejects.toThrowCode('SECRET_UNKNOWN')
   })
 
+  it('warns of a blank value', async () => {
+    const { secrets } = await openCluster()
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+    onTestFinished(() => warn.mockRestore())
+    for (const value of ['\n', 'heron\n']) await secrets.put('db', value)
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('blank for db'), { code: 'LEASTWISE_BLANK_VALUE' }]])
+  })
+
   it('keeps the zones of a secret, and refuses a misspelt or unset limit', async () => {
     const { ca, secrets } = await openCluster()
     for (const limit of [{ zone: 'pay' }, { zones: undefined }, { zones: 'pay' }, { services: ['a'] }, null, 'pay'])

@@ -13,6 +13,7 @@ import {
 import { streamFromManager } from '@leastwise/operator'
 import { type OperatorCommand, type OutputStyle, type ParsedArguments, readStringOption } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
+import { readSignedOrOwnLines } from './signed-or-own.ts'
 import { formatHistoryCheck, ROOT_FLAG, verifyHistoryFile } from './verify-history.ts'
 
 /** Quotes a text that could pass for several words of a line. */
@@ -90,18 +91,20 @@ export const auditCommand: OperatorCommand = defineCommand<AuditRange, AuditReco
     }
     if (root !== undefined) throw new ClusterError('USAGE', '--root belongs to --verify FILE; name the file')
     const isExport = json === true && after === undefined && !selects
-    const request = isExport
-      ? encodeRequest(signAudit, {})
-      : encodeRequest(readAudit, {
-          ...input,
-          ...readAfterFlag(given),
-          ...readTimeFlag(given, 'since'),
-          ...readTimeFlag(given, 'until'),
-        })
+    const request = encodeRequest(readAudit, {
+      ...input,
+      ...readAfterFlag(given),
+      ...readTimeFlag(given, 'since'),
+      ...readTimeFlag(given, 'until'),
+    })
     return {
       onlyReads: true,
-      parts: async function* (target) {
-        yield* streamFromManager(await target(), request)
+      parts: async function* (target, note) {
+        const manager = await target()
+        const read = () => streamFromManager(manager, request)
+        yield* isExport
+          ? readSignedOrOwnLines(streamFromManager(manager, encodeRequest(signAudit, {})), read, note)
+          : read()
       },
     }
   },

@@ -1,6 +1,7 @@
 import {
   ClusterError,
   encodeRequest,
+  listReceipts,
   type NoFields,
   type Receipt,
   type ReceiptsCheck,
@@ -8,9 +9,10 @@ import {
   type ReceiptsFileSignature,
   signReceipts,
 } from '@leastwise/contract'
-import { streamFromManager } from '@leastwise/operator'
+import { listFromManager, streamFromManager } from '@leastwise/operator'
 import { type OperatorCommand, type OutputStyle, readStringOption } from '../flags/command.ts'
 import { defineCommand } from './define-command.ts'
+import { readSignedOrOwnLines } from './signed-or-own.ts'
 import { formatHistoryCheck, ROOT_FLAG, verifyHistoryFile } from './verify-history.ts'
 
 type ReceiptsOutputLine = Receipt | ReceiptsCheck | ReceiptsFileHeader | ReceiptsFileSignature
@@ -47,13 +49,19 @@ export const receiptsCommand: OperatorCommand = defineCommand<NoFields, Receipts
   isLocal: true,
   ask: (_input, { given }) => ({
     onlyReads: true,
-    parts: async function* (target) {
+    parts: async function* (target, note) {
       const file = readStringOption(given, 'verify')
       if (file === undefined && (given.options['after'] ?? given.options['root']) !== undefined)
         throw new ClusterError('USAGE', '--after and --root belong to --verify FILE; name the file')
-      yield* file === undefined
-        ? streamFromManager(await target(), encodeRequest(signReceipts, {}))
-        : verifyHistoryFile('receipts', given, file, target)
+      if (file !== undefined) {
+        yield* verifyHistoryFile('receipts', given, file, target)
+        return
+      }
+      const manager = await target()
+      const list = async () => await listFromManager(manager, { list: listReceipts.path, filters: [] })
+      yield* given.options['json'] === true
+        ? readSignedOrOwnLines(streamFromManager(manager, encodeRequest(signReceipts, {})), list, note)
+        : await list()
     },
   }),
   show: (line, style) => {

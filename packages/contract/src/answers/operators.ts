@@ -37,8 +37,23 @@ export interface OperatorRemoval {
     /** The number of nodes that are removed with a rule. Absent if there are none. */
     readonly nodes?: number
   }[]
-  /** Other credentials that still work, and were made under the operator's name or by the jobs of its join rules. */
+  /**
+   * Other credentials that still work. They were made under a spelling of the operator's name or by the jobs of its join
+   * rules, or are certificates of an operator with such a name.
+   */
   readonly possible?: OperatorRemoval['credentials']
+  /** Names that differ only in letter case, Unicode form or white space. Revoke each that is the same person. */
+  readonly spellings?: readonly string[]
+  /** Keys that the operator has brought or typed, and that are still in use. The call does not replace them. */
+  readonly keys?: readonly {
+    readonly kind: 'root-key' | 'unlock-key'
+    /** The fingerprint of the root, or the id of the manager. */
+    readonly id: string
+  }[]
+  /** The zone to which the call was limited. */
+  readonly zone?: string
+  /** Set if the name was used with the rights of several zones, perhaps by several persons. */
+  readonly zones?: readonly string[]
   /** Set if only a revocation by this name ends all `credentials`. */
   readonly name?: string
   /** Whether the call has ended the credentials. */

@@ -7,9 +7,12 @@ import type { ReceiptsFileHeader, ReceiptsFileSignature } from '../secrets/recei
 export interface AuditRange {
   /** Skips the records up to this number. A collector gives the last number that it has stored. */
   readonly after?: number
-  /** The name or id of the caller, the actor or run of a CI job, or a caller without a name, such as `socket`. */
+  /**
+   * The name or id of the caller, the actor or run of a CI job, or a caller without a name, such as `socket`. Each
+   * spelling of a name fits, and the first four or more characters of an id.
+   */
   readonly by?: string
-  /** The name or id of a target, or of a secret, node, service, token or rule that a target uses. */
+  /** The name or id of a target, or of a secret, node, service, token or rule that a target uses. Compared as `by` is. */
   readonly target?: string
   /** Skips the records before this time, in epoch milliseconds. */
   readonly since?: number

@@ -2,7 +2,7 @@ import type { RemovalAnswer } from '../answers/common.ts'
 import type { OperatorAnswer, OperatorIdentityAnswer, OperatorRemoval, OperatorRights } from '../answers/operators.ts'
 import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../calls/operation.ts'
-import { refuseUndefinedOptions } from '../system/options.ts'
+import { refuseUndefinedOptions, validateOptions } from '../system/options.ts'
 import { warnOnce } from '../system/warn-once.ts'
 
 /** The request for an operator's identity. */
@@ -56,7 +56,7 @@ export const listOperators: ListOperation<NoFields, OperatorAnswer> = defineList
 
 /** The answer has only the id if the operator has left nothing, and `revoke` is not set. */
 export const removeOperator: CallOperation<
-  { readonly operator: string; readonly revoke?: boolean },
+  { readonly operator: string; readonly revoke?: boolean; readonly zone?: string },
   Partial<OperatorRemoval> & RemovalAnswer
 > = {
   path: 'operator/rm',
@@ -72,16 +72,27 @@ export const removeOperator: CallOperation<
       flag: '--revoke',
       help: 'also end the identities, join tokens and join rules that it has made',
     },
+    zone: {
+      kind: 'string',
+      optional: true,
+      flag: '--zone ZONE',
+      help: 'only the operator and the credentials of this zone',
+    },
   },
 }
 
 const formatSection = (heading: string, lines: readonly string[]): readonly string[] =>
   lines.length === 0 ? [] : [heading, ...lines.map((line) => `  ${line}`)]
 
-function formatCredential({ kind, id, operator, nodes }: OperatorRemoval['credentials'][number]): string {
+export function formatCredential({ kind, id, operator, nodes }: OperatorRemoval['credentials'][number]): string {
   if (nodes !== undefined) return `${kind} ${id}, and its ${nodes} ${nodes === 1 ? 'node' : 'nodes'} with it`
   return `${kind} ${id}${operator === undefined ? '' : ` of the operator ${operator}`}`
 }
+
+const formatKey = ({ kind, id }: NonNullable<OperatorRemoval['keys']>[number]): string =>
+  kind === 'root-key'
+    ? `the key of the root ${id}: root rotate --exposed`
+    : `the unlock key of the manager ${id}: autolock rotate`
 
 /** Says what a removed operator has left. Returns null if there is nothing. */
 export function describeOperatorRemoval({
@@ -90,18 +101,28 @@ export function describeOperatorRemoval({
   credentials = [],
   possible = [],
   nodes = [],
+  spellings = [],
+  keys = [],
+  zones = [],
+  zone,
   revoked,
 }: Partial<OperatorRemoval> & RemovalAnswer): string | null {
   const who = name === undefined || /^\w[\w.:/@-]*$/.test(name) ? (name ?? id) : 'NAME'
   const heading =
     revoked === true
       ? 'These credentials have ended:'
-      : `The operator has made credentials that still work. End them with operator rm ${who} --revoke:`
+      : `The operator has made credentials that still work. End them with operator rm ${who}${zone === undefined ? '' : ` --zone ${zone}`} --revoke:`
   const others = 'These credentials still work, and were made under its name or by jobs of its rule. Check each:'
   return (
     [
       ...formatSection(heading, credentials.map(formatCredential)),
+      ...formatSection('The name was used in several zones. With --zone, a namesake keeps its credentials:', zones),
       ...formatSection(others, possible.map(formatCredential)),
+      ...formatSection(
+        'These are other spellings of the name. Repeat the command with each that is the same person:',
+        spellings.map((one) => `"${one}"`),
+      ),
+      ...formatSection('The operator may know these keys. Replace each:', keys.map(formatKey)),
       ...formatSection(
         'These nodes have joined with its tokens. Remove those that you do not know with node rm:',
         nodes,
@@ -152,13 +173,22 @@ export interface OperatorMethods<Where extends Place = 'here'> {
    * Removes an operator by name or id. All managers refuse the operator at once. The warning
    * `LEASTWISE_OPERATOR_CREDENTIALS` names the credentials that the operator has made and that still work.
    */
-  readonly remove: (operator: string) => Promise<void>
+  readonly remove: (operator: string, options?: { readonly zone?: string }) => Promise<void>
   /**
    * Removes an operator, and ends the certificates, join tokens and join rules that it has made. The nodes of these
    * rules are evicted. The call also works for a week after `remove`. A name also covers what a user of `manager.as`
-   * or an earlier CI job has made under that name.
+   * or an earlier CI job has made under that name. With `zone`, it covers only the operator and the credentials of that
+   * zone. Look at `possible`, `spellings` and `keys` in the answer, which the call has not ended.
    */
-  readonly revoke: (operator: string) => Promise<OperatorRemoval>
+  readonly revoke: (operator: string, options?: { readonly zone?: string }) => Promise<OperatorRemoval>
+}
+
+/** A method that is used as a callback gets an index in place of the options. An undefined zone would cover all zones. */
+function readZoneOption(method: string, options: unknown): { readonly zone?: string } {
+  if (options === undefined || options === null || typeof options === 'number') return {}
+  const { zone } = validateOptions(method, options as { readonly zone?: string }, { zone: 'a string?' })
+  refuseUndefinedOptions(method, options)
+  return zone === undefined ? {} : { zone }
 }
 
 export const createOperatorIdentityMethods = <Where extends Place>({
@@ -171,9 +201,16 @@ export const createOperatorIdentityMethods = <Where extends Place>({
     return { ...issued, pem: formatIssuedIdentity(issued) }
   },
   list: (...filter) => list(listOperators, ...filter),
-  remove: async (operator) => {
-    const left = describeOperatorRemoval(await call(removeOperator, { operator }))
+  remove: async (operator, options) => {
+    const left = describeOperatorRemoval(
+      await call(removeOperator, { operator }, readZoneOption('operators.remove', options)),
+    )
     if (left !== null) warnOnce('LEASTWISE_OPERATOR_CREDENTIALS', left)
   },
-  revoke: async (operator) => (await call(removeOperator, { operator, revoke: true })) as OperatorRemoval,
+  revoke: async (operator, options) =>
+    (await call(
+      removeOperator,
+      { operator, revoke: true },
+      readZoneOption('operators.revoke', options),
+    )) as OperatorRemoval,
 })

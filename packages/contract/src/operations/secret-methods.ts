@@ -1,3 +1,4 @@
+import { BLANK_VALUE_TEXT } from '@leastwise/base'
 import type { SecretVersion } from '@leastwise/secrets/internal'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
@@ -7,6 +8,7 @@ import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt } from '../secrets/receipt.ts'
 import type { RotateSecret, RotationEnd } from '../secrets/rotation-stage.ts'
 import { hasSealedMember, toSealedFields } from '../secrets/sealed-value.ts'
+import { warnOfBlankValue } from '../secrets/warn-of-blank-value.ts'
 import { warnOnce } from '../system/warn-once.ts'
 import {
   createSecret,
@@ -176,7 +178,11 @@ export const createSecretMethods = <Where extends Place>({
   follow,
 }: OperationCaller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
   create: async (secret) => {
-    if (!hasSealedMember(secret)) return await call(createSecret, { keepsSame: true, isSealed: false }, secret)
+    if (!hasSealedMember(secret)) {
+      const created = await call(createSecret, { keepsSame: true, isSealed: false }, secret)
+      warnOfBlankValue(created.name, Reflect.get(secret, 'value'))
+      return created
+    }
     const { sealed, ...others } = secret
     if ('value' in others || 'from' in others)
       throw new TypeError('secrets.create: give only one of value, from and sealed')
@@ -184,13 +190,16 @@ export const createSecretMethods = <Where extends Place>({
   },
   update: async (secret, value, options = {}) => {
     const fields = hasSealedMember(value) ? toSealedFields('secrets.update', value.sealed) : { value, isSealed: false }
-    return await call(updateSecret, { secret, ...fields }, options)
+    const updated = await call(updateSecret, { secret, ...fields }, options)
+    warnOfBlankValue(updated.name, value)
+    return updated
   },
   import: async (content, options = {}) => {
     if (sizeOf(content) > MAX_ENV_FILE_BYTES)
       throw new ClusterError('INPUT_TOO_LARGE', `an .env file has at most ${MAX_ENV_FILE_BYTES} bytes; split the file`)
     const imported = await call(importSecrets, { content }, options)
-    for (const warning of imported.warnings ?? []) warnOnce('LEASTWISE_IMPORT_CUT', warning)
+    for (const warning of imported.warnings ?? [])
+      warnOnce(warning.startsWith(BLANK_VALUE_TEXT) ? 'LEASTWISE_BLANK_VALUE' : 'LEASTWISE_IMPORT_CUT', warning)
     return imported
   },
   grant: async (secret, to) => await call(grantSecret, { secret }, to),

@@ -1,32 +1,48 @@
 import { setImmediate } from 'node:timers/promises'
-import { type AuditRange, type AuditRecord, ClusterError, readAudit, signAudit } from '@leastwise/contract'
+import {
+  type Actor,
+  type AuditRange,
+  type AuditRecord,
+  type AuditTarget,
+  ClusterError,
+  readAudit,
+  signAudit,
+} from '@leastwise/contract'
 import { generateSignedHistory } from '../keys/signed-history.ts'
+import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
 import { listAuditRecords, listNumberedAuditRecords, newestAuditNumberOf } from '../state/parts/audit-trail.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
+import { foldName } from './rights/fold-name.ts'
 
 /** A search that finds nothing would otherwise hold the event loop for the whole trail. */
 const RECORDS_PER_EVENT_LOOP_TURN = 2000
 
-/** The details of a target that name other items. */
-const NAMING_DETAILS = ['id', 'name', 'node', 'rule', 'secrets', 'service', 'token']
+/** The details of a target that have the id of an item, and those that have names. */
+const ID_DETAILS = ['id', 'node', 'token']
+const NAME_DETAILS = ['name', 'rule', 'service']
 
-function matchesFilter(
-  { at, by: actor, targets }: AuditRecord,
-  { by, target, since = 0, until = Infinity }: AuditRange,
-): boolean {
-  const { kind, id, name, actor: person, run } = actor as Readonly<Record<string, string>>
-  const wanted = target?.toLowerCase()
-  const isWanted = (detail: string, value = ''): boolean =>
-    (detail === 'secrets' ? value.split(',') : [value]).some((one) => one.toLowerCase() === wanted)
-  return (
+/** Returns a function that says whether a record fits the filter. */
+function createRecordFilter({ by, target, since = 0, until = Infinity }: AuditRange): (record: AuditRecord) => boolean {
+  const [person, item] = [by, target].map((given) => (given === undefined ? undefined : foldName(given)))
+  const isName = (value: unknown, wanted: string): boolean => typeof value === 'string' && foldName(value) === wanted
+  const isId = (value: unknown, wanted: string): boolean =>
+    typeof value === 'string' &&
+    (wanted.length < MIN_NODE_ID_PREFIX_CHARS ? isName(value, wanted) : foldName(value).startsWith(wanted))
+  const isActor = (actor: Actor, wanted: string): boolean => {
+    const { kind, id, name = kind, actor: starter, run } = actor as Readonly<Record<string, string>>
+    return isId(id, wanted) || [name, starter, run].some((one) => isName(one, wanted))
+  }
+  const isTarget = (details: AuditTarget, wanted: string): boolean =>
+    ID_DETAILS.some((detail) => isId(details[detail], wanted)) ||
+    NAME_DETAILS.some((detail) => isName(details[detail], wanted)) ||
+    (typeof details['secrets'] === 'string' && details['secrets'].split(',').some((one) => isName(one, wanted)))
+  return ({ at, by: actor, targets }) =>
     at >= since &&
     at < until &&
-    (by === undefined || [name ?? kind, id, person, run].includes(by)) &&
-    (wanted === undefined ||
-      targets.some((one) => NAMING_DETAILS.some((detail) => detail in one && isWanted(detail, String(one[detail])))))
-  )
+    (person === undefined || isActor(actor, person)) &&
+    (item === undefined || targets.some((one) => isTarget(one, item)))
 }
 
 async function* select(
@@ -58,8 +74,9 @@ export const createAuditHandlers = ({ store, keys, now }: OperationContext): rea
       )
     const { sees, zone } = store.caller
     const isFiltered = sees !== undefined || Object.values(filter).some((value) => (value as unknown) !== undefined)
+    const matchesFilter = createRecordFilter(filter)
     const isChosen = (record: AuditRecord): boolean =>
-      (sees === undefined || record.zone === zone) && matchesFilter(record, filter)
+      (sees === undefined || record.zone === zone) && matchesFilter(record)
     return async function* (signal) {
       let [position, kept] = isFiltered ? [0, last] : [Math.max(0, newestPosition - last), Infinity]
       for await (const { audit } of store.watch({ signal })) {

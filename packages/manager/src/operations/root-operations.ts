@@ -11,8 +11,10 @@ import { DEFAULT_ROTATION_POLICY, planRotation } from '@leastwise/identity/inter
 import { listMembersWithReachability } from '../ca/root/rotation-driver.ts'
 import { startRootRotation } from '../ca/root/start-rotation.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
+import { buildAuditCommand } from '../state/parts/audit-trail.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
+import { toRootTarget } from './rights/known-keys.ts'
 
 /** Returns the progress of the root rotation. */
 export function buildRootRotationStatus({
@@ -61,7 +63,9 @@ export function createRootHandlers(context: OperationContext, signal: AbortSigna
       // The manager distrusts the system clock if the cluster was founded while the clock was ahead. The system clock
       // is trusted again here, so that the new root is valid immediately.
       context.believeClock()
-      await startRootRotation(ownCa, policy, { store, rootSigner, now, signal })
+      const record = (root: string) =>
+        buildAuditCommand(store.caller.by, rotateRoot.path, now(), [toRootTarget(root, ownCa !== null)])
+      await startRootRotation(ownCa, policy, { store, rootSigner, now, signal, record })
       return status()
     }),
     defineHandler(awaitRootRotation, () => {

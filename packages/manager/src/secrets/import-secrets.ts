@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { describeBlankValue, isBlankValue } from '@leastwise/base'
 import {
   ClusterError,
   type Grantee,
@@ -26,6 +27,8 @@ import type { ManagerComponents } from '../ports/components.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { mayHaveLostVersions } from '../state/last-restore.ts'
 import { findGrant, granteesOf } from '../state/parts/grant-book.ts'
+import { wordedError, wordingOfError } from '../state/wording/error-wording.ts'
+import { mention, say } from '../state/wording/wording.ts'
 import {
   buildGrantCommands,
   buildGrantSecretCommands,
@@ -150,8 +153,9 @@ function planVariable(state: ClusterState, name: string, value: Uint8Array, rule
     return { result: 'created', commands: [{ part: 'secrets', command }, ...grants] }
   } catch (error) {
     if (before === null) throw error
-    if (error instanceof SecretsError) throw new SecretsError(error.code, `${before.name}: ${error.message}`)
-    if (error instanceof ClusterError) throw new ClusterError(error.code, `${before.name}: ${error.message}`)
+    const wording = say`${mention('secret', before.name, { instead: name })}: ${wordingOfError(error)}`
+    if (error instanceof SecretsError) throw wordedError(SecretsError, error.code, wording)
+    if (error instanceof ClusterError) throw wordedError(ClusterError, error.code, wording)
     throw error
   }
 }
@@ -185,8 +189,13 @@ export async function readImportedValues(
   checkEntries(entries, prefix)
   const values = entries.map(({ name, value }) => ({ name: prefix + name, value: new TextEncoder().encode(value) }))
   const cut = all.filter(({ isCut }) => isCut)
+  const blank = entries.filter(({ value }) => isBlankValue(value))
   const warning = `a # has ended the value of ${describeEntries(cut)}; if the # belongs to the value, put the value in quotes and import again`
-  const read = cut.length === 0 ? { values } : { values, warnings: [warning] }
+  const warnings = [
+    ...(cut.length === 0 ? [] : [warning]),
+    ...(blank.length === 0 ? [] : [describeBlankValue(describeEntries(blank))]),
+  ]
+  const read = warnings.length === 0 ? { values } : { values, warnings }
   if (!skipEmpty) return read
   const skipped = all.flatMap(({ name, value, line }) =>
     value !== '' ? [] : SAFE_TO_ECHO_NAME_PATTERN.test(name) ? name : `line ${line}`,

@@ -302,7 +302,7 @@ export function workshop(options: PublisherOptions): Workshop {
     beforePublishing: (check: typeof checkPublishing) => {
       checkPublishing = check
     },
-    ...createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }),
+    ...createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned, warn }),
   }
   return { publisher: options.manager === undefined ? whole : withManager(whole, options.manager, warn), publish }
 }

@@ -1,5 +1,6 @@
 import { type FoundedAuthority, IdentityError, type RotationPolicy } from '@leastwise/identity/internal'
 import type { ManagerComponents } from '../../ports/components.ts'
+import type { ClusterCommand } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
 import { listActiveIssuers } from '../../state/parts/issuer-list.ts'
 import { allowsConnectionDraining } from './exposed-root.ts'
@@ -12,6 +13,8 @@ export interface StartRootRotationOptions extends Pick<ManagerComponents, 'rootS
    * Decides whether the rotation should still start, based on the newest state. By default the rotation always starts.
    */
   readonly isWanted?: (authority: FoundedAuthority) => boolean
+  /** Returns the command that records the start in the audit trail. It gets the new root's certificate. */
+  readonly record?: (certificate: string) => ClusterCommand
 }
 
 /**
@@ -20,7 +23,7 @@ export interface StartRootRotationOptions extends Pick<ManagerComponents, 'rootS
 export async function startRootRotation(
   brought: SuppliedCa | null,
   policy: RotationPolicy,
-  { store, rootSigner, now, signal, isWanted = () => true }: StartRootRotationOptions,
+  { store, rootSigner, now, signal, isWanted = () => true, record }: StartRootRotationOptions,
 ): Promise<void> {
   const at = now()
   const authority = requireFoundedAuthority(store.state())
@@ -46,6 +49,7 @@ export async function startRootRotation(
       return [
         { part: 'authority', command: { type: 'plan-rotation', policy: { ...policy, drains }, now: at } },
         { part: 'authority', command: { type: 'start-rotation', root, crossSigned: crossSigned.pem, now: at } },
+        ...(record === undefined ? [] : [record(root.certificate)]),
       ]
     })
   } catch (error) {

@@ -1,12 +1,12 @@
 import { valuesOfMap } from '@leastwise/base'
 import type { OperatorRemoval } from '@leastwise/contract'
-import { listOperators, type OperatorRecord, operatorWithId } from '@leastwise/identity/internal'
+import { listOperators, nodeOf, type OperatorRecord, operatorWithId } from '@leastwise/identity/internal'
 import { listTokens } from '@leastwise/tokens/internal'
 import { findManagerWithOlderGeneration } from '../../state/cluster-decider.ts'
 import type { ClusterCommand, ClusterState } from '../../state/cluster-state.ts'
 import { countJoinRuleNodes } from '../../state/parts/identity/join-rules.ts'
 import { isCertificateRevoked, type MakerRecord, makerOf } from '../../state/parts/identity/makers.ts'
-import { jobOf, RIGHTS_GENERATION } from '../../state/parts/identity/rights.ts'
+import { jobOf, RIGHTS_GENERATION, rightsOf } from '../../state/parts/identity/rights.ts'
 import type { Caller } from '../caller-check.ts'
 
 type Credential = OperatorRemoval['credentials'][number]
@@ -21,7 +21,7 @@ function findMakerOfCaller({ makers, rights }: ClusterState, { by }: Caller): Ma
   return rule === undefined ? makerOf(makers, 'certificate', by.serial) : makerOf(makers, 'join-rule', rule)
 }
 
-const namesOf = ({ by, names = [] }: MakerRecord): readonly string[] => [by, ...names]
+export const namesOf = ({ by, names = [] }: MakerRecord): readonly string[] => [by, ...names]
 
 /** Returns a plan that records the caller as the maker of a credential. */
 export function planMakerRecord(
@@ -66,28 +66,33 @@ export interface Maker {
   readonly operatorIds?: readonly string[]
   readonly names?: readonly string[]
   readonly rules?: readonly string[]
+  /** If set, only the credentials and nodes of this zone fit. */
+  readonly zone?: string | undefined
 }
 
 /** Returns what somebody has made and what still works. */
 export function listMadeBy(
   state: ClusterState,
-  { operatorIds = [], names = [], rules = [] }: Maker,
+  { operatorIds = [], names = [], rules = [], zone }: Maker,
   now: number,
 ): Pick<OperatorRemoval, 'credentials' | 'nodes'> {
+  const isInZone = (item: { readonly zone?: string } | null): boolean => zone === undefined || item?.zone === zone
   const working: readonly Credential[] = [
-    ...listOperators(state.operators).flatMap((one) =>
-      listValidCertificates(state, one, now).map(({ serial }) => ({
-        kind: 'certificate' as const,
-        id: serial,
-        operator: one.name,
-      })),
-    ),
-    ...[...valuesOfMap(state.joinRules.rules)].map(({ name }) => {
+    ...listOperators(state.operators)
+      .filter(({ operatorId }) => isInZone(rightsOf(state.rights, operatorId)))
+      .flatMap((one) =>
+        listValidCertificates(state, one, now).map(({ serial }) => ({
+          kind: 'certificate' as const,
+          id: serial,
+          operator: one.name,
+        })),
+      ),
+    ...[...valuesOfMap(state.joinRules.rules)].filter(isInZone).map(({ name }) => {
       const nodes = countJoinRuleNodes(state.joinRules, name)
       return { kind: 'join-rule' as const, id: name, ...(nodes === 0 ? {} : { nodes }) }
     }),
     ...listTokens(state.tokens, now).flatMap((token) =>
-      token.state === 'live' ? { kind: 'token' as const, id: token.id } : [],
+      token.state === 'live' && isInZone(token) ? { kind: 'token' as const, id: token.id } : [],
     ),
   ]
   const isMade = (maker: MakerRecord | null): boolean =>
@@ -97,7 +102,11 @@ export function listMadeBy(
       rules.includes(maker.rule ?? ''))
   return {
     credentials: working.filter(({ kind, id }) => isMade(makerOf(state.makers, kind, id))),
-    nodes: [...valuesOfMap(state.makers)].flatMap((one) => (one.kind === 'node' && isMade(one) ? one.id : [])).sort(),
+    nodes: [...valuesOfMap(state.makers)]
+      .flatMap((one) =>
+        one.kind === 'node' && isMade(one) && isInZone(nodeOf(state.membership, one.id)) ? one.id : [],
+      )
+      .sort(),
   }
 }
 

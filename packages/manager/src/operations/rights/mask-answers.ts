@@ -10,7 +10,9 @@ type Item = Readonly<Record<string, unknown>>
 
 /** The fields whose content a user, a task or a node has chosen freely. Names and ids stay, because calls need them. */
 const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(
-  'audiences claims command host identity image key labels message nodeLabels reason runs spec subject text'.split(' '),
+  'audiences claims command host identity image key labels message nodeLabels program reason runs spec subject text'.split(
+    ' ',
+  ),
 )
 
 /** The index of each manager, by the function that reads its state. Only a limited caller creates one. */

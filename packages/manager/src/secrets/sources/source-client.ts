@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { type Clock, createBackoff, isError } from '@leastwise/base'
-import { asError, errorCodeOf } from '@leastwise/contract'
+import { asError, errorCodeOf, warnOfBlankValue } from '@leastwise/contract'
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets/internal'
 import { wipeAllSecrets } from '../../sources/grouped-source.ts'
 import type { LeasingSource, ReadingSource, SecretSource } from '../../sources/secret-source.ts'
@@ -131,7 +131,15 @@ function createReadingMethods(
       const results = await pace
         .inTurn(isUrgent ? null : groupOf(froms[0] ?? ''), { send, discard: wipeAllSecrets })
         .catch(sanitizeSourceError)
-      return new Map(froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]))
+      const values = new Map(
+        froms.map((from, at) => [from, isError(results) ? results : validateSourceValue(results[at])]),
+      )
+      for (const [from, value] of values)
+        if (!isError(value))
+          value.expose((bytes) => {
+            warnOfBlankValue(from, bytes)
+          })
+      return values
     },
   }
 }

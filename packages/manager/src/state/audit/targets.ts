@@ -4,6 +4,7 @@ import { inspectSecret } from '@leastwise/secrets/internal'
 import type { ClusterState, EventsByPart, StatePartEvent, StatePartName } from '../cluster-state.ts'
 import { rightsOfRule } from '../parts/identity/join-rules.ts'
 import type { ServiceDefinition } from '../parts/service-list.ts'
+import { programNameOf } from './program-name.ts'
 
 /** The states around a change. A removed item is only in the first, and a new item only in the second. */
 export interface StatesAround {
@@ -43,13 +44,17 @@ const formatTime = (at: number | null | undefined): string | undefined =>
 const formatAudiences = (identity: TaskIdentity | undefined): string | undefined =>
   identity?.jwt === undefined ? undefined : Object.values(identity.jwt).join(',')
 
-const service = ({ name, replicas, current: { number, work } }: ServiceDefinition): AuditTarget => ({
+const service = (
+  { name, replicas, current: { number, work, secretIds } }: ServiceDefinition,
+  { after }: StatesAround,
+): AuditTarget => ({
   kind: 'service',
   name,
   revision: number,
   replicas,
   zone: work.zone,
   node: work.nodeId,
+  program: programNameOf(work, after.secrets, secretIds),
   image: work.image,
   handler: work.handler,
   secrets: formatNames(work.references.map(({ from, source }) => ({ name: from ?? source }))),
@@ -77,7 +82,7 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
     event.type === 'secret-granted' || event.type === 'secret-revoked'
       ? { ...secret(event.secretId, states), zone: event.to?.zone, node: event.to?.nodeId }
       : null,
-  tasks: (event) => {
+  tasks: (event, { after }) => {
     if (event.type === 'history-set') return setting('taskHistory', event.limit)
     if (event.type !== 'task-created') return 'id' in event ? { kind: 'task', id: event.id } : null
     const { id, nodeId, service, image, handler, secrets, identity } = event.task
@@ -86,13 +91,19 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
       id,
       node: nodeId,
       service,
+      program: programNameOf(
+        event.task,
+        after.secrets,
+        secrets.map(({ secretId }) => secretId),
+      ),
       image,
       handler,
       secrets: formatNames(secrets),
       audiences: formatAudiences(identity),
     }
   },
-  services: (event) => ('service' in event ? service(event.service) : { kind: 'service', name: event.name }),
+  services: (event, states) =>
+    'service' in event ? service(event.service, states) : { kind: 'service', name: event.name },
   volumes: (event) => ({ kind: 'volume', name: event.service, node: event.nodeId }),
   tokens: (event) => {
     if (event.type === 'token-minted') {

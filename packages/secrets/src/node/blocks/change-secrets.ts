@@ -1,5 +1,13 @@
 import { randomUUID } from 'node:crypto'
-import { type Clock, checkOption, checkOptions, OPTION_TYPES, plainClassOf } from '@leastwise/base'
+import {
+  type Clock,
+  checkOption,
+  checkOptions,
+  describeBlankValue,
+  isBlankValue,
+  OPTION_TYPES,
+  plainClassOf,
+} from '@leastwise/base'
 import type { Block, BlockState } from '@leastwise/base/node'
 import type { SecretCatalogueCommand } from '../../catalogue/catalogue-events.ts'
 import type { SecretCatalogueState } from '../../catalogue/catalogue-parts.ts'
@@ -100,6 +108,7 @@ export function changeSecrets(parts: ChangeParts): Pick<Secrets, 'grant' | 'list
         const value = copy.expose((bytes) => new Uint8Array(bytes))
         return planPut(catalogue, { name, value, zones }, block.clock)
       })
+      if (copy.expose(isBlankValue)) process.emitWarning(describeBlankValue(name), { code: 'LEASTWISE_BLANK_VALUE' })
     },
     remove: async (name) => {
       const gone = await goneOf(named((await sync()).catalogue, name).users)

@@ -1,4 +1,4 @@
-import { equalBytes } from '@leastwise/base'
+import { describeBlankValue, equalBytes, isBlankValue } from '@leastwise/base'
 import { TrustError } from '../../errors.ts'
 import { findSecret, type SealedFile, type SignedSecret, type SignedZone } from '../../sealed/sealed-targets.ts'
 import { decrypt, encrypt } from './age.ts'
@@ -25,7 +25,10 @@ async function findSameFile(files: ZoneFiles, zone: SignedZone, name: string, fa
 }
 
 /** Returns the calls that change which values of a secret are valid. */
-export function createValueCalls(publish: PublishChanges): Pick<Sealer, 'endRotation' | 'rollBack' | 'seal'> {
+export function createValueCalls(
+  publish: PublishChanges,
+  warn: (message: string) => void,
+): Pick<Sealer, 'endRotation' | 'rollBack' | 'seal'> {
   return {
     seal: async (options) => {
       const { zone, name, next } = checkNamed('seal', options, { value: 'a string or bytes', next: 'true or false?' })
@@ -57,6 +60,7 @@ export function createValueCalls(publish: PublishChanges): Pick<Sealer, 'endRota
         const former = same === null ? { former: before.current } : {}
         return [toSecretTarget(zone, name, { current: facts, ...former, exposed: before.exposed, ...spelled })]
       })
+      if (isBlankValue(value)) warn(describeBlankValue(name))
       return file
     },
     endRotation: async (options) => {

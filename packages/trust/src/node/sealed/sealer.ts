@@ -15,6 +15,7 @@ import { createZoneKeyCalls } from './zone-keys.ts'
 
 /** What a sealer needs of its publisher. Each call waits for its turn. */
 interface SealerParts {
+  readonly warn: (message: string) => void
   readonly directory: string
   readonly wrapper: KeyWrapper
   readonly change: (edit: (published: Publication) => Promise<Edits>) => Promise<unknown>
@@ -24,7 +25,7 @@ interface SealerParts {
 }
 
 /** Returns the calls for sealed secrets. They keep the files of a zone in step with its publication. */
-export function createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned }: SealerParts): Sealer {
+export function createSealer({ directory, wrapper, change, whenPublished, saveWhenSigned, warn }: SealerParts): Sealer {
   const filesOf = (zone: string): ZoneFiles => openZoneFiles(directory, parseZone(zone), wrapper)
 
   /** Settles the files of one secret, or of all secrets of a zone. The files of a draft keep their temporary names. */
@@ -51,7 +52,7 @@ export function createSealer({ directory, wrapper, change, whenPublished, saveWh
 
   return {
     ...createZoneKeyCalls(publish, saveWhenSigned),
-    ...createValueCalls(publish),
+    ...createValueCalls(publish, warn),
     sealedFiles: async (options) => {
       const { zone } = checkOptions('sealedFiles', options, { zone: 'a string' }, TYPES)
       const files = filesOf(zone)
