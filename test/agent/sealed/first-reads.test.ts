@@ -28,6 +28,7 @@ function createMemory() {
     ...store,
     received,
     clock,
+    announce: () => undefined,
     request: async (_, until) => await received.wait(until),
     sealed: {
       refresh: async () => undefined,

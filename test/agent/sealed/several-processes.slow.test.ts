@@ -58,16 +58,14 @@ describe('several processes with a reader key', () => {
   })
 
   it('give a new process no value that the operators have replaced, while the manager withholds the new one', async () => {
-    const { open, manager, seal } = await openCluster()
+    const { open, manager, seal, readerKey } = await openCluster()
     const holder = await open()
     await holder.secrets.get('db')
     const sealed = await seal('db', 'egret')
-    await manager.secrets.create({ name: 'later', sealed: await seal('later', 'later') })
-    await manager.secrets.grant('later', { zone: 'pay' })
-    const follower = await open()
+    const events: string[] = []
+    const follower = await open({ readerKey, onEvent: ({ event }) => void events.push(event) })
     const reading = follower.secrets.get('db')
-    // This later request needs a manager. So an answer from memory would be there before it.
-    await follower.secrets.get('later')
+    await until('the refusal', () => events.includes('secret-refused'))
     expect(String(await holder.secrets.get('db'))).toBe('heron')
     await manager.secrets.update('db', { sealed })
     expect(String(await reading)).toBe('egret')

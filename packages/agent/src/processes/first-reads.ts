@@ -1,5 +1,5 @@
 import { type Clock, createBackoff, createDeadline } from '@leastwise/base'
-import { asError, errorCodeOf } from '@leastwise/contract'
+import { type AnnounceNodeEvent, asError, errorCodeOf, toPublicError } from '@leastwise/contract'
 import { SecretsError } from '@leastwise/secrets/internal'
 import type { GrantAccess } from '../secrets/granted-files.ts'
 import type { GrantedSecretStore, HeldValue, SealedGrants } from '../secrets/granted-values.ts'
@@ -15,6 +15,8 @@ export interface NodeValues extends Pick<GrantAccess, 'find' | 'received' | 'req
   readonly sealed: Pick<SealedGrants, 'checkReaderKey' | 'refresh' | 'verify'> | undefined
   /** The manager's clock. */
   readonly clock: Clock
+  /** Emits an event in the process for which the values are checked. */
+  readonly announce: AnnounceNodeEvent
 }
 
 const MAX_RECHECK_PAUSE_MS = 10_000
@@ -47,12 +49,12 @@ export async function checkFirstRead(
   const findHeld = () => {
     const found = find(name)
     const held = found?.secret.values.get(found.id)
-    return found && held && { ...held, name: found.secret.name }
+    return found && held && { ...held, name: found.secret.name, secretId: found.id.slice(found.id.indexOf('.') + 1) }
   }
   const backoff = createBackoff({ firstMs: 250, maxMs: MAX_RECHECK_PAUSE_MS })
   using patience = limit === undefined ? createDeadline(signal, FIRST_READ_TIMEOUT_MS, clock) : null
   const until = patience?.signal ?? signal
-  for (;;) {
+  for (let isFirst = true; ; isFirst = false) {
     if (findHeld()?.sealedFile !== undefined) await sealed?.refresh()
     signal.throwIfAborted()
     const held = findHeld()
@@ -61,6 +63,8 @@ export async function checkFirstRead(
       throw new SecretsError('SECRET_EXPIRED', `${name}: the value of the secret has expired; update it`)
     const problem = findSignatureProblem(values, held.name, held)
     if (problem === null) return
+    const facts = { secretId: held.secretId, valueVersion: held.version, ...toPublicError(problem) }
+    if (isFirst) values.announce({ event: 'secret-refused', reason: 'not-signed', ...facts })
     using pause = createDeadline(until, backoff.next(), clock)
     await received.wait(pause.signal, () => findHeld()?.sealedFile !== held.sealedFile)
     if (until.aborted && !signal.aborted) throw problem

@@ -37,15 +37,16 @@ const SESSION_EVENTS: ReadonlySet<NodeAnnouncement['event']> = new Set([
   'session',
 ])
 
-type RequestAnswer = FileAnswer | IdentityAnswer | SecretAnswer
+type RequestAnswer = FileAnswer | IdentityAnswer | SecretAnswer | Extract<SessionHolderMessage, { type: 'event' }>
 
-type HeldNode = JoinedNode & { readonly values: NodeValues }
+type HeldNode = JoinedNode & { readonly values: Omit<NodeValues, 'announce'> }
 
 /** Answers the requests of one process for secrets and identities. */
 function createRequestServer(node: HeldNode, send: (answer: RequestAnswer) => void, sharing?: FileSharing) {
-  const secrets = createSecretServer(node.secrets, node.values, send)
+  const values: NodeValues = { ...node.values, announce: (event) => send({ type: 'event', event }) }
+  const secrets = createSecretServer(node.secrets, values, send)
   const identities = createIdentityServer(node.identities, send)
-  const files = sharing?.serve(send, node.values)
+  const files = sharing?.serve(send, values)
   return {
     take: (request: FollowerRequest): void => {
       if (isAboutFiles(request)) files?.take(request)
@@ -160,9 +161,9 @@ export async function runAsSessionHolder(
     settings,
     sharing,
   )
-  const own: { server?: RequestServer; values?: NodeValues; onEvictions?: (view: EvictionView) => void } = {}
+  const own: { server?: RequestServer; values?: HeldNode['values']; onEvictions?: (view: EvictionView) => void } = {}
   const joined = (member: JoinedNode): void => {
-    const node = { ...member, values: own.values as NodeValues }
+    const node = { ...member, values: own.values as HeldNode['values'] }
     const { credentials, evictions } = node
     own.onEvictions = (view) => {
       update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })

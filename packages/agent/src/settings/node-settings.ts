@@ -55,7 +55,7 @@ export interface NodeObserver {
   /** Called when another process connects to the socket in the node's directory. */
   readonly onConnection: (caller: Socket) => void
   /** Called once, before the node's `joined`. */
-  readonly onValues: (values: NodeValues) => void
+  readonly onValues: (values: Omit<NodeValues, 'announce'>) => void
   readonly onCredentials: (credentials: NodeCredentials) => void
   readonly onEvictions: (view: EvictionView) => void
   /** Called only on a node with a reader key. */
