@@ -80,6 +80,8 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
     onFailed?.(first)
   }
   const recover = async (): Promise<void> => {
+    // A running attempt may have tested the disk before it had room.
+    if (attempt !== null) await attempt
     if (failure === null) return
     if (disk !== undefined && !isStopped && !isFinal(failure) && performance.now() >= pausedUntil)
       attempt ??= tryToRecover(disk).finally(() => {
