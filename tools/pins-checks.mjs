@@ -2,9 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
-
-/** The folders below `packages` whose checks do not count, each with its reason. Their subfolders still count. */
-export const EXEMPT = JSON.parse(readFileSync(new URL('../test/pins/exempt-folders.json', import.meta.url), 'utf8'))
+import { EXEMPT } from './pins-exempt.mjs'
 
 /** The rows of the report: files and folders below `packages`. A file that stands here counts in an exempt folder too. */
 export const AREAS = {

@@ -1,13 +1,13 @@
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 
-const { areaOf, EXEMPT, findLostPlaces } = (await import(
-  new URL('../../tools/pins-checks.mjs', import.meta.url).href
-)) as {
+const tool = async <T>(name: string): Promise<T> =>
+  (await import(new URL(`../../tools/pins-${name}.mjs`, import.meta.url).href)) as T
+const { EXEMPT } = await tool<{ EXEMPT: Record<string, string> }>('exempt')
+const { areaOf, findLostPlaces } = await tool<{
   areaOf: (file: string) => string | undefined
-  EXEMPT: Record<string, string>
   findLostPlaces: (packages: string) => string[]
-}
+}>('checks')
 const lostPlacesIn = (path: string): string[] => findLostPlaces(fileURLToPath(new URL(path, import.meta.url)))
 
 describe('the code that `npm run pins` counts', () => {
