@@ -3,7 +3,7 @@ import { createPendingKey } from '@leastwise/swarm/node'
 import { describe, expect, it, vi } from 'vitest'
 import { recoveryService } from '../../packages/swarm/src/manager/recovery.ts'
 import { recoverIdentity } from '../../packages/swarm/src/node/client/recover.ts'
-import { MAX_CHALLENGE_BYTES, MAX_CSR_BYTES } from '../../packages/swarm/src/wire/limits.ts'
+import { MAX_CSR_BYTES } from '../../packages/swarm/src/wire/limits.ts'
 import { testCluster, testNodeId } from '../support/test-authority.ts'
 
 const cluster = await testCluster()
@@ -22,14 +22,12 @@ describe('a node that recovers its identity', () => {
     return { error, signatures: recovery.recover.mock.calls.length }
   }
 
-  it.each([0, MAX_CHALLENGE_BYTES + 1])('signs no challenge of %i bytes', async (length) => {
-    const { error, signatures } = await recoverWith(length)
-    expect(String(error)).toContain('challenge')
-    expect(signatures).toBe(0)
+  it.each([0, 39, 41, 257])('signs no challenge of %i bytes', async (length) => {
+    expect(await recoverWith(length)).toMatchObject({ error: { code: 'MESSAGE_MALFORMED' }, signatures: 0 })
   })
 
   it('refuses an answer for another node', async () => {
-    expect(await recoverWith(MAX_CHALLENGE_BYTES)).toMatchObject({
+    expect(await recoverWith(40)).toMatchObject({
       error: { code: 'CERTIFICATE_UNACCEPTABLE' },
       signatures: 1,
     })

@@ -29,7 +29,7 @@ import { testCluster } from '../../support/test-authority.ts'
 import { authorityKeyId, basicConstraints, CA, CN, forge, forgeName, keyUsage, subjectKeyId } from '../forge.ts'
 import { memoryCa, newCsr, newGrant, wrong } from './support.ts'
 
-const cluster = await testCluster()
+const cluster = await testCluster({ commonName: 'external' })
 const { root } = cluster
 
 /** Creates a CA below `issuer`, or a root. */
@@ -138,7 +138,7 @@ describe('a certificate that the CA has no record of', () => {
 
 describe('an external CA', () => {
   it('has at most two intermediates', async () => {
-    const pems = [lower, upper, await authorityBelow(lower, 'lowest')].map(({ certificate }) => certificate.pem)
+    const pems = [lower, upper, await authorityBelow(upper, 'third')].map(({ certificate }) => certificate.pem)
     expect(readIntermediates(pems.slice(0, 2))).toHaveLength(2)
     expect(() => readIntermediates(pems)).toThrowCode('AUTHORITY_CHAIN_INVALID')
   })

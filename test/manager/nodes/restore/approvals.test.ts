@@ -44,7 +44,12 @@ describe('the approval of a waiting node', () => {
 
   it('is refused for another zone than the given one', async () => {
     const { nodeId: id, certificate } = other
-    const claim = { type: 'claim-recovery', nodeId: id, serial: certificate.serial, now: NOW } as const
+    const claim = {
+      type: 'claim-recovery',
+      nodeId: id,
+      serial: certificate.serial,
+      now: certificate.notAfter + 1,
+    } as const
     const { approve, addLostNode } = openHandlers(apply(founded, { part: 'recoveries', command: claim }))
     await expect(approve({ id, zone: 'web' })).rejects.toThrow('is in the zone api')
     await expect(approve({ id: await addLostNode(7), zone: 'web' })).rejects.toThrow('has no zone')

@@ -1,4 +1,4 @@
-import { parseCertificateChain, parseCsr, signRecovery } from '@leastwise/identity/internal'
+import { parseCertificateChain, parseCsr, RECOVERY_CHALLENGE_BYTES, signRecovery } from '@leastwise/identity/internal'
 import type { PendingKey } from '@leastwise/identity/node/internal'
 import { openSigner, systemDigest } from '@leastwise/identity/node/internal'
 import { randomFraction } from '../../client/backoff.ts'
@@ -6,7 +6,6 @@ import type { NodeCredentials } from '../../client/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
 import { malformedFieldError, validateIdField } from '../../wire/fields.ts'
-import { MAX_CHALLENGE_BYTES } from '../../wire/limits.ts'
 import { errorCodeOf } from '../../wire/status.ts'
 import { obtainCredentials } from './certificate-request.ts'
 import { type ManagerLink, runUnaryCall } from './manager-link.ts'
@@ -51,8 +50,7 @@ export async function recoverIdentity(link: ManagerLink, options: RecoverOptions
   const issue = async (): Promise<string> => {
     const asked = await runUnaryCall(signal, async (calling) => await link.recovery.challenge({}, calling))
     const challenge = asked.challenge.slice()
-    if (challenge.length === 0 || challenge.length > MAX_CHALLENGE_BYTES)
-      throw malformedFieldError('manager', 'challenge')
+    if (challenge.length !== RECOVERY_CHALLENGE_BYTES) throw malformedFieldError('manager', 'challenge')
     const signature = await signRecovery(
       { clusterId, nodeId, serial, challenge, csr: parseCsr(key.csr) },
       { signer: openSigner(credentials.privateKey), digest: systemDigest },
