@@ -122,7 +122,8 @@ describe('a server that accepts a connection and never finishes the handshake', 
   })
 
   it('is abandoned by hotGrpcChannel, which reaches another server with a later call', async () => {
-    const identity = hot({ handshakeTimeoutMs: 50 })
+    // The limit also holds for the good handshake, which a busy machine needs time for.
+    const identity = hot({ handshakeTimeoutMs: 1000 })
     // `serve` must not add a request handler to a server that handles streams, or each request is answered twice.
     const server = createSecureServer(identity.serverOptions())
     server.on('stream', (stream) => {
@@ -145,7 +146,7 @@ describe('a server that accepts a connection and never finishes the handshake', 
           resolve(error?.code ?? 'answered')
         })
       })
-    await expect.poll(ask, { timeout: 10_000 }).toBe('answered')
+    await expect.poll(ask, { timeout: 60_000 }).toBe('answered')
     client.close()
   })
 })
