@@ -247,7 +247,7 @@ async function dispatchCommand(
   }
   if (args[0] === 'run') {
     const { leaveProcessOneToShell } = await import('./processes/first-process.ts')
-    const standIns = leaveProcessOneToShell()
+    const standIns = await leaveProcessOneToShell()
     const { runOptions, runProgramCommand } = await import('./processes/run-program.ts')
     const parsed = parseCommandArguments(profile, 'run', args.slice(1), runOptions, true)
     return await runProgramCommand(parsed, profile, standIns)

@@ -1,6 +1,8 @@
 import { keepDebuggerShut } from '@leastwise/contract'
 import { enableCompileCache } from './compile-cache.ts'
 import { keepSharedStreamsBlocking } from './output/shared-streams.ts'
+import { keepTerminalModesAtExit } from './output/terminal-modes.ts'
+import { stopProcessOneAtSignals } from './processes/early-stop.ts'
 import type { CommandProfile } from './profile.ts'
 
 /** The commands that run until they are stopped. */
@@ -12,6 +14,7 @@ const OUTPUT_FLUSH_TIMEOUT_MS = 2000
 export async function start(command: CommandProfile['command']): Promise<void> {
   keepDebuggerShut()
   const [, , ...args] = process.argv
+  stopProcessOneAtSignals(args[0] === 'run')
   // An earlier task may have put its own cache into a shared directory, for example by replacing a link.
   if (!(args.includes('worker') && args.some((word) => /^--share(?:=|$)/.test(word)))) enableCompileCache()
   if (args[0] === 'run') keepSharedStreamsBlocking()
@@ -22,6 +25,7 @@ export async function start(command: CommandProfile['command']): Promise<void> {
   // must not stay open for that long.
   const { runCommandLine } = await import('./command-line.ts')
   process.exitCode = await runCommandLine(command, args)
+  keepTerminalModesAtExit()
   if (LONG_RUNNING_COMMANDS.includes(args[0] ?? ''))
     setTimeout(() => {
       process.exit()

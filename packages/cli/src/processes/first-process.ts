@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { constants } from 'node:os'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { SignalStandIns } from '@leastwise/runner/run-program'
 
 const SHELL = '/bin/sh'
@@ -20,11 +21,17 @@ const STAND_IN_TRAPS = STAND_INS.map(
   ([name, standIn]) => `trap "again=1; kill -${constants.signals[standIn]} $! 2>/dev/null" ${name.slice(3)}`,
 ).join('; ')
 
+/** Until the shell passes signals on, a stop signal ends it. */
+const EARLY_TRAPS = (['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const)
+  .map((name) => `trap 'exit ${128 + constants.signals[name]}' ${name.slice(3)}`)
+  .join('; ')
+
 /**
- * Runs its arguments, passes signals on, and reaps orphaned processes. The first line leaves out the signals that a
+ * Runs its arguments, passes signals on, and reaps orphaned processes. The second line leaves out the signals that a
  * terminal sends to all processes. Without descriptor 3, a background command would lose its standard input.
  */
-const INIT_SCRIPT = `if (: </dev/tty) 2>/dev/null; then init_more=; else init_more='INT QUIT TSTP TTIN TTOU WINCH'; fi
+const INIT_SCRIPT = `${EARLY_TRAPS}
+if (: </dev/tty) 2>/dev/null; then init_more=; else init_more='INT QUIT TSTP TTIN TTOU WINCH'; fi
 exec 3<&0
 "$@" <&3 3<&- &
 for name in ABRT ALRM HUP PWR TERM USR1 USR2 $init_more; do trap "again=1; kill -$name $! 2>/dev/null" "$name"; done
@@ -42,7 +49,7 @@ done`
  *
  * @returns the stand-ins that this process may get from that shell.
  */
-export function leaveProcessOneToShell(): SignalStandIns {
+export async function leaveProcessOneToShell(): Promise<SignalStandIns> {
   const { argv, env, execArgv, execPath } = process
   const isBelowShell = process.ppid === 1 && CARRIED_VARIABLES in env
   if (isBelowShell) Object.assign(env, JSON.parse(env[CARRIED_VARIABLES] ?? '{}'))
@@ -50,6 +57,9 @@ export function leaveProcessOneToShell(): SignalStandIns {
   if (process.pid !== 1 || !existsSync(SHELL)) return isBelowShell ? STAND_INS : []
   const dropped = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name))
   const { execve } = process as { readonly execve?: (file: string, args: string[], env: NodeJS.ProcessEnv) => never }
+  // A signal that has arrived must reach its listener first. Node looks for signals between two turns.
+  await nextTurn()
+  await nextTurn()
   execve?.(SHELL, ['sh', '-c', INIT_SCRIPT, 'sh', execPath, ...execArgv, ...argv.slice(1)], {
     ...env,
     [CARRIED_VARIABLES]: JSON.stringify(Object.fromEntries(dropped)),
