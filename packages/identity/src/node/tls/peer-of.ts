@@ -2,12 +2,14 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import { equalBytes } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type Certificate, ownCertificate, parseCertificate } from '../../certificate/certificate.ts'
+import { isSelfIssued } from '../../certificate/issuer-rules.ts'
 import { IdentityError } from '../../errors.ts'
 import type { ClusterId } from '../../membership/node-identity.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
 import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../../verifying/chain.ts'
 import { names } from '../../verifying/path.ts'
+import { MAX_TRUST_BUNDLE_ROOTS } from '../../verifying/trust-bundle.ts'
 import { type PeerIdentity, type VerifyPeerOptions, verifyPeerSync } from '../../verifying/verify.ts'
 import { systemVerifier } from '../keys/signer.ts'
 import { clockAt, endWithCertificate } from './end-with-certificate.ts'
@@ -46,8 +48,8 @@ interface Bound {
 
 const bound = new WeakMap<TLSSocket, Bound>()
 
-/** The length of the longest valid chain of a cluster: a leaf, two intermediates, and the root that TLS adds. */
-const MAX_PRESENTED = 4
+/** The longest valid chain, and the roots behind it. Node's TLS adds one root, and Deno sends all roots of its bundle. */
+const MAX_PRESENTED = MAX_CHAIN_CERTIFICATES + MAX_TRUST_BUNDLE_ROOTS
 
 /**
  * Builds the chain above a leaf from the `known` certificates, starting with the leaf's issuer. Each signature is
@@ -70,7 +72,8 @@ function issuersAbove(leaf: Certificate, known: readonly Certificate[]): readonl
 
 /**
  * Parses the certificate chain that a peer has presented, leaf first. If Node reports only the leaf, the chain is
- * completed from {@link PeerTrust.knownIssuers}.
+ * completed from {@link PeerTrust.knownIssuers}. Only roots may follow the longest valid chain. They are left out,
+ * because a path ends at a root of the verifier.
  */
 export function presentedChain(
   first: DetailedPeerCertificate,
@@ -80,14 +83,16 @@ export function presentedChain(
   const seen = new Set<object>()
   // Node reports a root as its own issuer. So the loop ends at a certificate that it has seen already.
   for (let at: DetailedPeerCertificate | undefined = first; at !== undefined && !seen.has(at); at = issuerOf(at)) {
-    if (chain.length === MAX_PRESENTED) {
+    const certificate = parseCertificate(at.raw)
+    const isBehindChain = seen.size >= MAX_CHAIN_CERTIFICATES
+    if (seen.size >= MAX_PRESENTED || (isBehindChain && !isSelfIssued(certificate))) {
       throw new IdentityError(
         'PEER_CHAIN_INVALID',
         'peer presents more certificates than a chain of this cluster has; present the chain that was issued',
       )
     }
     seen.add(at)
-    chain.push(parseCertificate(at.raw))
+    if (!isBehindChain) chain.push(certificate)
   }
   const [leaf] = chain
   return leaf === undefined || chain.length > 1 ? chain : [leaf, ...issuersAbove(leaf, knownIssuers(leaf))]
