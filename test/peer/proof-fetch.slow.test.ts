@@ -205,6 +205,15 @@ describe('http.fetch sends what the global fetch sends', () => {
     'a stream': () => new Blob(['a'.repeat(1_048_576)]).stream(),
   }
 
+  it('for a blob in a form that has no name, as under Bun', async () => {
+    const { origin, seen, fetch } = await startServer()
+    const body = new FormData()
+    body.append('report', new Blob(['two']))
+    Object.defineProperty(body.get('report'), 'name', { value: undefined })
+    await fetch(origin, { method: 'POST', body })
+    expect(seen.join()).toContain('filename="blob"')
+  })
+
   it.each(Object.entries(bodies))('for %s, in init and in a Request', async (_, body) => {
     const { origin, seen, fetch } = await startServer()
     const init = () => ({ method: 'POST', body: body(), duplex: 'half' })

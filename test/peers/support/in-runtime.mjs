@@ -5,7 +5,7 @@ import https from 'node:https'
 import net from 'node:net'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import { openManager, openNode } from 'leastwise'
+import { openManager, openNode, restoreManager } from 'leastwise'
 import { openAgent } from 'leastwise/agent'
 import { openCa, openIdentity } from 'leastwise/identity/node'
 import * as undici from 'undici'
@@ -67,11 +67,19 @@ const steps = {
     return await (typeof member === 'function' ? member(...values) : member)
   },
 
+  restoreManager: async (directory, options) => await restoreManager({ directory, ...options }),
+
   events: (name) => events.get(name),
 
   async post(name, url, body) {
     const response = await opened.get(name).http.fetch(url, { method: 'POST', body })
     return `${response.status} ${await response.text()}`
+  },
+
+  async postBlob(name, url) {
+    const body = new FormData()
+    body.append('report', new Blob(['all is well']))
+    return await steps.post(name, url, body)
   },
 
   /** Serves mutual TLS to workers, and answers with the id of the caller. */

@@ -10,13 +10,22 @@ const DENO = `@deno/linux-${process.arch}-glibc`
 /** The packages of npm that have the two runtimes. */
 export const RUNTIME_PACKAGES: readonly string[] = [`${BUN}@1.5.0`, `${DENO}@2.9.10`]
 
-const COMMANDS = {
+export const COMMANDS = {
   Node: [process.execPath],
   Bun: [`node_modules/${BUN}/bin/bun`, '--no-install'],
   Deno: [`node_modules/${DENO}/deno`, 'run', '--allow-all'],
 } as const
 
 export type Runtime = keyof typeof COMMANDS
+
+/** Neither runtime may call home, or write outside the project. */
+export const environmentIn = (project: string): NodeJS.ProcessEnv => ({
+  PATH: '/usr/bin:/bin',
+  HOME: project,
+  DENO_DIR: join(project, 'deno'),
+  DENO_NO_UPDATE_CHECK: '1',
+  DO_NOT_TRACK: '1',
+})
 
 /** A process that runs `in-runtime.mjs`. */
 export interface RuntimeHost {
@@ -35,19 +44,11 @@ export function startRuntimeHost(project: string, runtime: Runtime): RuntimeHost
   const file = `in-${runtime}.mjs`
   copyFileSync(join(import.meta.dirname, 'in-runtime.mjs'), join(project, file))
   const [command, ...flags] = COMMANDS[runtime]
-  // Neither runtime may call home, or write outside the project.
-  const env = {
-    PATH: '/usr/bin:/bin',
-    HOME: project,
-    DENO_DIR: join(project, 'deno'),
-    DENO_NO_UPDATE_CHECK: '1',
-    DO_NOT_TRACK: '1',
-  }
   // The host inherits two descriptors, which no task may get.
   const script = 'exec "$@" 7<package.json 8<package.json'
   const child = spawn('/bin/sh', ['-c', script, 'sh', command, ...flags, file], {
     cwd: project,
-    env,
+    env: environmentIn(project),
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   const exited = once(child, 'exit')
