@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer } from 'node:http2'
+import { createServer, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, connect, createServer as createProxy, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ClientSession } from '@leastwise/base/node/connect'
@@ -54,6 +54,20 @@ it('the next call replaces a connection that the peer closes during a ping', asy
   await pause(20)
   expect(await ask()).toBe(200)
   session.abort(new Error('over'))
+})
+
+it('a connection is closed when it has had no call for its idle time, and never during a call', async () => {
+  const server = createServer()
+  const session = new ClientSession(`http://127.0.0.1:${await portOf(server)}`, { idleConnectionTimeoutMs: 200 }, {})
+  const served = once(server, 'stream')
+  const stream = await session.request('GET', '/', {}, {})
+  const connection = stream.session!
+  const [answer] = (await served) as [ServerHttp2Stream]
+  await pause(300)
+  expect(connection.closed).toBe(false)
+  answer.respond({}, { endStream: true })
+  stream.resume()
+  await new Promise((resolve) => connection.once('close', resolve))
 })
 
 it('a response that has arrived whole before its first read is read to its end', async () => {

@@ -89,6 +89,17 @@ describe('a key file', () => {
     expect((await file.load(clearWrapper))?.privateKey).toEqual(content.privateKey)
   })
 
+  it('completes a write that has begun before close, and refuses later calls', async () => {
+    const path = join(tempDir(), 'node.key')
+    const file = await openKeyFile(path)
+    const saving = file.save(content, clearWrapper)
+    await file.close()
+    expect(statSync(path).isFile()).toBe(true)
+    await saving
+    await expect(file.save(content, clearWrapper)).rejects.toThrowCode('ALREADY_CLOSED')
+    await file.close()
+  })
+
   it('can be saved before it has a certificate', async () => {
     const { file } = await fresh()
     const waiting = { ...content, certificateChain: null }

@@ -26,11 +26,11 @@ export async function lockOperatorDirectory(directory: string): Promise<() => vo
     const leave = await acquireSocketLock(path).catch(() => () => undefined)
     if (leave !== null)
       return () => {
-        // This reference prevents the garbage collection of `held`. The socket's path is valid only while `held`
-        // exists.
-        if (held !== undefined) leave()
+        leave()
+        held?.close?.()
       }
     await pause(LOCK_POLL_MS)
   }
+  held?.close?.()
   throw new ClusterError('ALREADY_RUNNING', 'another command still changes this directory; try again when it has ended')
 }

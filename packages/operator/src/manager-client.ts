@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { onAbort } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import {
   type Abortable,
@@ -120,14 +121,14 @@ export async function connectManager(options: ConnectOptions): Promise<ManagerCl
   signal?.throwIfAborted()
   const closed = createSharedAbortController()
   const stop = (): void => {
-    signal?.removeEventListener('abort', stop)
+    following?.[Symbol.dispose]()
     closed.abort(
       signal?.aborted === true
         ? signal.reason
         : new ClusterError('MANAGER_NOT_RUNNING', 'the client was closed; connect again'),
     )
   }
-  signal?.addEventListener('abort', stop)
+  const following = signal && onAbort(signal, stop)
   const close = async (): Promise<void> => {
     stop()
     await Promise.resolve()

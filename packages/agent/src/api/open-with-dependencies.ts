@@ -1,3 +1,5 @@
+import { onAbort } from '@leastwise/base'
+import { waitAtMost } from '@leastwise/base/node'
 import {
   asError,
   ClusterError,
@@ -22,20 +24,14 @@ import { createNetworkKeyStore } from './network-keys.ts'
  */
 const FIRST_EVICTION_LIST_TIMEOUT_MS = 10_000
 
-/** Resolves when the node has a list of evictions, from a manager or from its disk. */
-async function waitForFirstEvictionList(evictions: HeldEvictions): Promise<void> {
+/** Resolves when the node has a list of evictions, from a manager or from its disk. Rejects with `ended`. */
+async function waitForFirstEvictionList(evictions: HeldEvictions, ended: Promise<never>): Promise<void> {
   if (evictions.view.validUntil > 0) return
-  await new Promise<void>((resolve) => {
-    // The timer must not keep the process alive if the node is closed during the wait.
-    const timer = setTimeout(resolve, FIRST_EVICTION_LIST_TIMEOUT_MS).unref()
-    const leave = evictions.follow({
-      recheck: () => {
-        clearTimeout(timer)
-        leave()
-        resolve()
-      },
-    })
+  let leave = (): void => undefined
+  const listed = new Promise<void>((resolve) => {
+    leave = evictions.follow({ recheck: () => resolve() })
   })
+  await waitAtMost(Promise.race([listed, ended]), FIRST_EVICTION_LIST_TIMEOUT_MS).finally(leave)
 }
 
 /** The connections, clock and storage of a node, and its ability to start programs. */
@@ -62,7 +58,6 @@ export async function openAgentWithDependencies(
     )
   }
   signal?.throwIfAborted()
-  signal?.addEventListener('abort', close)
   let joined = (_node: JoinedNode): void => undefined
   const joining = new Promise<JoinedNode>((given) => {
     joined = given
@@ -80,6 +75,7 @@ export async function openAgentWithDependencies(
     signal: stop.signal,
     ...ports,
   })
+  const following = signal && onAbort(signal, close)
   const closed = ended
     .then(
       (end) => (end === 'evicted' ? 'evicted' : 'closed'),
@@ -91,7 +87,7 @@ export async function openAgentWithDependencies(
       },
     )
     .finally(() => {
-      signal?.removeEventListener('abort', close)
+      following?.[Symbol.dispose]()
       events.close()
     })
   const tooEarly = closed.then((end) => {
@@ -106,7 +102,7 @@ export async function openAgentWithDependencies(
   // Prevents an unhandled rejection if the caller never awaits `closed`.
   tooEarly.catch(() => undefined)
   const { credentials, nodeId, evictions, http, identities, secrets, tls } = await Promise.race([joining, tooEarly])
-  if (!opensOffline) await Promise.race([waitForFirstEvictionList(evictions), tooEarly])
+  if (!opensOffline) await waitForFirstEvictionList(evictions, tooEarly)
   const { clusterId } = credentials
   const end = async (): Promise<void> => {
     close()

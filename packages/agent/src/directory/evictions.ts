@@ -1,7 +1,8 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Gate } from '@leastwise/base'
 import { type HeldEvictions, holdEvictions, IdentityError, parseClusterId } from '@leastwise/identity/internal'
-import { openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
+import { filesInHeldDirectory, openEvictionFile, systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { NodeSettings } from '../settings/node-settings.ts'
 
@@ -12,9 +13,10 @@ export async function openEvictions(
   dataDirectory: string,
   credentials: NodeCredentials,
   { announce, observer }: Pick<NodeSettings, 'announce' | 'observer'>,
+  guard: Gate['guard'],
 ): Promise<HeldEvictions> {
   const clusterId = parseClusterId(credentials.clusterId)
-  const file = await openEvictionFile(evictionsFilePath(dataDirectory), { clusterId })
+  const file = await openEvictionFile(evictionsFilePath(dataDirectory), { clusterId, files: filesInHeldDirectory() })
   const kept = await file.load().catch((error: unknown) => {
     // A damaged file must not stop the node. Until the next list arrives, the node refuses every peer, as a new node
     // does.
@@ -26,10 +28,10 @@ export async function openEvictions(
     clusterId,
     verifier: systemVerifier,
     digest: systemDigest,
-    save: async (view) => {
+    save: guard(async (view) => {
       observer?.onEvictions(view)
       await file.save(view)
-    },
+    }),
     ...(kept === null ? {} : { view: kept }),
   })
 }

@@ -2,7 +2,7 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceAtomically } from '@leastwise/base/node'
 import { loadCredentials, loadRecoveryKey, saveCredentials, saveRecoveryKey } from '@leastwise/contract'
-import { type KeyFile, openKeyFile } from '@leastwise/identity/node/internal'
+import { filesInHeldDirectory, type KeyFile, openKeyFile } from '@leastwise/identity/node/internal'
 import type { IdentityStore, RuleJoinRecord } from '../settings/node-storage.ts'
 import { deleteTaskHistory } from '../tasks/task-history.ts'
 import { deleteEvictionsFile } from './evictions.ts'
@@ -10,10 +10,10 @@ import { deleteSignedLists } from './signed-lists.ts'
 
 /**
  * Opens a key file in the node's data directory. The directory may be writable for its group, as some volumes are. The
- * directory was already checked when it was prepared.
+ * directory was already checked when it was prepared, and the caller holds it open.
  */
 export const openNodeKeyFile = async (path: string): Promise<KeyFile> =>
-  await openKeyFile(path, { allowGroupWrite: true })
+  await openKeyFile(path, { files: filesInHeldDirectory(), allowGroupWrite: true })
 
 /**
  * Writes JSON into a new file, which then replaces the path. The path is not opened for writing, because it may be a

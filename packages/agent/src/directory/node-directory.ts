@@ -1,11 +1,18 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { createGate, type Gate } from '@leastwise/base'
 import { resolveDataDirectory, retryUntilDirectoryFree } from '@leastwise/base/node'
-import { loadRecoveryKey, lockDataDirectory, prepareDataDirectory, saveRecoveryKey } from '@leastwise/contract'
-import { systemFiles } from '@leastwise/identity/node/internal'
+import {
+  ClusterError,
+  loadRecoveryKey,
+  lockDataDirectory,
+  prepareDataDirectory,
+  saveRecoveryKey,
+} from '@leastwise/contract'
+import { type HeldDirectory, systemFiles } from '@leastwise/identity/node/internal'
 import { openMetadataVerifiedMarker } from '@leastwise/peer'
 import type { NodeSettings } from '../settings/node-settings.ts'
-import type { NodeStorage } from '../settings/node-storage.ts'
+import type { IdentityStore, NodeStorage } from '../settings/node-storage.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
 import { openTaskHistory, type TaskHistory } from '../tasks/task-history.ts'
 import { openEvictions } from './evictions.ts'
@@ -29,24 +36,38 @@ function readManagers(path: string): readonly string[] {
 export const readStoredManagers = (directory: string): readonly string[] =>
   readManagers(join(resolveDataDirectory(directory), MANAGERS_FILE))
 
+const guardIdentity = (store: IdentityStore, { guard }: Gate): IdentityStore => ({
+  load: guard(store.load),
+  save: guard(store.save),
+  loadJoiningKey: guard(store.loadJoiningKey),
+  saveJoiningKey: guard(store.saveJoiningKey),
+  loadRecord: store.loadRecord,
+  saveRecord: guard(store.saveRecord),
+  deleteState: guard(store.deleteState),
+})
+
 /** Opens and locks a node's data directory. Creates the directory if it does not exist. */
 export async function openNodeDirectory(settings: NodeSettings): Promise<NodeStorage> {
   const directory = resolveDataDirectory(settings.directory)
   let removeIfNew: (() => void) | null = prepareDataDirectory(directory, 'node')
+  let held: HeldDirectory | null | undefined
   let unlock: (() => void) | undefined
   let programs: NodePrograms | undefined
   const release = async (): Promise<void> => {
     await Promise.resolve(programs?.close()).finally(() => {
       unlock?.()
+      held?.close?.()
       removeIfNew?.()
     })
   }
   try {
-    // The directory is accessed through an open handle. Otherwise a task of the same user could rename a parent
-    // directory, and so obtain the node's next key. The handle closes when `held` is garbage-collected, so `close`
-    // refers to `held`.
-    const held = (await systemFiles.hold?.(directory)) ?? { path: resolve(directory) }
-    const { path } = held
+    // The directory is accessed through an open descriptor. Otherwise a task of the same user could rename a parent
+    // directory, and so obtain the node's next key.
+    held = await systemFiles.hold?.(directory)
+    const path = held?.path ?? resolve(directory)
+    // After `close`, another directory may get the same descriptor. So each write passes this gate.
+    const gate = createGate(() => new ClusterError('NODE_CLOSED', 'the node was closed; open it again'))
+    const { guard } = gate
     unlock = await retryUntilDirectoryFree(
       settings,
       async () => await lockDataDirectory(path, directory, settings.observer?.onConnection),
@@ -54,42 +75,52 @@ export async function openNodeDirectory(settings: NodeSettings): Promise<NodeSto
     programs = await settings.openPrograms?.(settings, path)
     const identity = await openIdentityFiles(path)
     const managersFile = join(path, MANAGERS_FILE)
+    const [marker, lastUse] = [openMetadataVerifiedMarker(path), openLastProofUse(path)]
     let history: TaskHistory | undefined
     return {
       path,
+      guard,
       programs,
-      identity,
-      trustMarker: openMetadataVerifiedMarker(path),
-      lastProofUse: openLastProofUse(path),
+      identity: guardIdentity(identity, gate),
+      trustMarker: { ...marker, set: guard(marker.set) },
+      lastProofUse: {
+        ...lastUse,
+        note: (now) => {
+          if (gate.isOpen()) lastUse.note(now)
+        },
+      },
       loadManagers: () => readManagers(managersFile),
-      saveManagers: async (named) => {
+      saveManagers: guard(async (named) => {
         const addresses = named.map((manager) => manager.address)
         if (addresses.join() !== readManagers(managersFile).join()) await replaceJsonFile(managersFile, addresses)
-      },
+      }),
       openIdentityState: async (credentials) => {
         // The directory is now in use, so a later failure must not remove it.
         removeIfNew = null
         const recoveryFile = await openNodeKeyFile(join(path, 'recovery.key'))
         const recoveryKey = await loadRecoveryKey(recoveryFile)
-        const evictions = await openEvictions(path, credentials, settings)
+        const evictions = await openEvictions(path, credentials, settings, guard)
+        const { keep, read } = openSignedLists(path)
         history = await openTaskHistory(path)
+        const { begin, cancel, end } = history
         return {
           evictions,
-          signedLists: openSignedLists(path),
-          history,
+          signedLists: { keep: guard(keep), read: guard(read) },
+          history: { ...history, begin: guard(begin), cancel: guard(cancel), end: guard(end) },
           recoveryKey,
-          saveRecoveryKey: async (key) => {
-            await saveRecoveryKey(recoveryFile, key)
-          },
+          saveRecoveryKey: guard(async (key) => await saveRecoveryKey(recoveryFile, key)),
         }
       },
       close: async (end) => {
-        await history?.close()
-        if (end === 'evicted') {
-          rmSync(join(held.path, 'node.key'), { force: true })
+        try {
+          await gate.close()
+          await history?.close()
+          if (end !== 'evicted') return
+          rmSync(join(path, 'node.key'), { force: true })
           await identity.deleteState()
+        } finally {
+          await release()
         }
-        await release()
       },
     }
   } catch (error) {

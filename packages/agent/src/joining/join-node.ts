@@ -59,9 +59,13 @@ export async function joinNode(
     await (first ??= loadIdentityOrJoin({ ...context, policy }))
 
   const trustRefreshes = createTrustRefreshTracker(announce)
+  const guardMemory = ({ memory }: NodeTrust): NodeTrust['memory'] => {
+    const save = async (bytes: Uint8Array): Promise<void> => await memory.save(bytes)
+    return { load: memory.load, save: storage.guard?.(save) ?? save }
+  }
   const openPolicy = async (trust: NodeTrust | undefined): Promise<SignedPolicy | null> =>
     await openTrustPolicy(
-      trust && { ...trust, sleep: clock.sleep, onRefresh: trustRefreshes.note },
+      trust && { ...trust, memory: guardMemory(trust), sleep: clock.sleep, onRefresh: trustRefreshes.note },
       storage.trustMarker,
       life,
       {

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
-import { setTimeout as pause } from 'node:timers/promises'
+import { waitAtMost } from '@leastwise/base/node'
 import type { Secret } from '@leastwise/secrets/internal'
 import type { HeldValues } from './held-values.ts'
 import type { OutputWriter } from './output-store.ts'
@@ -103,8 +103,7 @@ export function createTaskOutputForwarder(
         ? maskMessage(secrets, message, ofNode.error)
         : maskMessage(secrets.filter(isMaskedInResults), message),
     end: async () => {
-      if (taken.length > 0)
-        await Promise.race([Promise.all(taken), pause(OUTPUT_DRAIN_TIMEOUT_MS, undefined, { ref: false })])
+      if (taken.length > 0) await waitAtMost(Promise.all(taken), OUTPUT_DRAIN_TIMEOUT_MS)
       isOver = true
       for (const [stream, flush] of streams) {
         flush()

@@ -182,6 +182,7 @@ async function holdOrFollowSession(
       `other users can write to ${directory}; for the option multiProcess, use a subdirectory of it`,
     )
   const home = (await systemFiles.hold?.(directory)) ?? { path: directory }
+  using _home = { [Symbol.dispose]: () => home.close?.() }
   using stopped = joinSignals(settings.signal, mirror.evicted)
   const { signal } = stopped
   let refusals = { count: 0, since: 0 }

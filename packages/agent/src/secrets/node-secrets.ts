@@ -1,4 +1,5 @@
 import { awaitUnlessAborted, type Clock, createDeadline, createNotifier, joinSignals } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
 import {
   type Abortable,
   type AnnounceNodeEvent,
@@ -283,10 +284,9 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
       values.close()
       // The node tells the manager that it no longer reads any secret. Otherwise secret rotations would wait for this
       // node until the node restarts or is removed.
-      if (hasAsked)
-        await link
-          ?.ask({ readerId, names: [] }, { signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })
-          .catch(() => null)
+      if (!hasAsked) return
+      using deadline = createDeadline(undefined, FINAL_REPORT_TIMEOUT_MS, systemClock)
+      await link?.ask({ readerId, names: [] }, { signal: deadline.signal }).catch(() => null)
     },
   }
 }

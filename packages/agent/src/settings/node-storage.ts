@@ -1,3 +1,4 @@
+import type { Gate } from '@leastwise/base'
 import type { HeldEvictions } from '@leastwise/identity/internal'
 import type { LastUseRecord, MetadataVerifiedMarker } from '@leastwise/peer'
 import type { AgentOptions, NodeCredentials } from '@leastwise/swarm'
@@ -43,6 +44,8 @@ export interface IdentityState extends Required<Pick<RunAgentOptions, 'saveRecov
 export interface NodeStorage extends Pick<AgentOptions, 'saveManagers'> {
   /** The node's directory. Tasks cannot see it. */
   readonly path: string
+  /** Guards a write below `path` that may come after `close`. Missing for a node without a directory. */
+  readonly guard?: Gate['guard']
   /** The result of `openPrograms`; undefined for an agent. `close` closes it. */
   readonly programs: NodePrograms | undefined
   readonly identity: IdentityStore

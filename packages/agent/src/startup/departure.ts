@@ -1,3 +1,5 @@
+import { createDeadline } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
 import { type AgentEvent, type NodeCredentials, SwarmError } from '@leastwise/swarm'
 import type { RunAgentOptions } from '@leastwise/swarm/node'
 
@@ -38,8 +40,10 @@ export function createDepartureAnnouncer(first: NodeCredentials, now: () => numb
       if (leaves) {
         leaving = leave()
         await leaving.catch(() => undefined)
-      } else if (isTemporary)
-        await calls?.stop({ signal: AbortSignal.timeout(STOP_NOTICE_TIMEOUT_MS) }).catch(() => undefined)
+      } else if (isTemporary) {
+        using deadline = createDeadline(undefined, STOP_NOTICE_TIMEOUT_MS, systemClock)
+        await calls?.stop({ signal: deadline.signal }).catch(() => undefined)
+      }
     },
     showsRemoval: (event) => {
       if (event.type === 'renewed') ({ notAfter } = event.credentials)

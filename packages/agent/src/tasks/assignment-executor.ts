@@ -1,4 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { createDeadline } from '@leastwise/base'
+import { systemClock } from '@leastwise/base/node'
 import { isContainerTask, OLDER_VERSION_REASON } from '@leastwise/contract'
 import { createHold, type Hold, type RefusedValue } from '@leastwise/secrets/internal'
 import { type AssignmentSet, createSecretReportQueue, type Task, type TaskState, type Worker } from '@leastwise/swarm'
@@ -266,7 +268,8 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     },
     told: async () => {
       delay.flush()
-      await board.told({ signal: AbortSignal.timeout(FINAL_REPORT_TIMEOUT_MS) })
+      using deadline = createDeadline(undefined, FINAL_REPORT_TIMEOUT_MS, systemClock)
+      await board.told({ signal: deadline.signal })
     },
   }
 }

@@ -1,5 +1,5 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { type Clock, createDeadline, whenAborted } from '@leastwise/base'
+import { waitAtMost } from '@leastwise/base/node'
 import { MAX_STOP_GRACE_MS, stopGracefully, timeLimitOf, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
 import { createFileRemover } from '../secrets/remove-files.ts'
 import { createDeletedFileWatcher } from '../secrets/restore-files.ts'
@@ -231,7 +231,7 @@ export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervi
       await fileWatch.close()
       await files.removeAll()
       hold.clear()
-      await Promise.race([ended, pause(KILL_WAIT_TIMEOUT_MS, undefined, { ref: false })])
+      await waitAtMost(ended, KILL_WAIT_TIMEOUT_MS)
       return { held: hold.size(), files: await files.leave() }
     },
   }

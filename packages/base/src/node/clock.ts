@@ -4,6 +4,16 @@ import type { Clock } from '../ports.ts'
 // The longest delay that `setTimeout` supports. A timer with a longer delay fires at once.
 export const LONGEST_TIMER_MS: number = 2 ** 31 - 1
 
+/** Waits for `work`, but for at most `ms`. The timer does not keep the process alive, and ends with the wait. */
+export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<void> {
+  let late: NodeJS.Timeout | undefined
+  try {
+    await Promise.race([work, new Promise((resolve) => (late = setTimeout(resolve, ms).unref()))])
+  } finally {
+    clearTimeout(late)
+  }
+}
+
 /** The {@link Clock} that uses the system time and real timers. */
 export const systemClock: Clock = {
   now: () => Date.now(),

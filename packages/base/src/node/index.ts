@@ -1,4 +1,4 @@
-export { LONGEST_TIMER_MS, systemClock } from './clock.ts'
+export { LONGEST_TIMER_MS, systemClock, waitAtMost } from './clock.ts'
 export { systemDigest, systemRandom } from './crypto.ts'
 export { type DirectoryOwnerKind, resolveDataDirectory } from './directory/adopt-directory.ts'
 export { isDiskFullError, prepareDataDirectory, translateFileSystemError } from './directory/data-directory.ts'

@@ -28,7 +28,8 @@ async function readNodeIdentity(directory: string): Promise<NodeCredentials> {
   // `openKeyFile` deletes the temporary files that it finds. One of them may hold the next key of a running node.
   const files = { ...systemFiles, list: async () => await Promise.resolve([]) }
   const path = join(resolveDataDirectory(directory), 'node.key')
-  const credentials = await loadCredentials(await openKeyFile(path, { files, allowGroupWrite: true }))
+  await using file = await openKeyFile(path, { files, allowGroupWrite: true })
+  const credentials = await loadCredentials(file)
   if (credentials === null)
     throw new ClusterError('TOKEN_NEEDED', `no node has joined in ${directory}; give --data the directory of a node`)
   if (credentials.notAfter < systemClock.now())

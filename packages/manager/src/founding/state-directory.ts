@@ -83,11 +83,8 @@ export async function createClusterOnDisk(
 ): Promise<readonly NewTokenAnswer[]> {
   return await createStateDirectory(dataDirectory, async (founding) => {
     const { clusterId, nodeId, identity, orders, tokens } = await createNewCluster(now, options)
-    const keys = createManagerKeys({
-      file: await openKeyFile(join(founding, 'node.key')),
-      wrapper,
-      content: { ...identity, companion: {} },
-    })
+    await using file = await openKeyFile(join(founding, 'node.key'))
+    const keys = createManagerKeys({ file, wrapper, content: { ...identity, companion: {} } })
     await using log = await createLog({
       directory: join(founding, 'log'),
       clusterId,

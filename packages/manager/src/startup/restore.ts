@@ -174,7 +174,8 @@ async function restoreDirectory(
       const node = companions.find(({ name }) => name === BACKUP_IDENTITY_ENTRY_NAME)
       const identity = decodeManagerIdentity(node?.bytes ?? new Uint8Array(0))
       const save = async (companion: Readonly<Record<string, Uint8Array>>): Promise<void> => {
-        await (await openKeyFile(join(founding, 'node.key'))).save({ ...identity, companion }, wrapper)
+        await using keyFile = await openKeyFile(join(founding, 'node.key'))
+        await keyFile.save({ ...identity, companion }, wrapper)
       }
       const log = await openLog(place)
       const own = await (async () => {

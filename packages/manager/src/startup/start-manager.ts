@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { onAbort } from '@leastwise/base'
 import { resolveDataDirectory, retryUntilDirectoryFree } from '@leastwise/base/node'
 import {
   asError,
@@ -190,6 +191,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
   const by = { kind: replicas?.isVisitor === true ? 'database' : 'socket' } as const
   const home = await openManagerDirectory(settings.directory, (path) => find(path, { by }))
   const end = async (): Promise<void> => {
+    following[Symbol.dispose]()
     stopped.abort()
     home.close()
     try {
@@ -211,7 +213,7 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     stopped.abort()
     if (!isStarting) close().catch(() => undefined)
   }
-  settings.signal.addEventListener('abort', stop)
+  const following = onAbort(settings.signal, stop)
   try {
     settings.signal.throwIfAborted()
     if (replicas === null) await startInDirectory()
@@ -222,7 +224,6 @@ async function tryStartManager(settings: ManagerSettings): Promise<RunningManage
     isStarting = false
     if (signal.aborted) await close()
   } catch (error) {
-    settings.signal.removeEventListener('abort', stop)
     await close()
     throw home.giveUp(error)
   }

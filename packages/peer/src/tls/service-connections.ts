@@ -124,6 +124,7 @@ export function createServiceConnections(
 ): ServiceConnections {
   let identity = first
   let ended: Error | null = null
+  let onDrained = (): void => undefined
   const all = new Set<OwnedHotTls>()
   /**
    * The open connections to other nodes. Each value is a function that verifies the connection again, and returns true
@@ -180,7 +181,10 @@ export function createServiceConnections(
       }
       finishers.add(finish)
       endless.addSocket(socket)
-      socket.once('close', () => finishers.delete(finish))
+      socket.once('close', () => {
+        finishers.delete(finish)
+        if (finishers.size === 0) onDrained()
+      })
       if (peer === null) anonymous.add(socket.once('close', () => anonymous.delete(socket)))
       else watch(socket, peer, rules)
     }
@@ -231,6 +235,7 @@ export function createServiceConnections(
       const stopCutting = endless.cutSoon()
       const cutAll = (): void => {
         stopCutting()
+        clearTimeout(late)
         for (const hot of all) hot.cut(reason)
       }
       const isEvicted = errorCodeOf(reason) === 'NODE_EVICTED'
@@ -239,7 +244,9 @@ export function createServiceConnections(
         for (const stopRequests of requestStoppers) stopRequests()
         for (const finish of finishers) finish()
       }
-      setTimeout(cutAll, isEvicted ? EVICTION_CLOSE_DELAY_MS : CLOSE_DRAIN_MS).unref()
+      const late = setTimeout(cutAll, isEvicted ? EVICTION_CLOSE_DELAY_MS : CLOSE_DRAIN_MS).unref()
+      onDrained = cutAll
+      if (finishers.size === 0) cutAll()
     },
     ended: () => ended,
   }

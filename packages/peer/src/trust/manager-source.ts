@@ -64,7 +64,7 @@ export function createManagerMetadataSource(
     turn: () => {
       next += 1
       clearTimeout(closing)
-      closing = setTimeout(closeAll, IDLE_CONNECTION_MS).unref()
+      if (!signal.aborted) closing = setTimeout(closeAll, IDLE_CONNECTION_MS).unref()
     },
     fetch: async (name, maxBytes) => {
       clearTimeout(closing)

@@ -81,7 +81,7 @@ export function signingKeys(directory: string, wrapper: KeyWrapper, others: read
     const save = async (): Promise<void> => {
       const privateKey = exportPrivateKey(signer)
       try {
-        const file = await openKeyFile(fileOf(key.id))
+        await using file = await openKeyFile(fileOf(key.id))
         await file.save({ privateKey, certificateChain: null, trustBundle: '', companion: {} }, wrapper)
       } finally {
         privateKey.fill(0)
@@ -99,7 +99,8 @@ export function signingKeys(directory: string, wrapper: KeyWrapper, others: read
     find: async (id) => {
       const known = elsewhere.get(id) ?? opened.get(id)
       if (known !== undefined || !/^[0-9a-f]{64}$/.test(id)) return known ?? null
-      const content = await (await openKeyFile(fileOf(id))).load(wrapper)
+      await using file = await openKeyFile(fileOf(id))
+      const content = await file.load(wrapper)
       if (content === null) return null
       const signer = openSigner(content.privateKey)
       content.privateKey.fill(0)

@@ -1,6 +1,7 @@
-import type { ClientHttp2Session } from 'node:http2'
+import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import { Http2SessionManager } from '@connectrpc/connect-node'
 import { USER_AGENT_HEADER } from '../../user-agent.ts'
+import { LONGEST_TIMER_MS } from '../clock.ts'
 import { readableAfterClose } from '../read-after-close.ts'
 import { resetsApart } from '../resets-apart.ts'
 import { connectionOf } from './private-fields.ts'
@@ -11,6 +12,27 @@ import { connectionOf } from './private-fields.ts'
  */
 const ignoreError = (): void => undefined
 
+/** A connection without calls is closed after this time, as in Connect. */
+const DEFAULT_IDLE_MS = 15 * 60_000
+
+/** Closes a session that has had no stream for `ms`. Returns a function that must get each stream. */
+function closeWhenIdle(session: ClientHttp2Session, ms: number): (stream: ClientHttp2Stream) => void {
+  if (ms > LONGEST_TIMER_MS) return () => undefined
+  let streams = 0
+  const timer = setTimeout(() => {
+    if (streams === 0) session.close()
+  }, ms).unref()
+  session.once('close', () => clearTimeout(timer))
+  const onClose = (): void => {
+    streams -= 1
+    if (streams === 0 && !session.destroyed) timer.refresh()
+  }
+  return (stream) => {
+    streams += 1
+    stream.once('close', onClose)
+  }
+}
+
 /**
  * An HTTP/2 client connection that defers stream resets to a later turn of the event loop. This avoids a hang in Node:
  * see {@link resetsApart}.
@@ -19,9 +41,19 @@ export class ClientSession extends Http2SessionManager {
   /** The receive window of each connection. The default is that of HTTP/2. */
   protected readonly windowBytes: number | null = null
 
+  readonly #idleMs: number
+  readonly #streamCounters = new WeakMap<object, (stream: ClientHttp2Stream) => void>()
+
+  constructor(...[url, pings, options]: ConstructorParameters<typeof Http2SessionManager>) {
+    // Connect starts its idle timer also for a connection that has ended, and so keeps that connection in memory.
+    super(url, { ...pings, idleConnectionTimeoutMs: Number.POSITIVE_INFINITY }, options)
+    this.#idleMs = pings?.idleConnectionTimeoutMs ?? DEFAULT_IDLE_MS
+  }
+
   #watch(session: ClientHttp2Session | undefined): void {
     if (session?.listeners('error').includes(ignoreError) !== false) return
     session.on('error', ignoreError)
+    this.#streamCounters.set(session, closeWhenIdle(session, this.#idleMs))
     if (this.windowBytes !== null) session.setLocalWindowSize(this.windowBytes)
     // After a pause Connect sends a ping, and waits for its answer or an error. A clean close is neither, so every
     // later call would wait for ever.
@@ -39,6 +71,7 @@ export class ClientSession extends Http2SessionManager {
   ): ReturnType<Http2SessionManager['request']> {
     const stream = await super.request(method, path, { ...USER_AGENT_HEADER, ...headers }, options)
     this.#watch(stream.session as ClientHttp2Session | undefined)
+    this.#streamCounters.get(stream.session ?? this)?.(stream)
     return readableAfterClose(resetsApart(stream))
   }
 

@@ -1,12 +1,15 @@
 import {
   awaitUnlessAborted,
   checkOptions,
+  createDeadline,
   encodeRandomId,
   equalBytes,
   ID_RANDOM_BYTES,
+  type JoinedSignal,
+  joinSignals,
   OPTION_TYPES,
 } from '@leastwise/base'
-import { systemDigest, systemRandom } from '@leastwise/base/node'
+import { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
 import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
 import { atTime } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
@@ -92,8 +95,8 @@ async function openIssuer(options: CaRootOptions, root: Certificate, signer: Sig
       : localAuthority(local, { random: systemRandom, digest: systemDigest, verifier })
   const intermediates = (signing as Partial<SigningAuthority>).intermediates ?? []
   const lastEnd = Math.min(...[root, ...intermediates].map(({ notAfter }) => notAfter))
-  const never = new AbortController().signal
-  const signalOf = (): AbortSignal => (local === null ? AbortSignal.timeout(EXTERNAL_TIMEOUT_MS) : never)
+  const limitTime = (): JoinedSignal =>
+    local === null ? createDeadline(undefined, EXTERNAL_TIMEOUT_MS, systemClock) : joinSignals()
   return {
     local,
     intermediates,
@@ -107,7 +110,8 @@ async function openIssuer(options: CaRootOptions, root: Certificate, signer: Sig
         )
       const lifetimeMs = Math.max(MIN_CA_LIFETIME_MS, Math.min(wanted.lifetimeMs, lastEnd - now))
       const grant = { ...wanted, lifetimeMs, [allowShortLifetime]: true } as const
-      const signal = signalOf()
+      using limit = limitTime()
+      const { signal } = limit
       const issuing = signing.issue(csr, grant, { now, signal })
       const leaf = local === null ? await awaitUnlessAborted(issuing, signal) : await issuing
       // A host's own `SigningAuthority` may not check its answers.
@@ -124,7 +128,8 @@ async function openIssuer(options: CaRootOptions, root: Certificate, signer: Sig
           'AUTHORITY_UNFIT',
           'the external CA cannot cross-sign this root; give the key of the new root, and a cfssl server that signs with the current root',
         )
-      return await signing.crossSign(target, next.signer, { now, signal: signalOf() })
+      using limit = limitTime()
+      return await signing.crossSign(target, next.signer, { now, signal: limit.signal })
     },
   }
 }

@@ -5,6 +5,7 @@ import { decodeEvictionView, encodeEvictionView } from '../../eviction/view-code
 import { parseCsr } from '../../issuing/csr.ts'
 import type { ClusterId } from '../../membership/node-identity.ts'
 import { type EvictionFile, openEvictionFile } from '../../node/disk/eviction-file.ts'
+import { filesInHeldDirectory } from '../../node/disk/files.ts'
 import { clearWrapper, openKeyFile } from '../../node/keys/key-file.ts'
 import type { PendingKey } from '../../node/keys/next-key.ts'
 import type { TlsIdentity } from '../../node/tls/tls-options.ts'
@@ -93,8 +94,9 @@ function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '' 
  * The companion `more` has the other fields as JSON, encrypted by the key wrapper.
  */
 async function openInDirectory(block: Block): Promise<IdentityFile> {
+  const files = filesInHeldDirectory()
   // The directory was checked when it was prepared. It may be a volume that its group can write.
-  const file = await openKeyFile(block.pathOf('key'), { allowGroupWrite: true })
+  const file = await openKeyFile(block.pathOf('key'), { files, allowGroupWrite: true })
   const facts = await file.inspect()
   if (facts !== null) block.checkLocked(facts.locked)
   const load = async (wrapper: KeyWrapper): Promise<IdentityRecord> => {
@@ -138,7 +140,7 @@ async function openInDirectory(block: Block): Promise<IdentityFile> {
         await save(next, wrapper())
         record = next
       }),
-    openEvictions: async (clusterId) => await openEvictionFile(block.pathOf('evictions'), { clusterId }),
+    openEvictions: async (clusterId) => await openEvictionFile(block.pathOf('evictions'), { clusterId, files }),
     rewrap: async (next) => await save(record, next),
   }
 }

@@ -5,7 +5,8 @@ import { decodeEvictionView, encodeEvictionView, MAX_EVICTION_VIEW_BYTES } from 
 import type { ClusterId } from '../../membership/node-identity.ts'
 import type { RandomSource } from '../../ports.ts'
 import { type Files, systemFiles } from './files.ts'
-import { heldPlace, removeLeftovers, replaceFile } from './replace-file.ts'
+import { heldPlace } from './held-place.ts'
+import { removeLeftovers, replaceFile } from './replace-file.ts'
 
 /**
  * The file in which a node stores the evictions that it knows. With it, the node refuses the same peers after a
@@ -43,23 +44,28 @@ const failed = (cause: unknown): IdentityError =>
 /**
  * Opens the file in which a node keeps evictions. It need not exist. Put it beside the node's key file, in a directory
  * that no other user may write to. An attacker who can replace this file can make the node forget an eviction until the
- * next list comes.
+ * next list comes. The directory stays open until `close`.
  *
  * @throws {@link IdentityError} `EVICTION_FILE_FAILED` if the directory cannot be read.
  */
-export async function openEvictionFile(path: string, options: EvictionFileOptions): Promise<EvictionFile> {
+export async function openEvictionFile(
+  path: string,
+  options: EvictionFileOptions,
+): Promise<EvictionFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
   const { clusterId, files = systemFiles, random = systemRandom } = options
   const place = heldPlace(files, path)
-  await place()
+  await place
+    .path()
     .then(async (opened) => {
       await removeLeftovers(files, opened)
     })
-    .catch((error: unknown) => {
+    .catch(async (error: unknown) => {
+      await place.close()
       throw failed(error)
     })
   return {
-    load: async () => {
-      const found = await files.read(await place(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
+    load: place.guard(async () => {
+      const found = await files.read(await place.path(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
         throw failed(error)
       })
       if (found === null) return null
@@ -72,12 +78,14 @@ export async function openEvictionFile(path: string, options: EvictionFileOption
         )
       }
       return decodeEvictionView(found.bytes, clusterId, systemDigest)
-    },
-    save: async (view) => {
+    }),
+    save: place.guard(async (view) => {
       const bytes = encodeEvictionView(view, clusterId, systemDigest)
-      await replaceFile(files, await place(), bytes, random).catch((error: unknown) => {
+      await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
         throw failed(error)
       })
-    },
+    }),
+    close: place.close,
+    [Symbol.asyncDispose]: place.close,
   }
 }

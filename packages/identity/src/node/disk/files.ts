@@ -20,10 +20,12 @@ export interface ReadFile extends FileFacts {
   readonly bytes: Uint8Array<ArrayBuffer> | null
 }
 
-/** A directory that stays open until this object is garbage-collected. */
+/** A directory that stays open until `close`, or until this object is garbage-collected. */
 export interface HeldDirectory {
   /** A path that refers to the open directory, even if the directory is renamed or replaced. */
   readonly path: string
+  /** Closes the directory. Do not use `path` afterwards, because it may then refer to another directory. */
+  readonly close?: () => void
 }
 
 /**
@@ -100,8 +102,13 @@ export const systemFiles: Files = {
       Promise.resolve().then(() => openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)),
     )
     if (descriptor === null) return null
-    const held = { path: `${DESCRIPTORS}/${descriptor}` }
-    unused.register(held, descriptor)
+    const held: HeldDirectory = {
+      path: `${DESCRIPTORS}/${descriptor}`,
+      close: () => {
+        if (unused.unregister(held)) closeSync(descriptor)
+      },
+    }
+    unused.register(held, descriptor, held)
     return held
   },
   facts: async (path) => {
@@ -123,3 +130,6 @@ export const systemFiles: Files = {
   list: async (directory) => await readdir(directory),
   ...systemFileSteps(),
 }
+
+/** The real file system, for a caller that holds the directory itself. A file in it then needs no `close`. */
+export const filesInHeldDirectory = (): Files => ({ ...systemFiles, hold: async () => await Promise.resolve(null) })

@@ -2,24 +2,11 @@ import { Buffer } from 'node:buffer'
 import { basename, dirname, join } from 'node:path'
 import { replaceAtomically } from '@leastwise/base/node'
 import type { RandomSource } from '../../ports.ts'
-import type { Files, HeldDirectory } from './files.ts'
+import type { Files } from './files.ts'
 
 const SUFFIX_BYTES = 8
 
 const temporaryPrefix = (path: string): string => `.${basename(path)}.tmp-`
-
-/**
- * Returns a function that gives the path of a file through an open descriptor of its directory. The directory is opened
- * at the first call. Otherwise an attacker who can rename a parent directory could substitute another directory, and
- * receive the next key.
- */
-export function heldPlace(files: Files, path: string): () => Promise<string> {
-  let held: HeldDirectory | null = null
-  return async () => {
-    held ??= (await files.hold?.(dirname(path))) ?? null
-    return held === null ? path : join(held.path, basename(path))
-  }
-}
 
 /**
  * Replaces the content of a file atomically. A reader finds the old or the new content, also after a power failure. The

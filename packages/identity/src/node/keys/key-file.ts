@@ -1,11 +1,12 @@
 import { dirname } from 'node:path'
-import { createSerialQueue, equalBytes } from '@leastwise/base'
+import { createSerialQueue, equalBytes, type SerialQueue } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { type FileFacts, type Files, isSystemError, systemFiles } from '../disk/files.ts'
-import { heldPlace, removeLeftovers, replaceFile } from '../disk/replace-file.ts'
+import { heldPlace } from '../disk/held-place.ts'
+import { removeLeftovers, replaceFile } from '../disk/replace-file.ts'
 import { decodeKeyFile, FILE_KEY_BYTES, openSealedKeyFile, type SealedKeyFile, sealKeyFile } from './key-file-codec.ts'
 import { CLEAR_WRAPPER_ID, type KeyFileContent, type KeyFileFacts, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
 import { openSigner } from './signer.ts'
@@ -183,7 +184,8 @@ async function sealed(content: KeyFileContent, wrapper: KeyWrapper, random: Rand
 }
 
 /**
- * Opens a node's key file, which need not exist yet. It removes the temporary files of interrupted writes.
+ * Opens a node's key file, which need not exist yet. It removes the temporary files of interrupted writes. The
+ * directory stays open until `close`, which waits for the calls that have begun.
  *
  * In the example file below, the private key is the Ed25519 key of RFC 8410 section 10.3. The random source returns
  * `00 01 02 …` at each call. The trust bundle is a placeholder, and the companion `raftlog` is the text `LWKR`. The
@@ -202,38 +204,43 @@ async function sealed(content: KeyFileContent, wrapper: KeyWrapper, random: Rand
  * "sealedKey":"dyzUGsXVxx2OavL7tct8TVc49e8JaAc27dE9dOoA+B877tLUZDDGY5Qz12LM8nB6j08QYBbzdn8bp8H5fB8Sjw=="}
  * ```
  */
-export async function openKeyFile(path: string, options: KeyFileOptions = {}): Promise<KeyFile> {
+export async function openKeyFile(
+  path: string,
+  options: KeyFileOptions = {},
+): Promise<KeyFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
   const { files = systemFiles, random = systemRandom, allowGroupWrite = false } = options
   const place = heldPlace(files, path)
-  const opened = await place().catch((error: unknown) => {
+  const refuse = (error: unknown): never => {
     throw readFailed(error)
-  })
-  const directory = await files.facts(dirname(opened)).catch((error: unknown) => {
-    throw readFailed(error)
-  })
-  if (directory !== null) {
-    checkDirectory(directory, files.user(), allowGroupWrite)
-    await removeLeftovers(files, opened).catch((error: unknown) => {
-      throw readFailed(error)
-    })
+  }
+  try {
+    const opened = await place.path().catch(refuse)
+    const directory = await files.facts(dirname(opened)).catch(refuse)
+    if (directory !== null) {
+      checkDirectory(directory, files.user(), allowGroupWrite)
+      await removeLeftovers(files, opened).catch(refuse)
+    }
+  } catch (error) {
+    await place.close()
+    throw error
   }
 
   const load = async (wrapper: KeyWrapper): Promise<KeyFileContent | null> => {
-    const file = await readSealed(files, await place())
+    const file = await readSealed(files, await place.path())
     return file === null ? null : await open(file, wrapper)
   }
   const save = async (content: KeyFileContent, wrapper: KeyWrapper): Promise<void> => {
     checkKeyPair(content)
     const bytes = await sealed(content, wrapper, random)
-    await replaceFile(files, await place(), bytes, random).catch((error: unknown) => {
+    await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
       throw writeFailed(error)
     })
   }
-  const inTurn = createSerialQueue()
+  const inTurn: SerialQueue = place.guard(createSerialQueue())
   return {
     inspect: async () =>
       await inTurn(async () => {
-        const file = await readSealed(files, await place())
+        const file = await readSealed(files, await place.path())
         return file === null ? null : { locked: file.wrapperId !== CLEAR_WRAPPER_ID, wrapperId: file.wrapperId }
       }),
     load: async (wrapper) => await inTurn(async () => await load(wrapper)),
@@ -249,5 +256,7 @@ export async function openKeyFile(path: string, options: KeyFileOptions = {}): P
         await save(await change(content), next)
       })
     },
+    close: place.close,
+    [Symbol.asyncDispose]: place.close,
   }
 }

@@ -93,6 +93,7 @@ function begin(socket: TLSSocket, { notAfter, now }: Pick<Ending, 'notAfter' | '
   endings.set(socket, ending)
   socket.once('close', () => {
     endings.delete(socket)
+    if (endings.size === 0) look()
   })
   return ending
 }

@@ -48,7 +48,8 @@ const isUntrustedCertificateError = (error: unknown): boolean =>
  * document.
  */
 async function fetchIssuerKeys({ issuer, caFile, tokenFile }: JoinRule): Promise<JWTVerifyGetKey> {
-  const signal = AbortSignal.timeout(FETCH_TIMEOUT_MS)
+  using deadline = createDeadline(undefined, FETCH_TIMEOUT_MS, systemClock)
+  const { signal } = deadline
   const roots = caFile === undefined ? undefined : await readIssuerCaFile(caFile)
   const token = tokenFile === undefined ? null : await readIssuerTokenFile(tokenFile, issuer)
   const discovery = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { ClusterError } from '@leastwise/contract'
 import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity/internal'
-import { clearWrapper, type KeyFileContent, openKeyFile } from '@leastwise/identity/node/internal'
+import { clearWrapper, type KeyFile, type KeyFileContent, openKeyFile } from '@leastwise/identity/node/internal'
 import { type LastUseRecord, openLastUseFile } from '@leastwise/peer'
 import { acceptRolledBackLog, type DerivedKeyWrapper } from '@leastwise/raftlog/internal'
 import { managerStatePathsOf } from '../../founding/state-directory.ts'
@@ -26,7 +26,8 @@ const missingKeyFileError = (): ClusterError =>
   new ClusterError('JOURNAL_UNREADABLE', 'the data directory has no key file; restore it from a backup')
 
 export async function isManagerKeyFileLocked(dataDirectory: string): Promise<boolean> {
-  const facts = await (await openKeyFile(managerStatePathsOf(dataDirectory).keyFile)).inspect()
+  await using file = await openKeyFile(managerStatePathsOf(dataDirectory).keyFile)
+  const facts = await file.inspect()
   if (facts === null) throw missingKeyFileError()
   return facts.locked
 }
@@ -50,11 +51,8 @@ export interface UnlockOptions extends Pick<ManagerSettings, 'anchoring' | 'shar
   readonly mayOpenForReading?: boolean
 }
 
-/** Opens the manager's key file and its log. */
-export async function openManager(
-  dataDirectory: string,
-  { wrapper, shared, anchoring, now, signal, mayOpenForReading = false }: UnlockOptions,
-): Promise<UnlockedManager> {
+/** Opens the manager's key file and its log. Closing the engine also closes the key file. */
+export async function openManager(dataDirectory: string, options: UnlockOptions): Promise<UnlockedManager> {
   const places = managerStatePathsOf(dataDirectory)
   if (existsSync(places.movedLog))
     throw new ClusterError(
@@ -62,6 +60,21 @@ export async function openManager(
       'this manager has moved into a database; open it with the option store or log of that move, without this directory',
     )
   const file = await openKeyFile(places.keyFile)
+  try {
+    const opened = await unlock(file, places, options)
+    const close = async (): Promise<void> => await opened.engine.close().finally(file.close)
+    return { ...opened, engine: { ...opened.engine, close } }
+  } catch (error) {
+    await file.close()
+    throw error
+  }
+}
+
+async function unlock(
+  file: KeyFile,
+  places: ReturnType<typeof managerStatePathsOf>,
+  { wrapper, shared, anchoring, now, signal, mayOpenForReading = false }: UnlockOptions,
+): Promise<UnlockedManager> {
   const used = wrapper ?? clearWrapper
   const content = await file.load(used)
   if (content === null) throw missingKeyFileError()

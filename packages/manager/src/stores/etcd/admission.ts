@@ -96,7 +96,8 @@ export async function requestAdmission(options: RequestAdmissionOptions): Promis
     }
   } finally {
     const clear = [key, at].map((gone) => ({ kind: 'delete', key: gone }) as const)
-    await etcd.txn({ compare: [], success: clear }, { signal: AbortSignal.timeout(2000) }).catch(() => undefined)
+    using clearing = createDeadline(undefined, 2000, systemClock)
+    await etcd.txn({ compare: [], success: clear }, { signal: clearing.signal }).catch(() => undefined)
   }
   signal.throwIfAborted()
   if (silence !== null) throw silence

@@ -24,7 +24,7 @@ async function saveManagerKeyFile(
   own: LocalLogMembership,
   wrapper: KeyWrapper = clearWrapper,
 ): Promise<void> {
-  const file = await openKeyFile(join(founding, 'node.key'))
+  await using file = await openKeyFile(join(founding, 'node.key'))
   const keys = createManagerKeys({ file, wrapper, content: { ...identity, companion: {} } })
   await keys.saveCompanion(MEMBERSHIP_ENTRY_NAME, await encodeLogMembership(own, wrapper))
 }

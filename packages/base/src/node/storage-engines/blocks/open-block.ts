@@ -91,6 +91,8 @@ export interface Block {
    */
   readonly formerWrapper: () => KeyWrapper | null
   readonly isOpen: () => boolean
+  /** Aborts when the block begins to close. */
+  readonly closing: AbortSignal
   /** Returns the key wrapper for the current unlock key, or null if no unlock key is set. */
   readonly wrapper: () => KeyWrapper | null
   /**
@@ -197,11 +199,11 @@ export async function openBlock<Opened>(
   const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
 
   const queue = createSerialQueue()
-  let isClosing = false
+  const ending = new AbortController()
   let isReleased = false
   const closed = (): Error => new Refusal('ALREADY_CLOSED', `${directory} was closed; open it again`)
   const checkOpen = (): void => {
-    if (isClosing) throw closed()
+    if (ending.signal.aborted) throw closed()
   }
   const inTurn: SerialQueue = async (job) =>
     await queue(async () => {
@@ -220,7 +222,7 @@ export async function openBlock<Opened>(
   const methods: Block['methods'] = (rewrap, stop) => {
     let closing: Promise<void> | null = null
     const close = async (): Promise<void> => {
-      isClosing = true
+      ending.abort()
       await (closing ??= Promise.resolve(stop?.()).finally(release))
     }
     const lock: BlockMethods['lock'] = async (given) => {
@@ -251,7 +253,8 @@ export async function openBlock<Opened>(
       pathOf: (ending, other = name) => join(held.path, `${other}.${ending}`),
       wrapper: () => wrapper,
       formerWrapper: () => formerWrapper,
-      isOpen: () => !isClosing,
+      isOpen: () => !ending.signal.aborted,
+      closing: ending.signal,
       checkLocked,
       checkOpen,
       inTurn,
@@ -260,7 +263,7 @@ export async function openBlock<Opened>(
     if (store === null) formerWrapper = null
     return opened
   } catch (error) {
-    isClosing = true
+    ending.abort()
     await release()
     removeIfNew()
     throw error

@@ -1,4 +1,5 @@
 import { createNotifier } from '../../../async/notifier.ts'
+import { onAbort } from '../../../async/signals.ts'
 import type { KeyWrapper } from '../../../ports.ts'
 import { type BlockStore, callStore } from './call-store.ts'
 import type { Block } from './open-block.ts'
@@ -22,14 +23,19 @@ interface PolledState {
 
 /** Reads the changes of other processes until the block closes. Only the first failure of a series gives a warning. */
 function poll(block: Block, pauseMs: number, polled: PolledState): void {
+  let timer: NodeJS.Timeout | undefined
+  const readLater = (): void => {
+    if (block.isOpen() && !polled.isOver()) timer = setTimeout(() => void read(), pauseMs).unref()
+  }
   const read = async (): Promise<void> => {
     const wasFailing = polled.isFailing()
     await polled.read().catch((error: unknown) => {
       if (!wasFailing && block.isOpen()) process.emitWarning(error as Error)
     })
-    poll(block, pauseMs, polled)
+    readLater()
   }
-  if (block.isOpen() && !polled.isOver()) setTimeout(() => void read(), pauseMs).unref()
+  onAbort(block.closing, () => clearTimeout(timer))
+  readLater()
 }
 
 const TRIM_PAUSE_MS = 60_000
