@@ -115,6 +115,9 @@ export async function openSoakCluster(
       await reopened.close()
       reopened = await openManager(options)
       await update()
+      // A removal rewrites the state at once. Otherwise the size would depend on the time since the last erasing.
+      await manager().secrets.create({ name: 'removed', value: '0' })
+      await manager().secrets.remove('removed')
     },
     close: async () => {
       await Promise.all(readers.map(async ({ agent }) => await agent.close()))

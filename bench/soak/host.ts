@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { register } from 'node:module'
 import { join } from 'node:path'
 import type { Store } from '@leastwise/cluster'
@@ -34,6 +34,13 @@ function openMeasuredStore(): Store & { readonly bytes: () => Promise<number> } 
   }
 }
 
+/** Leaves the lists of evictions out. An eviction is kept until its certificates expire, which is after the soak. */
+const bytesOfAgents = (directory: string): number =>
+  readdirSync(directory).reduce(
+    (sum, name) => sum - (statSync(join(directory, name, 'evictions'), { throwIfNoEntry: false })?.size ?? 0),
+    bytesIn(directory),
+  )
+
 const [directory = '', engine, cycles] = process.argv.slice(2)
 const troubles: Record<string, number> = {}
 const note = (trouble: string): void => {
@@ -56,7 +63,7 @@ while (uses.length < Number(cycles)) {
     descriptors: readdirSync('/proc/self/fd').length,
     heap: retainedBytes(),
     manager: (await store?.bytes()) ?? bytesIn(join(directory, 'manager')),
-    agents: bytesIn(join(directory, 'agents')),
+    agents: bytesOfAgents(join(directory, 'agents')),
   })
 }
 let records = 0

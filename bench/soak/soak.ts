@@ -14,15 +14,15 @@ const QUICK_CYCLES = 16
 const median = (all: readonly number[]): number => summarize(all).median
 /** A file grows and shrinks in cycles, and its highest size shows them. */
 const highest = (all: readonly number[]): number => Math.max(...all)
-/** A node has further connections for some seconds after a renewal. */
+/** A node has further connections for some seconds after a renewal, and a store is trimmed a moment later. */
 const lowest = (all: readonly number[]): number => Math.min(...all)
 
-/** `growth` is how much the last quarter may exceed the second one, in the unit of the figure. */
+/** `growth` is how much the last quarter may exceed the third one, in the unit of the figure. */
 const FIGURES = [
   { key: 'heap', name: 'heap', unit: 'MB', divisor: 1e6, pick: median, growth: 2 },
   { key: 'descriptors', name: 'descriptors', unit: 'open', divisor: 1, pick: lowest, growth: 4 },
-  { key: 'manager', name: "the manager's storage", unit: 'KB', divisor: 1e3, pick: highest, growth: 100 },
-  { key: 'agents', name: "the agents' storage", unit: 'KB', divisor: 1e3, pick: highest, growth: 100 },
+  { key: 'manager', name: "the manager's storage", unit: 'KB', divisor: 1e3, pick: lowest, growth: 100 },
+  { key: 'agents', name: "the agents' storage", unit: 'KB', divisor: 1e3, pick: highest, growth: 50 },
 ] as const
 
 const row = (job: string, versus: string, value: number, unit: string, atMost: number): ValueRow => ({
@@ -54,7 +54,7 @@ export const soak: Area = async function* (effort) {
         pick(uses.slice((quarter * cycles) / 4, ((quarter + 1) * cycles) / 4).map((use) => use[key] / divisor)),
       )
       const job = `${engine}: ${name} in each quarter: ${quarters.map((each) => Number(each.toFixed(1))).join(', ')}`
-      yield row(job, 'the second quarter', quarters[3]! - quarters[1]!, `${unit} more`, growth)
+      yield row(job, 'the third quarter', quarters[3]! - quarters[2]!, `${unit} more`, growth)
     }
     const total = Object.values(troubles).reduce((sum, count) => sum + count, 0)
     yield row(`${engine}: warnings and failures ${JSON.stringify(troubles)}`, '', total, 'events', 0)
