@@ -2,6 +2,7 @@ import { nodeCipherSuite as suite, systemRandom } from '@leastwise/raftlog/node/
 import { describe, expect, it, vi } from 'vitest'
 import { createMemberKey, openSealed, sealTo } from '../../packages/raftlog-etcd/src/keys/member-key.ts'
 import { dataKey, encodeRoster, openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'
+import { rosterView } from '../../packages/raftlog-etcd/src/keys/roster-view.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 import { cipherKeysOf, isWiped, watchBuffers } from '../support/watched-buffers.ts'
 import { testCluster, utf8 } from './etcd-support.ts'
@@ -55,4 +56,21 @@ it('a shared log wipes a replaced data key at the end of the rotation, and its e
   await reader.append([utf8('a later entry')])
   await Promise.all([writer.close(), reader.close()])
   expect(hkdf.mock.calls.filter(([key]) => !isWiped(key))).toEqual([])
+})
+
+it('a late answer to a write does not bring back a roster whose data key is wiped', () => {
+  const view = rosterView({ suite } as never)
+  const rosterOf = (generation: number) => ({
+    generation,
+    key: dataKey(systemRandom.bytes(32), suite),
+    members: [],
+    previous: null,
+    vouches: [],
+  })
+  const [first, later] = [rosterOf(1), rosterOf(2)]
+  view.wroteRoster(first, 1n)
+  view.wroteRoster(later, 4n)
+  view.wroteRoster({ ...first }, 2n)
+  expect(view.roster()).toBe(later)
+  expect([first, later].map(({ key }) => isWiped(key.dek))).toEqual([true, false])
 })
