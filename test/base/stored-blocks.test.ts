@@ -14,7 +14,11 @@ describe('the encrypted state of a block', () => {
   })
 
   it('does not open if it is shorter than a nonce and a tag', () => {
-    for (const length of [0, 15, 27]) expect(openBox(key, empty.subarray(0, length), 'ca')).toBe(null)
+    for (const length of [0, 15]) expect(openBox(key, empty.subarray(0, length), 'ca')).toBe(null)
+    // The nonce ends with the first byte of the tag, so both would fit into one byte less.
+    let box = empty
+    while (box[11] !== box[12]) box = sealBox(key, new Uint8Array(), 'ca')
+    expect(openBox(key, Buffer.concat([box.subarray(0, 11), box.subarray(12)]), 'ca')).toBe(null)
   })
 })
 
@@ -34,6 +38,15 @@ describe('a record in parts', () => {
 
   it('is a gap if the store has lost its first part', async () => {
     await expect(readOnly(1, '0 0123456789abcdef 1 2\nsecond')).rejects.toThrow('gap')
+  })
+
+  it('is not read from a store that has replaced a known record', async () => {
+    const recordsOf = (...texts: string[]) => texts.map((text, index) => ({ index, record: Buffer.from(text) }))
+    const read = vi.fn().mockResolvedValue(recordsOf('0 0123456789abcdef 0 1\nother', 'damaged'))
+    read.mockResolvedValueOnce(recordsOf('0 0123456789abcdef 0 1\nfirst'))
+    const store = storeInParts({ read, append: vi.fn(), trim: vi.fn() }, (fault) => new Error(fault))
+    expect(await store.read(0)).toHaveLength(1)
+    expect(await store.read(0)).toEqual([])
   })
 
   it('is damaged without its header', async () => {

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { addKeyLink, isLinked } from '../../packages/identity/src/recovery/key-links.ts'
 import { lastCertificateOf } from '../../packages/identity/src/recovery/prove-recovery.ts'
 import { testCluster } from '../support/test-authority.ts'
+import { heldOf, recoveryScene } from './recovery-support.ts'
 
 const cluster = await testCluster()
 const { nodeId, certificate, certificateChain } = await cluster.issue()
@@ -33,6 +34,30 @@ it('the last certificate of a node must have the serial of its record and of the
   expect(() => lastOf('01', '01')).toThrowCode('RECOVERY_KEY_SUPERSEDED')
   expect(() => lastOf('01', serial)).toThrowCode('RECOVERY_KEY_SUPERSEDED')
   expect(() => lastOf(serial, serial, null)).toThrowCode('RECOVERY_KEY_SUPERSEDED')
+})
+
+it('a certificate that the log lacks proves no node without a link from the recorded key', async () => {
+  const scene = await recoveryScene()
+  const held = await scene.join()
+  const newer = await scene.cluster.issue({ nodeId: held.nodeId })
+  const proveWith = async (keyLinks: Uint8Array) =>
+    await scene.prove(
+      await scene.request(heldOf(newer), { linked: { certificate: newer.certificate, keyLinks } }),
+      scene.cluster.now,
+    )
+  const link = {
+    clusterId: scene.cluster.clusterId,
+    nodeId: held.nodeId,
+    former: held.signer,
+    nextKey: newer.certificate.publicKey,
+  }
+  await expect(proveWith(new Uint8Array())).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
+  expect(await proveWith(await addKeyLink(new Uint8Array(), link))).toMatchObject({ isLinked: true })
+})
+
+it('a fresh challenge of another manager is refused', () => {
+  const create = () => createRecoveryChallenges({ random: systemRandom, digest: systemDigest })
+  expect(() => create().check(create().create(0), 0)).toThrowCode('RECOVERY_CHALLENGE_EXPIRED')
 })
 
 it('a challenge of the wrong length is refused before any hash is calculated', () => {

@@ -1,5 +1,6 @@
-import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import { createServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { followingServerOptions } from '../../packages/identity/src/blocks/identity/following-server-options.ts'
 import { managerBehind } from '../../packages/identity/src/node/tls/manager-check.ts'
 import { certificateOf, presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
 import { watchGrpcCall } from '../../packages/identity/src/node/tls/private-fields.ts'
@@ -46,6 +47,15 @@ describe('a dispatcher of undici', () => {
     onTestFinished(() => void Reflect.deleteProperty(process.versions, 'bun'))
     expect(() => agentOf(undici)).toThrow("Bun's own undici")
   })
+})
+
+it('a handshake makes a server follow the identity only once, and only if it has the options of that identity', () => {
+  const serve = vi.fn()
+  using following = followingServerOptions({ serverOptions: () => ({}), serve } as never, vi.fn())
+  const options = following.create()
+  const own = createServer(options)
+  for (const server of [undefined, createServer(), own, own]) options.SNICallback?.call({ server }, 'name', vi.fn())
+  expect(serve.mock.calls.map(([server]) => server === own)).toEqual([true])
 })
 
 it('a gRPC call is watched only if the library has the private method for it', () => {

@@ -217,3 +217,12 @@ describe('a journal in a store', () => {
     expect(namesOf(await open({ name: 'sample', unlockKey: `SWMKEY-1-${'A'.repeat(43)}` }))).toEqual(['a', 'b'])
   })
 })
+
+it('a journal in a store takes no event once it is closing', async () => {
+  const { open } = setUp()
+  const journal = await open()
+  const [before, closing] = [journal.append(['first', '']), journal.close()]
+  await expect(journal.append(['second', ''])).rejects.toThrowCode('LOG_CLOSED')
+  await Promise.all([before, closing])
+  expect(namesOf(await open())).toEqual(['first'])
+})

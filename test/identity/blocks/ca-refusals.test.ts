@@ -11,6 +11,7 @@ import {
 } from '@leastwise/identity/node'
 import {
   type Authority,
+  createCsr,
   EVICTION_MARGIN_MS,
   IdentityError,
   localAuthority,
@@ -22,9 +23,12 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type CaEvent, type CaState, NO_CA } from '../../../packages/identity/src/blocks/ca/ca-events.ts'
 import { openIssuers } from '../../../packages/identity/src/blocks/ca/ca-issuers.ts'
 import { openCaLog } from '../../../packages/identity/src/blocks/ca/ca-log.ts'
+import { planCertificate } from '../../../packages/identity/src/blocks/ca/ca-nodes.ts'
 import { createRestoreWarning } from '../../../packages/identity/src/blocks/ca/ca-restore-warning.ts'
 import { readIntermediates } from '../../../packages/identity/src/blocks/ca/ca-root.ts'
 import { delaysRotation } from '../../../packages/identity/src/blocks/ca/ca-rotation.ts'
+import { createReturnRequest } from '../../../packages/identity/src/blocks/return-request.ts'
+import { rootProblem } from '../../../packages/identity/src/certificate/issuer-rules.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { authorityKeyId, basicConstraints, CA, CN, forge, forgeName, keyUsage, subjectKeyId } from '../forge.ts'
 import { memoryCa, newCsr, newGrant, wrong } from './support.ts'
@@ -82,6 +86,29 @@ describe('openCa', () => {
     const ca = await memoryCa()
     await expect(ca.setRole(wrong(7), 'worker')).rejects.toThrow(/^nodeId/)
     await expect(ca.node(wrong(7))).rejects.toThrow(/^nodeId/)
+    await expect(ca.evict(wrong(7))).rejects.toThrow(/^nodeId/)
+  })
+
+  it.each(['nodeId', 'role', 'zone'])('names the field of a grant whose %s is no string', async (field) => {
+    const ca = await memoryCa()
+    await expect(ca.sign('no request', { ...newGrant(), [field]: 7 })).rejects.toThrow(`grant.${field}`)
+  })
+
+  it('tells nothing to the sender of a request whose signature is of another key', async () => {
+    const [ca, grant, key] = [await memoryCa(), newGrant(), createNodeKey()]
+    const forger = { ...createNodeKey(), publicKey: key.publicKey }
+    await ca.sign((await createCsr(key)).pem, grant)
+    await expect(ca.sign((await createCsr(forger)).pem, grant)).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
+    const claim = { nodeId: wrong(newGrant().nodeId), at: Date.now(), keyLinks: Uint8Array.of(0) }
+    const { pem } = await createReturnRequest(forger, claim)
+    await expect(ca.renew(pem, vi.fn())).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
+  })
+
+  it('plans no certificate for an evicted node', async () => {
+    const [store, grant] = [memoryStore(), newGrant()]
+    await (await memoryCa({ store })).evict(grant.nodeId)
+    const state = await stateIn(store)
+    expect(() => planCertificate(state, wrong(grant), { now: 0, past: 0 })).toThrowCode('NODE_EVICTED')
   })
 
   it('signs nothing before its root is valid', async () => {
@@ -101,6 +128,7 @@ describe('openCa', () => {
     const [store, grant] = [memoryStore(), newGrant()]
     const ca = await memoryCa({ store })
     const { notAfter } = parseCertificate(await ca.sign(await newCsr(), grant))
+    expect(await ca.node(grant.nodeId)).toMatchObject({ delaysRotation: false })
     await ca.rotateRoot()
     const state = await stateIn(store)
     const delaysAt = (now: number) => delaysRotation(state, nodeOf(state.members, grant.nodeId)!, { now, past: now })
@@ -136,7 +164,26 @@ describe('a certificate that the CA has no record of', () => {
   })
 })
 
+it('a recorded certificate shows no restore, also after a change of role', async () => {
+  const [ca, grant] = [await memoryCa(), newGrant()]
+  const { serial, notBefore, notAfter } = parseCertificate(await ca.sign(await newCsr(), grant))
+  const peer = { ...grant, serial, notBefore, notAfter }
+  await ca.sign(await newCsr(), peer)
+  await ca.setRole(grant.nodeId, 'manager')
+  await ca.sign(await newCsr(), peer)
+  expect(warnings).toEqual([])
+})
+
+it('an intermediate is no root', () => {
+  expect(rootProblem(upper.certificate, {})).toContain('was issued by another CA')
+})
+
 describe('an external CA', () => {
+  it('causes a warning if it has no method to cross-sign', async () => {
+    await memoryCa({ root: root.pem, external: externalOf(cluster.authority) })
+    expect(warnings).toEqual([expect.stringContaining('no method crossSign')])
+  })
+
   it('has at most two intermediates', async () => {
     const pems = [lower, upper, await authorityBelow(upper, 'third')].map(({ certificate }) => certificate.pem)
     expect(readIntermediates(pems.slice(0, 2))).toHaveLength(2)
