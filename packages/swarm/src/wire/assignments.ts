@@ -22,6 +22,7 @@ import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 // - reports | Reports can have a message and an error. 4096 characters are kept.
 // - versions | A changed secret is sent again under its id. Its label `leastwise.version` counts the versions; a node
 //   takes no lower one.
+//   A granted value that expires has the label `leastwise.expires`, in epoch milliseconds.
 // - zones and services | Zones and services of a secret stand in the task's container label `leastwise.reach`, as a
 //   JSON list with an entry for each such secret. A node elsewhere rejects the task.
 // - file modes | Bit 16 of a secret file's `mode` says that the task has asked for the mode `0400`. Without it, a
