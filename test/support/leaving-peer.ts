@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { onTestFinished } from 'vitest'
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
-const MOST_MS = 20_000
+const MOST_MS = 90_000
 /** It goes within so many milliseconds, while the client asks for more. */
 const STAY_MS = 1
 

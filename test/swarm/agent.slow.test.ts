@@ -374,11 +374,12 @@ describe('certificate renewal', () => {
     await until(() => waits === 1)
     manager.rotate(credentials.nodeId)
     // What was said before has been heard then.
+    const earlier = agent.events.length
     manager.managers.set([
       { nodeId: 'manager', address, weight: 2 },
       { nodeId: 'other', address: '127.0.0.1:1', weight: 1 },
     ])
-    await agent.next('managers')
+    await agent.next('managers', earlier)
     goOn()
     await agent.next('renewed')
     // The agent has planned its next renewal, and has then heard another message. It has not begun a third one.

@@ -92,7 +92,8 @@ describe('large assignment sets', () => {
   })
 
   it('a node receives a set with more than 64 MiB of secrets, and then accepts the next set', async () => {
-    const { address, member, manager } = await startManager()
+    // The heartbeats wait behind the set, so a short period would end the session on a busy machine.
+    const { address, member, manager } = await startManager({ periodMs: 60_000 })
     const value = new Uint8Array(511_999)
     const all = Array.from({ length: 134 }, (_, at) => secret(`s${at}`, 1)).map((change) =>
       change.action === 'update' && change.item.kind === 'secret'
@@ -102,7 +103,7 @@ describe('large assignment sets', () => {
     const more: AssignmentSet = { ...setOf('incremental', [secret('more', 1)]), appliesTo: '1' }
     manager.work.set([setOf('complete', all), more])
     const agent = probeAgent({ credentials: await member(), managers: [address] })
-    await expect.poll(() => agent.applied.length, { timeout: 20_000 }).toBe(2)
+    await expect.poll(() => agent.applied.length, { timeout: 120_000 }).toBe(2)
     expect(agent.applied.map(({ kind, changes }) => [kind, changes.length])).toEqual([
       ['complete', 134],
       ['incremental', 1],

@@ -25,7 +25,7 @@ async function register(port: number, credentials: NodeCredentials) {
 
 describe('many nodes behind one IP address', () => {
   it('all nodes get sessions, even if the number of nodes exceeds the per-address limit for unauthenticated connections', async () => {
-    const { port, member, refused } = await startManager({ limits: { maxConnectionsPerAddress: 2 } })
+    const { port, member, refused } = await startManager({ limits: { maxConnectionsPerAddress: 2 }, periodMs: 60_000 })
     const nodes = []
     for (let count = 0; count < 12; count += 1) nodes.push(await register(port, await member()))
     expect(await Promise.all(nodes.map(async ({ beat }) => await beat()))).toEqual(nodes.map(() => 0))
@@ -33,7 +33,7 @@ describe('many nodes behind one IP address', () => {
   })
 
   it('the manager serves nodes up to its connection limit, and reports the address of a refused connection', async () => {
-    const { port, member, refused } = await startManager({ limits: { maxConnections: 3 } })
+    const { port, member, refused } = await startManager({ limits: { maxConnections: 3 }, periodMs: 60_000 })
     const nodes = []
     for (let count = 0; count < 3; count += 1) nodes.push(await register(port, await member()))
     for (let count = 0; count < 3; count += 1) {

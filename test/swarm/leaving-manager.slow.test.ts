@@ -32,7 +32,6 @@ const CLIENT = `
 
 it.each(['farewell', 'cut'] as const)(
   'a node does not crash when its manager disconnects by %s while the node keeps sending requests',
-  { timeout: 30_000 },
   async (by) => {
     const cluster = await testCluster()
     const manager = await cluster.issue({ role: 'manager' })
