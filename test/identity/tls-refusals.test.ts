@@ -2,22 +2,16 @@ import { createServer, type DetailedPeerCertificate, type TLSSocket } from 'node
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { followingServerOptions } from '../../packages/identity/src/blocks/identity/following-server-options.ts'
 import { managerBehind } from '../../packages/identity/src/node/tls/manager-check.ts'
-import { certificateOf, presentedChain } from '../../packages/identity/src/node/tls/peer-of.ts'
+import { certificateOf } from '../../packages/identity/src/node/tls/peer-of.ts'
 import { watchGrpcCall } from '../../packages/identity/src/node/tls/private-fields.ts'
 import { createUndiciAgents } from '../../packages/identity/src/node/tls/undici-agents.ts'
 import { testCluster } from '../support/test-authority.ts'
 
 const cluster = await testCluster()
 const { certificate, nodeId } = await cluster.issue({ role: 'manager' })
-const chainOf = (length: number): DetailedPeerCertificate =>
-  ({ raw: certificate.der, issuerCertificate: length > 1 ? chainOf(length - 1) : undefined }) as DetailedPeerCertificate
+const presented = { raw: certificate.der } as DetailedPeerCertificate
 
 describe('the certificates of a TLS peer', () => {
-  it('are not read beyond the fourth', () => {
-    expect(presentedChain(chainOf(4))).toHaveLength(4)
-    expect(() => presentedChain(chainOf(5))).toThrowCode('PEER_CHAIN_INVALID')
-  })
-
   it.each([null, undefined])('are gone if the runtime returns %s for them', (shown) => {
     const socket = { getPeerCertificate: () => shown } as unknown as TLSSocket
     expect(() => certificateOf(socket)).toThrowCode('PEER_DISCONNECTED')
@@ -28,8 +22,8 @@ describe('the certificates of a TLS peer', () => {
     const authorize = (): never => {
       throw new Error('not this manager')
     }
-    expect(managerBehind(chainOf(1), rules).nodeId).toBe(nodeId)
-    expect(() => managerBehind(chainOf(1), { ...rules, authorize })).toThrow('not this manager')
+    expect(managerBehind(presented, rules).nodeId).toBe(nodeId)
+    expect(() => managerBehind(presented, { ...rules, authorize })).toThrow('not this manager')
   })
 })
 
