@@ -6,9 +6,10 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
-import { build, inlineInternal, manifestIn } from './bundle-files.mjs'
+import { allPackagesBut, build, inlineInternal, manifestIn } from './bundle-files.mjs'
+import { licencesIn } from './bundle-text.mjs'
 import { bundleTop } from './bundle-top.mjs'
-import { BASE, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
+import { BASE, CONTAINED, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
 
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
@@ -54,6 +55,9 @@ function withOneList(dir, entries) {
   }
 }
 
+/** Links are not followed, so that paths are the same wherever the package lies. */
+const withLibraries = (libraries) => ({ external: allPackagesBut(...libraries), resolve: { symlinks: false } })
+
 const isParts = (stem) => /(^|\/)parts$/.test(stem)
 
 /** The files of one package, by their path below dist. The same sources give the same bytes, wherever they lie. */
@@ -63,7 +67,10 @@ export async function bundle(dir, name) {
   if (name === TOP) return await bundleTop(dir, entries)
   const impure = [join(dir, 'src', 'blocks'), join(dir, 'src', 'node'), join(dir, '..', BASE, 'src', 'node')]
   const isInNode = (id) => impure.some((folder) => id.startsWith(folder + sep))
-  const files = await build(dir, entries, SMALL.includes(name) ? withOneList(dir, entries) : {}, {
+  const libraries = CONTAINED[name]
+  const input = { ...(SMALL.includes(name) && withOneList(dir, entries)), ...(libraries && withLibraries(libraries)) }
+  const files = await build(dir, entries, input, {
+    ...(libraries && { banner: licencesIn }),
     codeSplitting: {
       minShareCount: 2,
       groups: [

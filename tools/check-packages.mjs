@@ -23,7 +23,7 @@ import { basename, join, relative, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
 import { bundle, bundlePackages, entriesOf } from './bundle.mjs'
-import { INTERNAL, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
+import { CONTAINED, INTERNAL, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))
@@ -208,7 +208,10 @@ async function checkBundles(dir, { name, files }) {
     for (const source of readJson(`${path}.map`).sources) {
       const from = relative(join(dir, 'packages', name), join(path, '..', source))
       // An internal package is a dependency, and its tarball has the source.
-      if (!files.includes(from) && !INTERNAL.some((each) => from.startsWith(`../${each}/src/`)))
+      const isOfDependency =
+        INTERNAL.some((each) => from.startsWith(`../${each}/src/`)) ||
+        CONTAINED[name]?.some((library) => from.includes(`node_modules/${library}/`))
+      if (!files.includes(from) && !isOfDependency)
         fault(name, `${file} was made from ${from}, which is not in the tarball`)
       if (home.has(from)) fault(name, `${from} is in ${file} and in ${home.get(from)}`)
       home.set(from, file)

@@ -18,3 +18,6 @@ export const INTERNAL = [BASE, ...ROLES]
 
 /** The packages that users can install alone. Their `src` and `src/node` have `index`, `parts` and `internal`. */
 export const SMALL = ['identity', 'raftlog', 'secrets', 'tokens']
+
+/** The libraries of which a package needs only a few lines. Its bundle has these lines, and `leastwise` lacks the dependency. */
+export const CONTAINED = { console: ['hono'] }

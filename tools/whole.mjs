@@ -5,8 +5,9 @@
 //   node tools/whole.mjs --check  fail if the manifest does not offer every entry point and dependency of the packages
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
+import ts from 'typescript'
 import { withEagerFunctions } from './eager-functions.mjs'
-import { INTERNAL, PACKAGES, TOP } from './packages.mjs'
+import { CONTAINED, INTERNAL, PACKAGES, TOP } from './packages.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
@@ -38,7 +39,9 @@ function expectedManifest() {
       .sort(([a], [b]) => (a < b ? -1 : 1)),
   )
   const needed = PACKAGES.flatMap((name) =>
-    Object.entries(readJson('packages', name, 'package.json').dependencies ?? {}),
+    Object.entries(readJson('packages', name, 'package.json').dependencies ?? {}).filter(
+      ([library]) => !CONTAINED[name]?.includes(library),
+    ),
   )
   const dependencies = Object.fromEntries(
     needed.filter(([name]) => !name.startsWith('@leastwise/')).sort(([a], [b]) => (a < b ? -1 : 1)),
@@ -95,5 +98,21 @@ function write() {
   }
 }
 
+/** Removes the declaration files that no entry point reaches. */
+function dropUnreachedTypes() {
+  const dist = join(root, 'dist')
+  const entries = Object.values(readJson('package.json').exports).flatMap(({ types }) => types ?? [])
+  // `tools/single-package.mjs` makes the types of the manager's own tarball from the last file.
+  const reached = new Set([...entries, `dist/${TOP}/manager/index.d.ts`].map((file) => join(root, file)))
+  for (const file of reached)
+    for (const { fileName } of ts.preProcessFile(readFileSync(file, 'utf8')).importedFiles)
+      if (fileName.startsWith('.')) reached.add(join(dirname(file), fileName.replace(/\.[jt]s$/, '.d.ts')))
+  for (const path of readdirSync(dist, { recursive: true }))
+    if (path.endsWith('.d.ts') && !reached.has(join(dist, path))) rmSync(join(dist, path))
+}
+
 if (process.argv.includes('--check')) check()
-else write()
+else {
+  write()
+  dropUnreachedTypes()
+}
