@@ -6,7 +6,7 @@ import type { AssignmentChange, NodeCredentials } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { SessionMessageSchema } from '../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
 import { createLogRateLimit } from '../../packages/swarm/src/node/log-rate-limit.ts'
-import { field, openCall, rawCall, rawHttp2, rawTls } from '../support/swarm-raw.ts'
+import { field, openCall, rawCall, rawHttp2 } from '../support/swarm-raw.ts'
 import { startManager } from '../support/swarm-server.ts'
 
 const tlsOf = ({ privateKey, certificateChain, trustBundle }: NodeCredentials) =>

@@ -26,7 +26,7 @@ it('a late write of a closed node is refused, and does not reach the directory t
     async () => await closed.identity.saveRecord({ nodeId: '', rule: '', owner: '', secret: '' }),
     async () => await closed.identity.deleteState(),
     async () => await closed.trustMarker.set(),
-    async () => await closed.saveManagers?.([]),
+    async () => await closed.saveManagers([]),
     async () => await history.begin('task'),
     async () => await signedLists.keep(Uint8Array.of(2)),
   ])

@@ -35,9 +35,9 @@ describe('a cluster with many tasks', () => {
       follow: (concerned, { name, look }) =>
         store.follow(concerned, {
           name,
-          look: (after, before) => {
+          look: (after, before, iterator) => {
             looks += 1
-            return look(after, before)
+            return look(after, before, iterator)
           },
         }),
     }

@@ -1,5 +1,4 @@
 import { awaitUnlessAborted, type Clock, createDeadline, createNotifier, joinSignals } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
 import {
   type Abortable,
   type AnnounceNodeEvent,
@@ -16,6 +15,7 @@ import { type AskForSecrets, createSecretReportQueue, type NodeCredentials, type
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
 import type { NodeValues } from '../processes/first-reads.ts'
+import { awaitFinalReport } from './final-report.ts'
 import type { GrantAccess } from './granted-files.ts'
 import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
 import {
@@ -66,9 +66,6 @@ export interface NodeSecretReader {
    */
   readonly close: (reason: Error) => Promise<void>
 }
-
-/** How long a closing node tries to tell its manager that the node no longer uses the secrets that it has read. */
-const FINAL_REPORT_TIMEOUT_MS = 2_000
 
 /**
  * Copies a secret into a new buffer. The buffer does not come from Node's buffer pool, whose memory is shared with
@@ -284,9 +281,8 @@ export function createNodeSecretReader({ clock, announce, openSealed }: NodeSecr
       values.close()
       // The node tells the manager that it no longer reads any secret. Otherwise secret rotations would wait for this
       // node until the node restarts or is removed.
-      if (!hasAsked) return
-      using deadline = createDeadline(undefined, FINAL_REPORT_TIMEOUT_MS, systemClock)
-      await link?.ask({ readerId, names: [] }, { signal: deadline.signal }).catch(() => null)
+      if (hasAsked)
+        await awaitFinalReport(async (options) => await link?.ask({ readerId, names: [] }, options).catch(() => null))
     },
   }
 }

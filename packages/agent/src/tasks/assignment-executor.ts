@@ -1,12 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { createDeadline } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
 import { isContainerTask, OLDER_VERSION_REASON } from '@leastwise/contract'
 import { createHold, type Hold, type RefusedValue } from '@leastwise/secrets/internal'
 import { type AssignmentSet, createSecretReportQueue, type Task, type TaskState, type Worker } from '@leastwise/swarm'
 import { hasIdentity } from '../identities/identity-files.ts'
 import { createTaskIdentityRenewer } from '../identities/identity-renewer.ts'
 import { createOutputStore } from '../output/output-store.ts'
+import { awaitFinalReport } from '../secrets/final-report.ts'
 import { isPartialAssignmentSet, type TaskInSecretStore, toSecretSet, wipeSecretSet } from '../secrets/held-set.ts'
 import { hasSealedSecrets } from '../secrets/sealed-files.ts'
 import { createSecretReporter, type SecretReporter } from '../secrets/secret-reports.ts'
@@ -39,9 +38,6 @@ export interface TaskExecutor {
   /** Resolves when the manager knows how each task has ended, or when the manager is unreachable. */
   readonly told: () => Promise<void>
 }
-
-/** How long a stopping worker tries to tell its manager how the tasks have ended. */
-const FINAL_REPORT_TIMEOUT_MS = 2_000
 
 interface RefusedSecretReportDependencies extends Pick<TaskRunOptions, 'announce'> {
   readonly hold: Hold<TaskInSecretStore>
@@ -268,8 +264,7 @@ export function createExecutor(options: TaskRunOptions): TaskExecutor {
     },
     told: async () => {
       delay.flush()
-      using deadline = createDeadline(undefined, FINAL_REPORT_TIMEOUT_MS, systemClock)
-      await board.told({ signal: deadline.signal })
+      await awaitFinalReport(board.told)
     },
   }
 }

@@ -25,7 +25,7 @@ function encodeForm(form: FormData): Blob {
     const head = `--${boundary}\r\nContent-Disposition: form-data; name=${quote(toCrlf(name))}`
     if (typeof value === 'string') return [`${head}\r\n\r\n${toCrlf(value)}\r\n`]
     // Bun gives a `Blob` no name. The standard names it `blob`.
-    const { name: fileName = 'blob' }: Partial<File> = value
+    const fileName = (value as Partial<File>).name ?? 'blob'
     const file = fileName === '' ? '' : `; filename=${quote(fileName)}`
     const type = value.type === '' ? 'application/octet-stream' : value.type
     return [`${head}${file}\r\nContent-Type: ${type}\r\n\r\n`, value, '\r\n']

@@ -117,6 +117,28 @@ const EVICTION_CLOSE_DELAY_MS = 2000
 /** How long open requests may take after a node or manager was closed. It hears of no eviction during this time. */
 const CLOSE_DRAIN_MS = 30_000
 
+/** Keeps a function for each open connection, which asks that connection to end after its requests. */
+function createFinishers() {
+  const finishers = new Set<() => void>()
+  let onAllClosed = (): void => undefined
+  return {
+    add: (socket: TLSSocket, finish: () => void): void => {
+      finishers.add(finish)
+      socket.once('close', () => {
+        finishers.delete(finish)
+        if (finishers.size === 0) onAllClosed()
+      })
+    },
+    finishAll: (): void => {
+      for (const finish of finishers) finish()
+    },
+    whenAllClosed: (listener: () => void): void => {
+      onAllClosed = listener
+      if (finishers.size === 0) listener()
+    },
+  }
+}
+
 export function createServiceConnections(
   first: TlsIdentity,
   door: CreateConnectionVerifier,
@@ -124,7 +146,6 @@ export function createServiceConnections(
 ): ServiceConnections {
   let identity = first
   let ended: Error | null = null
-  let onDrained = (): void => undefined
   const all = new Set<OwnedHotTls>()
   /**
    * The open connections to other nodes. Each value is a function that verifies the connection again, and returns true
@@ -133,8 +154,7 @@ export function createServiceConnections(
   const open = new Map<TLSSocket, (changed?: ReadonlySet<string>) => boolean>()
   const anonymous = new Set<TLSSocket>()
   const endless = createEndlessStreams()
-  /** For each open connection, a function that asks it to end after its requests. */
-  const finishers = new Set<() => void>()
+  const finishers = createFinishers()
   /** For each server, a function that makes its open connections refuse further requests. */
   const requestStoppers = new Set<() => void>()
   // The symbol under which the peer is stored on the socket. A property of the socket is also visible through the
@@ -176,15 +196,8 @@ export function createServiceConnections(
       }
       Object.defineProperty(socket, place, { value: complete(toPublicPeer(peer)) })
       if (socket.destroyed) return
-      const finish = (): void => {
-        hot.finish(socket)
-      }
-      finishers.add(finish)
+      finishers.add(socket, () => hot.finish(socket))
       endless.addSocket(socket)
-      socket.once('close', () => {
-        finishers.delete(finish)
-        if (finishers.size === 0) onDrained()
-      })
       if (peer === null) anonymous.add(socket.once('close', () => anonymous.delete(socket)))
       else watch(socket, peer, rules)
     }
@@ -242,11 +255,10 @@ export function createServiceConnections(
       if (isEvicted) for (const socket of anonymous) socket.destroy()
       else {
         for (const stopRequests of requestStoppers) stopRequests()
-        for (const finish of finishers) finish()
+        finishers.finishAll()
       }
       const late = setTimeout(cutAll, isEvicted ? EVICTION_CLOSE_DELAY_MS : CLOSE_DRAIN_MS).unref()
-      onDrained = cutAll
-      if (finishers.size === 0) cutAll()
+      finishers.whenAllClosed(cutAll)
     },
     ended: () => ended,
   }
