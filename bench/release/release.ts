@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { diskDirectory } from '../disk-directory.ts'
 import type { Area } from '../row.ts'
 import { compareJoinsAndRestarts } from './joins-and-restarts.ts'
+import { compareNodes } from './nodes.ts'
 import { compareTasks } from './tasks.ts'
 import { compareWrites } from './writes.ts'
 
@@ -19,6 +20,7 @@ export const release: Area = async function* (effort) {
   const directory = diskDirectory()
   try {
     yield* compareJoinsAndRestarts(resolve(project, 'node_modules/.bin/leastwise'), effort)
+    yield* compareNodes(entry, join(directory, 'nodes'), effort)
     yield* compareTasks(entry, join(directory, 'tasks'), effort)
     yield* compareWrites(entry, join(directory, 'writes'), effort)
   } finally {
