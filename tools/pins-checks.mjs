@@ -51,6 +51,8 @@ export const AREAS = {
     'swarm/src/node/client/recover.ts',
   ],
   admission: ['trust/src/admit', 'trust/src/verify', 'trust/src/sealed', 'trust/src/node/sealed', 'agent/src/sealed'],
+  sharing: ['agent/src/processes/first-reads.ts', 'runner/src/programs/worker-files.ts'],
+  connections: ['swarm/src/node/server/renewal-room.ts'],
   // Each folder that is neither exempt nor named above.
   other: [],
 }

@@ -44,6 +44,7 @@ it.skipIf(missing !== null)(
     expect(readFileSync(join(home, 'report'), 'utf8')).toBe('linked a file\nmoved other\n')
     // The worker has no compiled code there either, because a task can replace the link.
     for (const cache of ['.cache', 'xdg']) expect(readdirSync(join(home, cache, 'leastwise'))).toEqual([])
+    expect(worker.stderr()).toContain(`tasks can read ${join(home, 'token')} if it is replaced`)
     expect(worker.stderr()).toContain(`tasks can replace the link ${join(home, 'xdg')}`)
   },
 )

@@ -1,7 +1,11 @@
 import { existsSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { listWorkerFilesToHide, warnOfSharedWorkerFiles } from '../../packages/runner/src/programs/worker-files.ts'
+import {
+  listWorkerFilesToHide,
+  warnOfReplaceableWorkerFiles,
+  warnOfSharedWorkerFiles,
+} from '../../packages/runner/src/programs/worker-files.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 /** A home directory with a token, and the link `link` to that directory. */
@@ -12,7 +16,7 @@ function createHome() {
   symlinkSync(home, link)
   writeFileSync(join(home, 'token'), '')
   vi.stubEnv('HOME', link)
-  vi.stubEnv('XDG_CACHE_HOME', '')
+  for (const name of ['XDG_CACHE_HOME', 'NODE_COMPILE_CACHE', 'NODE_DISABLE_COMPILE_CACHE']) vi.stubEnv(name, undefined)
   const emit = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => {
     vi.unstubAllEnvs()
@@ -53,6 +57,34 @@ describe('the files of a worker in a shared directory', () => {
     expect(warnings()).toEqual([
       `tasks can use or change ${home}/root.json, a file of this worker`,
       `tasks can replace the link ${home}/data, which this worker follows`,
+    ])
+  })
+
+  it('include all of NODE_COMPILE_CACHE, unless that directory has other files', () => {
+    const { home, cache } = createHome()
+    const ofNode = join(home, 'compiled')
+    mkdirSync(join(ofNode, 'v24.0.0-x64'), { recursive: true })
+    vi.stubEnv('NODE_COMPILE_CACHE', ofNode)
+    expect(listWorkerFilesToHide([], [home], [])).toEqual([cache, ofNode])
+    writeFileSync(join(ofNode, 'notes'), '')
+    expect(listWorkerFilesToHide([], [home], [])).toEqual([cache])
+  })
+
+  it('cause a warning if a mount hides them only until they are replaced', () => {
+    const { root, home, cache, token, warnings } = createHome()
+    vi.stubEnv('XDG_CACHE_HOME', root)
+    warnOfReplaceableWorkerFiles([home], [join(root, 'token')])
+    vi.stubEnv('XDG_CACHE_HOME', '')
+    vi.stubEnv('NODE_COMPILE_CACHE', join(home, 'compiled'))
+    vi.stubEnv('NODE_DISABLE_COMPILE_CACHE', '1')
+    warnOfReplaceableWorkerFiles([home], [])
+    expect(warnings()).toEqual([])
+    vi.stubEnv('NODE_DISABLE_COMPILE_CACHE', undefined)
+    warnOfReplaceableWorkerFiles([home], [token])
+    expect(warnings()).toEqual([
+      `tasks can read ${token} if it is replaced while they run`,
+      `this worker runs compiled code from ${home}/compiled, which tasks may have written`,
+      `tasks can write code for later leastwise commands into ${cache} if it is deleted while they run`,
     ])
   })
 

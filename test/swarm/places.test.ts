@@ -196,6 +196,11 @@ describe('the room for renewals', () => {
     expect(moved.isOpen).toBe(true)
   })
 
+  it('a node without a connection gets no place', () => {
+    const room = createRenewalRoom(1, () => 0)
+    expect([room.claim('absent'), room.taken()]).toEqual([false, 0])
+  })
+
   it('a free place goes to the next node, even while the room is full', () => {
     const { room, connect, connectEach, sessions } = fullServer()
     sessions[99]!.destroy()

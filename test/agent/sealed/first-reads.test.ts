@@ -32,7 +32,7 @@ function createMemory() {
     request: async (_, until) => await received.wait(until),
     sealed: {
       refresh: async () => undefined,
-      checkReaderKey: async () => undefined,
+      addReaderKey: async () => undefined,
       verify: (_, [version = 0]) => {
         if (!signed.has(version)) throw new TrustError('SEALED_VALUE_REFUSED', 'the value is not signed')
       },

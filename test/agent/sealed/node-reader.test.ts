@@ -30,6 +30,12 @@ describe('a node with a reader key', () => {
     await expect(openPolicy(readerKey, 'web', repository)).rejects.toThrowCode('READER_KEY_INVALID')
   })
 
+  it('does not start with a key that was removed', async () => {
+    const { readerKey, publisher, verified } = await createSealingZone()
+    await publisher.removeReader({ zone: 'pay', name: 'pool' })
+    await expect(openPolicy(readerKey, 'pay', await verified())).rejects.toThrowCode('READER_KEY_INVALID')
+  })
+
   it('does not start without verified metadata', async () => {
     const { readerKey } = await createSealingZone()
     await expect(openPolicy(readerKey, 'pay', null)).rejects.toThrowCode('READER_KEY_INVALID')

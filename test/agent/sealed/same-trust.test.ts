@@ -1,12 +1,12 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { hasSameTrustSource } from '../../../packages/agent/src/processes/same-trust.ts'
+import { acceptsTrustSource } from '../../../packages/agent/src/processes/same-trust.ts'
 import type { NodeSettings } from '../../../packages/agent/src/settings/node-settings.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const agrees = (trustSource: string | undefined, ofHolder: string | null | undefined): boolean =>
-  hasSameTrustSource({ directory: 'node', readerKey: 'key', trustSource } as NodeSettings, ofHolder)
+  acceptsTrustSource({ directory: 'node', readerKey: 'key', trustSource } as NodeSettings, ofHolder)
 
 describe('the trust sources of two processes of a node', () => {
   it.each([
@@ -14,7 +14,7 @@ describe('the trust sources of two processes of a node', () => {
     ['https://Trust.example:443/a/', 'https://trust.example/a', true],
     ['/missing', '/missing', true],
     ['/missing', null, false],
-    [undefined, '/missing', false],
+    [undefined, '/missing', true],
     ['https://trust.example/a', 'https://trust.example/A', false],
   ])('%s and %s agree: %s', (own, ofHolder, expected) => {
     expect(agrees(own, ofHolder)).toBe(expected)

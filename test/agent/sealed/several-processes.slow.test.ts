@@ -57,6 +57,44 @@ describe('several processes with a reader key', () => {
     await expect(open({ readerKey })).rejects.toThrowCode('READER_KEY_INVALID')
   })
 
+  it("open values with the key of another process after the holder's key was removed, also after a takeover", async () => {
+    const { open, publisher, manager, seal } = await openCluster()
+    const holder = await open()
+    await holder.secrets.get('db')
+    const roles: string[] = []
+    const successor = await open({
+      readerKey: await publisher.addReader({ zone: 'pay', name: 'old' }),
+      onEvent: (event) => void (event.event === 'process-role' && roles.push(event.role)),
+    })
+    const readerKey = await publisher.addReader({ zone: 'pay', name: 'new' })
+    for (const name of ['pool', 'old']) await publisher.removeReader({ zone: 'pay', name })
+    await manager.secrets.update('db', { sealed: await seal('db', 'egret') })
+    const job = await open({ readerKey })
+    expect(String(await job.secrets.get('db'))).toBe('egret')
+    await job.close()
+    await holder.close()
+    await until('the takeover', () => roles.includes('holder'))
+    expect(String(await (await open({ readerKey })).secrets.get('db'))).toBe('egret')
+    expect(String(await successor.secrets.get('db'))).toBe('egret')
+  })
+
+  it('accept a new key while the manager is away, but no key that is known to be removed', async () => {
+    const { open, publisher, manager } = await openCluster()
+    const early = await publisher.addReader({ zone: 'pay', name: 'early' })
+    const holder = await open()
+    const late = await publisher.addReader({ zone: 'pay', name: 'late' })
+    await (await open({ readerKey: late })).close()
+    for (const name of ['early', 'late']) await publisher.removeReader({ zone: 'pay', name })
+    await manager.secrets.update('db', { sealed: (await publisher.sealedFiles({ zone: 'pay' })).get('db')! })
+    await (await open()).secrets.get('db')
+    const readerKey = await publisher.addReader({ zone: 'pay', name: 'new' })
+    await manager.close()
+    const follower = await open({ readerKey })
+    expect([follower.id, String(await follower.secrets.get('db'))]).toEqual([holder.id, 'heron'])
+    for (const removed of [early, late])
+      await expect(open({ readerKey: removed })).rejects.toThrowCode('READER_KEY_INVALID')
+  })
+
   it('give a new process no value that the operators have replaced, while the manager withholds the new one', async () => {
     const { open, manager, seal, readerKey } = await openCluster()
     const holder = await open()

@@ -18,7 +18,7 @@ interface Recipe {
   readonly vouchedHeaders: (agent: Agent, request: { method: string; url: string }) => Promise<Headers>
   readonly vouchedPeerOf: (
     agent: Agent,
-    request: IncomingMessage,
+    request: IncomingMessage | Request,
     publicKeys: ReadonlyMap<string, string>,
   ) => Promise<{ readonly zone: string } | null>
 }
@@ -68,7 +68,10 @@ async function openGuardedCluster() {
   const call = async (headers: object): Promise<string> =>
     await (await fetch(request.url, { headers: headers as Headers })).text()
   const vouch = async (agent: Agent): Promise<Headers> => await recipe.vouchedHeaders(agent, request)
-  return { ...zone, manager, open, request, call, vouch, secretLine: keys.privateKey.split('\n')[1]! }
+  const zoneOf = async (headers: Headers): Promise<string | undefined> =>
+    (await recipe.vouchedPeerOf(verifier, new Request(request.url, { headers }), new Map([['pay', keys.publicKey]])))
+      ?.zone
+  return { ...zone, manager, open, request, call, zoneOf, vouch, secretLine: keys.privateKey.split('\n')[1]! }
 }
 
 /** The public key to which anybody can encrypt a value for the zone. */
@@ -76,13 +79,15 @@ function recipientIn(published: string): string {
   const texts = readdirSync(published)
     .filter((name) => name.endsWith('.targets.json'))
     .map((name) => JSON.parse(readFileSync(join(published, name), 'utf8')) as unknown)
-  type Targets = { signed: { targets: Record<string, { custom: { leastwise: { recipient: string } } } | undefined> } }
+  interface Targets {
+    signed: { targets: Record<string, { custom: { leastwise: { recipient: string } } } | undefined> }
+  }
   return (texts as Targets[]).flatMap(({ signed }) => signed.targets['zones/pay'] ?? [])[0]!.custom.leastwise.recipient
 }
 
 describe('a taken manager against signed work, sealed secrets and vouched callers', () => {
   it('runs no work of its own, gets no value, and invents no caller, while the zone keeps working', async () => {
-    const { manager, open, request, call, vouch, readerKey, published, secretLine } = await openGuardedCluster()
+    const { manager, open, request, call, zoneOf, vouch, readerKey, published, secretLine } = await openGuardedCluster()
     const events: NodeEvent[] = []
     const honest = await open({ readerKey, onEvent: (event) => void events.push(event) })
     honest.run('bill', async ({ spec }) => {
@@ -106,8 +111,10 @@ describe('a taken manager against signed work, sealed secrets and vouched caller
     // It calls without a voucher, with a copied one, with one of its own key, and with a recorded request.
     const [recorded, own] = [await vouch(honest), createKeyPair()]
     expect(await call(recorded)).toBe('pay')
+    expect(await zoneOf(await vouch(honest))).toBe('pay')
+    expect(await zoneOf({ ...recorded, ...(await invented.http.headers(request)) })).toBeUndefined()
     for (const caller of [invented, manager]) {
-      const prove = async (): Promise<string> => (await caller.http.headers(request)).dpop
+      const prove = async (): Promise<string> => (await caller.http.headers(request))['dpop']!
       const dpop = await prove()
       const voucher = sign(null, Buffer.from(dpop.split('.')[0]!), own.privateKey).toString('base64url')
       const attempts = [{ dpop: await prove() }, { ...recorded, dpop: await prove() }, { dpop, voucher }]

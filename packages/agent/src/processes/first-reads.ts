@@ -12,7 +12,7 @@ import { FIRST_READ_TIMEOUT_MS } from '../secrets/secret-requests.ts'
 export interface NodeValues extends Pick<GrantAccess, 'find' | 'received' | 'request'> {
   readonly held: GrantedSecretStore['held']
   /** Undefined on a node without a reader key. */
-  readonly sealed: Pick<SealedGrants, 'checkReaderKey' | 'refresh' | 'verify'> | undefined
+  readonly sealed: Pick<SealedGrants, 'addReaderKey' | 'refresh' | 'verify'> | undefined
   /** The manager's clock. */
   readonly clock: Clock
   /** Emits an event in the process for which the values are checked. */

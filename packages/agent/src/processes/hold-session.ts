@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { NodeAnnouncement } from '@leastwise/contract'
+import { ClusterError, type NodeAnnouncement } from '@leastwise/contract'
 import { type EvictionView, encodeEvictionView } from '@leastwise/identity/internal'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
@@ -87,6 +87,7 @@ function createNodeStatePublisher(
   }
   const accept = (socket: Socket): void => {
     let server: Promise<RequestServer> | null = null
+    const closed = new AbortController()
     const send = openChannel<{ sent: SessionHolderMessage; received: FollowerMessage }>(socket, (message) => {
       if (message.type !== 'hello')
         void server?.then(({ take }) => {
@@ -94,8 +95,9 @@ function createNodeStatePublisher(
         })
       else if (message.protocol === protocol) {
         send({ type: 'hello', protocol, rule, servesIdentities: true, trustSource })
-        if (message.readerKey === undefined) admit()
-        else void admitReader(message.readerKey)
+        const { readerKey, isNew = true } = message
+        if (readerKey === undefined || !isNew) admit()
+        if (readerKey !== undefined) void addReader(readerKey, isNew)
       } else socket.destroy()
     })
     const admit = (): void => {
@@ -105,18 +107,19 @@ function createNodeStatePublisher(
       if (currentSession !== null) send(currentSession)
       receivers.add(send)
     }
-    const admitReader = async (readerKey: Uint8Array): Promise<void> => {
+    const addReader = async (readerKey: Uint8Array, isNew: boolean): Promise<void> => {
       try {
-        await (await joining).values.sealed?.checkReaderKey(readerKey)
-        admit()
+        await (await joining).values.sealed?.addReaderKey(readerKey, { isNew, signal: closed.signal })
+        if (isNew) admit()
       } catch (error) {
-        send({ type: 'reader-key-refused', ...serializeError(error) })
+        if (isNew) send({ type: 'reader-key-refused', ...serializeError(error) })
       } finally {
         readerKey.fill(0)
       }
     }
     sockets.add(socket.unref())
     socket.on('close', () => {
+      closed.abort()
       sockets.delete(socket)
       receivers.delete(send)
       void server?.then(({ close }) => {
@@ -163,7 +166,9 @@ export async function runAsSessionHolder(
   )
   const own: { server?: RequestServer; values?: HeldNode['values']; onEvictions?: (view: EvictionView) => void } = {}
   const joined = (member: JoinedNode): void => {
-    const node = { ...member, values: own.values as HeldNode['values'] }
+    const { values } = own
+    if (values === undefined) throw new ClusterError('INTERNAL', 'the node has joined without a store for its values')
+    const node = { ...member, values }
     const { credentials, evictions } = node
     own.onEvictions = (view) => {
       update({ type: 'evictions', view: encodeEvictionView(view, evictions.clusterId, systemDigest) })

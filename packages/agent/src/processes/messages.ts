@@ -119,8 +119,10 @@ interface HelloMessage {
   readonly servesIdentities?: boolean
   /** The trust source of the process that holds the session; null for the managers. Release 0.6 does not send it. */
   readonly trustSource?: string | null
-  /** The reader key of a process that is opening the node. Release 0.6 neither sends nor checks it. */
+  /** The reader key of the process that connects. Release 0.6 neither sends nor uses it. */
   readonly readerKey?: Uint8Array
+  /** Whether that process is still opening the node. Only such a process is refused for its key. */
+  readonly isNew?: boolean
 }
 
 /** A message from the process that holds the node's session to another process of the node. */

@@ -6,9 +6,10 @@ import { openReaderKey, type ReaderKey, systemTrust } from '@leastwise/trust/nod
 import type { OpenSealedGrants } from '../secrets/granted-values.ts'
 import type { NodeSettings } from '../settings/node-settings.ts'
 import type { AdmittedLaunch } from '../tasks/deliver-and-start.ts'
+import { createReaderKeys, type ReaderKeys } from './reader-keys.ts'
 import { createSealedGrants } from './sealed-grants.ts'
 import { createSealedLauncher } from './sealed-launch.ts'
-import { checkReaderKey, createValueVerifier } from './value-verifier.ts'
+import { createValueVerifier } from './value-verifier.ts'
 
 /** What a node does with its reader key. A node without such a key loads no module of this folder. */
 export interface NodeReader extends Pick<ReaderKey, 'root' | 'zone'> {
@@ -40,6 +41,8 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
   // This stays true after a revocation, because the program may have kept a copy of the value.
   // A process that takes over the session may have got a value from the process before it.
   let hasOpenedGrant = settings.multiProcess === true
+  let keys: ReaderKeys | undefined
+  const keysFor = (policy: SignedPolicy): ReaderKeys => (keys ??= createReaderKeys(key, policy))
   const checkZone = (zone: string = key.zone): void => {
     if (zone !== key.zone)
       throw invalidKeyError(
@@ -67,7 +70,8 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
       const repository = policy?.repository() ?? null
       if (policy === null || repository === null)
         throw invalidKeyError(`the reader key cannot be checked without signed metadata${policy?.failure() ?? ''}`)
-      key.check(repository)
+      // A running process that takes over the session keeps its node. Its key is still checked for each value.
+      if (typeof settings.knownNodeId !== 'string') key.check(repository)
       const tellOtherProcesses = (): void => {
         const newest = policy.repository()
         settings.observer?.onSignedManagers({ keys: listSignedManagers(newest), expires: newest?.expires ?? 0 })
@@ -78,16 +82,24 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
     },
     createLauncher: (policy, zone) => {
       checkZone(zone)
-      return createSealedLauncher(createValueVerifier(key, policy), () => hasOpenedGrant)
+      return createSealedLauncher(createValueVerifier(keysFor(policy), policy), () => hasOpenedGrant)
     },
-    openGrants: (policy) => (parts) => ({
-      ...createSealedGrants(createValueVerifier(key, policy), settings.unsealedSecrets ?? [], {
+    openGrants: (policy) => (parts) => {
+      const all = keysFor(policy)
+      const grants = createSealedGrants(createValueVerifier(all, policy), settings.unsealedSecrets ?? [], {
         ...parts,
         onOpened: () => {
           hasOpenedGrant = true
         },
-      }),
-      checkReaderKey: async (other) => await checkReaderKey(policy, other),
-    }),
+      })
+      return {
+        ...grants,
+        addReaderKey: async (other, of) => {
+          await all.addReaderKey(other, of)
+          // The other key may open the values that the node has refused so far.
+          if (!all.isOwnListed()) await grants.refresh()
+        },
+      }
+    },
   }
 }

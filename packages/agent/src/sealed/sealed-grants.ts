@@ -51,7 +51,7 @@ export function createSealedGrants(
     signal,
     onOpened,
   }: Parameters<OpenSealedGrants>[0] & { readonly onOpened: () => void },
-): Omit<SealedGrants, 'checkReaderKey'> {
+): Omit<SealedGrants, 'addReaderKey'> {
   const unsealed = new Set(unsealedNames.map((name) => name.toLowerCase()))
   const refused = new Map<string, RefusedValue>()
   const refusedAnother = createNotifier()

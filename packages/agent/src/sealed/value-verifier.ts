@@ -2,7 +2,7 @@ import { type Backoff, createBackoff } from '@leastwise/base'
 import { type NodeAnnouncement, toPublicError } from '@leastwise/contract'
 import type { SignedPolicy } from '@leastwise/peer/node-trust'
 import { TrustError } from '@leastwise/trust'
-import { openReaderKey, type ReaderKey } from '@leastwise/trust/node'
+import type { ReaderKey } from '@leastwise/trust/node'
 
 /** Checks the files from a manager against the newest signed metadata. */
 export interface ValueVerifier {
@@ -12,7 +12,7 @@ export interface ValueVerifier {
   readonly refresh: () => Promise<void>
 }
 
-export const createValueVerifier = (key: ReaderKey, policy: SignedPolicy): ValueVerifier => ({
+export const createValueVerifier = (key: Pick<ReaderKey, 'verify'>, policy: SignedPolicy): ValueVerifier => ({
   refresh: policy.refresh,
   verify: (name, file) => {
     const repository = policy.repository()
@@ -20,15 +20,6 @@ export const createValueVerifier = (key: ReaderKey, policy: SignedPolicy): Value
     throw new TrustError('SEALED_VALUE_REFUSED', `this node has no verified metadata${policy.failure()}`)
   },
 })
-
-/** @throws TrustError `READER_KEY_INVALID` unless the newest metadata lists the key. */
-export async function checkReaderKey(policy: SignedPolicy, readerKey: Uint8Array): Promise<void> {
-  const key = await openReaderKey(readerKey)
-  await policy.refresh()
-  const repository = policy.repository()
-  // Without metadata, the node opens no value at all.
-  if (repository !== null) key.check(repository)
-}
 
 /** The pauses between checks of a refused value. Its signature may reach the node later than the value. */
 export const createRecheckBackoff = (maxMs = 60_000): Backoff => createBackoff({ firstMs: 250, maxMs })

@@ -79,8 +79,15 @@ export interface SealedGrants {
   readonly refresh: () => Promise<void>
   /** Throws unless the operators have signed the file for this name. */
   readonly verify: (name: string, file: Uint8Array) => unknown
-  /** Throws `READER_KEY_INVALID` unless the newest metadata lists the reader key of another process. */
-  readonly checkReaderKey: (readerKey: Uint8Array) => Promise<void>
+  /**
+   * Lets the node use the reader key of another process, until the signal aborts.
+   *
+   * @throws TrustError `READER_KEY_INVALID` if the process is new, and its key is known not to be listed.
+   */
+  readonly addReaderKey: (
+    readerKey: Uint8Array,
+    of: { readonly isNew: boolean; readonly signal: AbortSignal },
+  ) => Promise<void>
 }
 
 export type OpenSealedGrants = (parts: {

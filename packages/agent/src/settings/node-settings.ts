@@ -97,6 +97,8 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
   readonly trust?: (home: string) => NodeTrust
   /** The absolute path or the URL from which `trust` reads. Processes compare it before they share a node. */
   readonly trustSource?: string
+  /** Returns `trust` with the source of another process of the node. */
+  readonly trustWithSource?: (place: string) => (home: string) => NodeTrust
   /** Receives the output of the tasks' commands. By default the output is not echoed. */
   readonly echo?: Writable
   readonly announce: AnnounceNodeEvent

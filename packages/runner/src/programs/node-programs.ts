@@ -11,7 +11,7 @@ import { systemClock } from '@leastwise/base/node'
 import { connectEngineIfConfigured } from '../containers/prepare-container.ts'
 import { openDeliveryLocation, openSecretsTmpfs } from '../mounts/mount.ts'
 import { createProgramRuntime } from './program-runtime.ts'
-import { warnOfSharedWorkerFiles } from './worker-files.ts'
+import { warnOfReplaceableWorkerFiles, warnOfSharedWorkerFiles } from './worker-files.ts'
 
 async function warnOfShares(settings: NodeSettings): Promise<void> {
   const { containers, credentialFiles = [], directory, share, trustedFiles = [] } = settings
@@ -22,6 +22,7 @@ async function warnOfShares(settings: NodeSettings): Promise<void> {
       : (await import('../containers/container-options.ts')).parseContainerOptions(containers)
   const ofEngine = [engine?.socket, engine?.registryAuth].flatMap((path) => path ?? [])
   warnOfSharedWorkerFiles(share, [directory, ...credentialFiles], [...trustedFiles, ...ofEngine])
+  warnOfReplaceableWorkerFiles(share, credentialFiles)
 }
 
 /**

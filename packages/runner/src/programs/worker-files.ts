@@ -1,4 +1,4 @@
-import { accessSync, constants, existsSync, lstatSync, mkdirSync, readlinkSync } from 'node:fs'
+import { accessSync, constants, existsSync, mkdirSync, readdirSync, readlinkSync } from 'node:fs'
 import Module from 'node:module'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
@@ -15,7 +15,7 @@ const isWithin = (path: string, directories: readonly string[]): boolean =>
 
 function readLink(path: string): string | null {
   try {
-    return lstatSync(path).isSymbolicLink() ? readlinkSync(path) : null
+    return readlinkSync(path)
   } catch {
     return null
   }
@@ -42,9 +42,8 @@ function trace(path: string): { readonly real: string; readonly links: readonly 
 const toRealDirectories = (paths: readonly string[]): readonly string[] =>
   paths.map((path) => trace(path).real).filter((path) => path !== '/')
 
-/** The places from which this process, or a later command of its user, loads compiled code. */
-function listCaches(): readonly string[] {
-  const { getCompileCacheDir } = Module as { readonly getCompileCacheDir?: () => string | undefined }
+/** The caches of the command `leastwise` for this user. The first one applies in the environment of this process. */
+function listCommandCaches(): readonly string[] {
   const { XDG_CACHE_HOME: chosen = '' } = process.env
   const parents = [chosen]
   try {
@@ -52,8 +51,25 @@ function listCaches(): readonly string[] {
   } catch {
     // This user has no home directory.
   }
+  return parents.filter(isAbsolute).map((parent) => join(parent, 'leastwise'))
+}
+
+/** Whether a directory has only the subdirectories that Node.js makes for the compiled code of each version. */
+function hasOnlyCompiledCode(directory: string): boolean {
+  try {
+    return readdirSync(directory).every((name) => /^v\d+\./.test(name))
+  } catch {
+    return false
+  }
+}
+
+/** The places from which this process, or a later command of its user, loads compiled code. */
+function listCaches(): readonly string[] {
+  const { getCompileCacheDir } = Module as { readonly getCompileCacheDir?: () => string | undefined }
+  const { NODE_COMPILE_CACHE: ofNode = '' } = process.env
   const inUse = getCompileCacheDir?.()
-  return [...parents.filter(isAbsolute).map((parent) => join(parent, 'leastwise')), ...(inUse ? [inUse] : [])]
+  // Tasks may need the other files of that directory.
+  return [...listCommandCaches(), ...[ofNode].filter(hasOnlyCompiledCode), ...(inUse === undefined ? [] : [inUse])]
 }
 
 /** Creates a missing cache, so that no task can. Returns whether it exists. */
@@ -125,4 +141,27 @@ export function warnOfSharedWorkerFiles(
     for (const link of links)
       if (isWithin(link, shared) && isWritable(dirname(link)))
         warn(`replace the link ${link}, which this worker follows`)
+}
+
+/**
+ * Warns of each hidden file that running tasks reach after it was replaced from outside. A mount hides one file, and not
+ * its name: Linux drops the mount when another namespace removes that file.
+ *
+ * @param files - The files with credentials of the worker.
+ */
+export function warnOfReplaceableWorkerFiles(share: readonly string[], files: readonly string[]): void {
+  const shared = toRealDirectories(share)
+  const listShared = (paths: readonly string[]): readonly string[] =>
+    paths.map((path) => trace(path).real).filter((real) => isWithin(real, shared))
+  const warn = (text: string): void => warnOnce('LEASTWISE_SHARE', `${text}, or share less`)
+  for (const file of listShared(files))
+    warn(`tasks can read ${file} if it is replaced while they run; move it out of the shared directories`)
+  const { NODE_COMPILE_CACHE: ofNode = '', NODE_DISABLE_COMPILE_CACHE: disabled } = process.env
+  if (disabled !== undefined) return
+  for (const cache of listShared(ofNode === '' ? [] : [ofNode]))
+    warn(`this worker runs compiled code from ${cache}, which tasks may have written; unset NODE_COMPILE_CACHE`)
+  for (const cache of listShared(listCommandCaches().slice(0, 1)))
+    warn(
+      `tasks can write code for later leastwise commands into ${cache} if it is deleted while they run; set XDG_CACHE_HOME of this user to a directory that is not shared`,
+    )
 }
