@@ -27,7 +27,7 @@ async function startManager() {
 
 it('leastwise audit lists, exports and verifies, also a file that Windows has converted', async () => {
   const { sandbox, manager, run } = await startManager()
-  await run('secret', 'create', 'db')
+  answerOf(await run('secret', 'create', 'db', '--json'))
   await manager.as({ name: 'team  secret/rm' }).secrets.update('db', 'otter')
   expect((await run('audit')).stdout).toMatch(
     /^1 .* socket {2}secret\/create {2}secret db\n2 .* program "team {2}secret\/rm" {2}secret\/update {2}secret db version=2\n$/,

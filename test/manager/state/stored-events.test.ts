@@ -2,8 +2,10 @@ import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@least
 import { expect, it } from 'vitest'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
 import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-restore.ts'
+import { listAuditRecords } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+import details from '../../vectors/cluster/audit-details.json' with { type: 'json' }
 import restored from '../../vectors/cluster/restored.json' with { type: 'json' }
 import stored from '../../vectors/secrets/changed-secret.json' with { type: 'json' }
 
@@ -35,4 +37,14 @@ it('the time of a restore and the keys from before autolock can be read from sto
     expect(lastRestoreTimeOf(state)).toBe(1_793_000_000_000)
     expect(state.managers.get('m1')?.unlockedKeyIds).toEqual(['ab12', 'cd34'])
   }
+})
+
+it('the program and the root key of audit records can be read from a stored entry and from a stored snapshot', () => {
+  const log = applyEntry(emptyCluster, bytesOf(details.entry)).state
+  for (const { audit } of [log, decodeClusterSnapshot(bytesOf(details.snapshot))])
+    expect([...listAuditRecords(audit)].map(({ targets }) => targets[0])).toMatchObject([
+      { kind: 'service', program: '/opt/My App/run' },
+      { kind: 'root', key: 'brought', fingerprint: details.fingerprint },
+      { kind: 'root', key: 'new' },
+    ])
 })

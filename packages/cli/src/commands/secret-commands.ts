@@ -1,3 +1,4 @@
+import { describeBlankValue } from '@leastwise/base'
 import {
   ClusterError,
   createSecret,
@@ -89,9 +90,14 @@ export const secretCommands: readonly OperatorCommand[] = [
     },
     show: (secret) => `${secret.id}  ${secret.name}  ${secret.sizeBytes} bytes`,
     notice: (secret) =>
-      secret.keptLimits === true
-        ? `the secret stays limited to ${formatSecretRestrictions(secret)}; to lift a limit, remove the secret and create it`
-        : null,
+      [
+        secret.blank === true ? `warning: ${describeBlankValue(secret.name)}` : [],
+        secret.keptLimits === true
+          ? `the secret stays limited to ${formatSecretRestrictions(secret)}; to lift a limit, remove the secret and create it`
+          : [],
+      ]
+        .flat()
+        .join('; ') || null,
   }),
   defineCommand(updateSecret, {
     name: 'secret update',

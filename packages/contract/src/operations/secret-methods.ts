@@ -1,4 +1,4 @@
-import { BLANK_VALUE_TEXT } from '@leastwise/base'
+import { BLANK_VALUE_TEXT, describeBlankValue } from '@leastwise/base'
 import type { SecretVersion } from '@leastwise/secrets/internal'
 import type { SecretAnswer, SecretDetails, SecretExplained } from '../answers/secrets.ts'
 import { joinJsonLines, type OperationCaller, type Place, type Reading } from '../calls/caller.ts'
@@ -8,7 +8,7 @@ import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt } from '../secrets/receipt.ts'
 import type { RotateSecret, RotationEnd } from '../secrets/rotation-stage.ts'
 import { hasSealedMember, toSealedFields } from '../secrets/sealed-value.ts'
-import { warnOfBlankValue } from '../secrets/warn-of-blank-value.ts'
+import { emitBlankWarning, warnOfBlankValue } from '../secrets/warn-of-blank-value.ts'
 import { warnOnce } from '../system/warn-once.ts'
 import {
   createSecret,
@@ -179,7 +179,8 @@ export const createSecretMethods = <Where extends Place>({
 }: OperationCaller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
   create: async (secret) => {
     if (!hasSealedMember(secret)) {
-      const created = await call(createSecret, { keepsSame: true, isSealed: false }, secret)
+      const { blank, ...created } = await call(createSecret, { keepsSame: true, isSealed: false }, secret)
+      if (blank === true) emitBlankWarning(describeBlankValue(created.name))
       warnOfBlankValue(created.name, Reflect.get(secret, 'value'))
       return created
     }
@@ -199,7 +200,8 @@ export const createSecretMethods = <Where extends Place>({
       throw new ClusterError('INPUT_TOO_LARGE', `an .env file has at most ${MAX_ENV_FILE_BYTES} bytes; split the file`)
     const imported = await call(importSecrets, { content }, options)
     for (const warning of imported.warnings ?? [])
-      warnOnce(warning.startsWith(BLANK_VALUE_TEXT) ? 'LEASTWISE_BLANK_VALUE' : 'LEASTWISE_IMPORT_CUT', warning)
+      if (warning.startsWith(BLANK_VALUE_TEXT)) emitBlankWarning(warning)
+      else warnOnce('LEASTWISE_IMPORT_CUT', warning)
     return imported
   },
   grant: async (secret, to) => await call(grantSecret, { secret }, to),

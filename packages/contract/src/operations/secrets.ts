@@ -118,7 +118,11 @@ export const createSecret: CallOperation<
       /** Succeeds without a change if the secret exists exactly as requested. */
       readonly keepsSame?: boolean
     },
-  SecretAnswer & { readonly keptLimits?: true }
+  SecretAnswer & {
+    readonly keptLimits?: true
+    /** Present if the source has given a value of only white space. */
+    readonly blank?: true
+  }
 > = {
   path: 'secret/create',
   form: 'call',

@@ -105,7 +105,8 @@ function parseFile(kind: HistoryKind, text: string) {
   const { code, noun } = HISTORIES[kind]
   // Editors and Windows may add a byte order mark and change the line endings.
   const content = text.replace(/^\uFEFF/, '').trimEnd()
-  if (!content.includes('\n')) throw alteredError(kind, `there are no signed ${noun}s in the file`)
+  if (!content.includes('\n') && !content.startsWith('{"number":'))
+    throw alteredError(kind, `there are no signed ${noun}s in the file`)
   // Each line is checked before the next one is cut out, so that a wrong file is refused at its first line.
   const [head = {}, ...rest] = Array.from(content.matchAll(/([^\n]*)\n|([^\n]+)/g), ([, line, last = ''], at) =>
     parseLine(kind, line?.replace(/\r$/, '') ?? last, at + 1),
@@ -116,7 +117,7 @@ function parseFile(kind: HistoryKind, text: string) {
       code,
       'clusterId' in head
         ? 'the file does not end with a signature, so it was cut off or extended; export it again'
-        : 'the file has no signature; export it with --json, and no flag that selects or follows',
+        : 'the file has no signature, so it cannot be checked; an export is not signed if the operator has --own-zone-only, or if a flag selects or follows',
     )
   const end = rest.findIndex((line) => 'signature' in line)
   if (end >= 0) throw new ClusterError(code, `an export ends at line ${end + 2}; give each export its own file`)

@@ -45,7 +45,9 @@ export function bindStore(store: ClusterStore, call: Call, now: () => number): C
         caller.judge?.(state, [])
         const commands = plan(state)
         caller.judge?.(state, commands)
-        return isRecorded(call) ? [...commands, buildAuditCommand(caller.by, operation.path, now())] : commands
+        if (!isRecorded(call)) return commands
+        const { part, command } = buildAuditCommand(caller.by, operation.path, now())
+        return [...commands, { part, command: { ...command, callerZone: caller.zone } }]
       }),
   }
 }

@@ -1,6 +1,7 @@
 import { nodeOf } from '@leastwise/identity/internal'
 import { inspectSecret, type Reach, secretByName } from '@leastwise/secrets/internal'
 import type { ClusterState } from './cluster-state.ts'
+import { granteesOf } from './parts/grant-book.ts'
 import { findIdentityGrant } from './parts/identity/identity-grants.ts'
 import { findService, revisionsOf, type ServiceTaskTemplate } from './parts/service-list.ts'
 import type { TaskRecord } from './parts/task-list.ts'
@@ -25,6 +26,17 @@ export const ownsSecret = (view: ZoneView, nameOrId: string): boolean =>
 export function ownsNode({ state, zone }: ZoneView, nodeId: string): boolean {
   const node = nodeOf(state.membership, nodeId)
   return node?.role === 'worker' && node.zone === zone
+}
+
+/** Whether the workers of the zone get the secret. */
+export function reachesZone(view: ZoneView, secretId: string): boolean {
+  const { secrets, grants } = view.state
+  const { zones, users = [] } = inspectSecret(secrets, secretId) ?? {}
+  return (
+    String(zones) === view.zone ||
+    users.some(({ nodeId }) => ownsNode(view, nodeId)) ||
+    granteesOf(grants, secretId).some(({ zone, nodeId = '' }) => zone === view.zone || ownsNode(view, nodeId))
+  )
 }
 
 /** Returns the zone in which a version of a service runs. A named worker may have been removed since. */

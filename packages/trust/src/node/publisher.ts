@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { formatHex } from '@leastwise/base'
+import { BLANK_VALUE_TEXT, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { isPem, POLICY_NAME, type Policy } from '../admit/policy.ts'
 import { TrustError, type TrustErrorCode } from '../errors.ts'
@@ -70,7 +70,9 @@ export interface Workshop {
 }
 
 function emitTrustWarning(message: string): void {
-  process.emitWarning(message, { code: 'LEASTWISE_TRUST' })
+  process.emitWarning(message, {
+    code: message.startsWith(BLANK_VALUE_TEXT) ? 'LEASTWISE_BLANK_VALUE' : 'LEASTWISE_TRUST',
+  })
 }
 
 /** Returns a warning for each key of a policy that cannot sign an image. */

@@ -2,7 +2,9 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey } from '@leastwise/cluster'
 import { systemRandom } from '@leastwise/identity/node'
+import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createRoot } from '@leastwise/identity/x509'
+import { openPublisher } from '@leastwise/trust/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { listOperatorCommands } from '../../../../packages/cli/src/commands/commands.ts'
 import { COMMAND_PROFILES } from '../../../../packages/cli/src/profile.ts'
@@ -37,8 +39,12 @@ describe('a leaver', { timeout: 60_000 }, () => {
     expect(stderr).toMatch(new RegExp(`have ended:\n  token ${own.id}\n.*other spellings.*  "Zoë Strauß"\n`, 's'))
     await expect(manager.operators.revoke(name)).rejects.toThrow(/other spellings.*"Zoë Strauß".*still work: token/)
     await issue('Erin')
+    await tokenOf('ERİN')
     const { id } = await issue('erin')
-    expect(await manager.operators.revoke(id)).toMatchObject({ possible: [{ operator: 'Erin' }], spellings: ['Erin'] })
+    expect(await manager.operators.revoke(id)).toMatchObject({
+      possible: [{ operator: 'Erin' }, { kind: 'token' }],
+      spellings: ['ERİN', 'Erin'],
+    })
     const { credentials, possible, spellings: left } = await manager.operators.revoke('Zoë Strauß')
     expect([idsOf(credentials), idsOf(possible), left]).toEqual([
       idsOf(others.slice(0, 1)),
@@ -134,6 +140,11 @@ describe('a team with ownZoneOnly', { timeout: 60_000 }, () => {
     for (const words of [['secret', 'receipts'], ['audit']]) {
       const { stdout, stderr } = await run(...words, '--json')
       expect([stdout.includes('"key"'), stderr.includes('not signed')]).toEqual([true, true])
+      const file = join(tempDir(), 'export')
+      for (const text of [stdout, stdout.split('\n')[0]!]) {
+        writeFileSync(file, text)
+        expect((await run(...words, '--verify', file)).stderr).toMatch(/has no signature.*--own-zone-only/)
+      }
     }
   })
 
@@ -201,10 +212,12 @@ it('the audit trail names a program without arguments or secrets, and finds the 
   }))
     expect(await programOf(first)).toBe(program)
   expect(await programOf('heron', { image: 'nginx' })).toBeUndefined()
-  await programOf(value, { secrets: {} })
-  expect(JSON.stringify(await readRecords(manager.as({ name: 'auditor', readOnly: true })))).not.toMatch(
-    /Tr0ub|heron|argument/,
-  )
+  expect(await programOf(value, { secrets: {} })).toBe('***')
+  await manager.secrets.create({ name: 'web-pin', value: 'otter', zone: 'web' })
+  const guess = { name: 'guess', replicas: 0, command: ['otter'] }
+  await manager.as({ name: 'team', zone: 'api' }).services.apply(guess)
+  expect(await readRecords(manager, { last: 1 })).toMatchObject([{ targets: [{ program: 'otter' }] }])
+  expect(await manager.signedAudit()).not.toMatch(/Tr0ub|heron|argument|callerZone/)
 
   const agent = await joinWith({ token })
   const operationsOf = async (range: object) => (await readRecords(manager, range)).map(({ operation }) => operation)
@@ -236,16 +249,23 @@ it('each way to store a blank value gives one warning', { timeout: 60_000 }, asy
   expect(await warningsOf(`import - --trust ${trust}`, 'C="\\n"\n')).toBe(1)
 
   await manager.secrets.create({ name: 'one', value: ' ' })
-  await manager.secrets.update('db', Buffer.from('\n'))
+  for (const value of [Buffer.from('\n'), 'heron', '\n']) await manager.secrets.update('db', value)
   await manager.secrets.rotate('B', { value: '\n', change: async () => undefined })
-  await manager.secrets.import('D=" "')
+  for (const value of [' ', 'heron', ' ']) await manager.secrets.import(`D="${value}"`)
+  const publisher = await openPublisher({ directory: trust, wrapper: clearWrapper })
+  await publisher.seal({ zone: 'pay', name: 'own', value: '\n' })
   await manager.secrets.create({ name: 'followed', from: 'files:blank' })
+  expect(await warningsOf('create second --from files:blank', '')).toBe(1)
   const blank = warn.mock.calls.filter(([, options]) => JSON.stringify(options) === '{"code":"LEASTWISE_BLANK_VALUE"}')
   expect(blank.map(([text]) => /for (.*): it has/.exec(String(text))?.[1])).toEqual([
     'one',
     'db',
+    'db',
     'B',
     expect.stringContaining('D'),
+    expect.stringContaining('D'),
+    'own',
     'files:blank',
+    'followed',
   ])
 })

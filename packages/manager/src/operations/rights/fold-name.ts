@@ -12,6 +12,8 @@ export const foldName = (name: string): string =>
         // The way through upper case joins ß with ss, and the two forms of sigma.
         .toUpperCase()
         .toLowerCase()
+        // The Turkish İ has become an i with a second dot.
+        .replaceAll('i\u0307', 'i')
         .normalize('NFKC')
         .replace(/\s+/g, ' ')
         .trim()

@@ -1,9 +1,7 @@
-import { inspectSecret } from '@leastwise/secrets/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { granteesOf } from '../../state/parts/grant-book.ts'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
-import { ownsNode, ownsService, type ZoneView } from '../../state/zone-contents.ts'
+import { ownsNode, ownsService, reachesZone, type ZoneView } from '../../state/zone-contents.ts'
 import { createValueIndex, MIN_MASKED_CHARS } from './known-values.ts'
 
 type Item = Readonly<Record<string, unknown>>
@@ -17,17 +15,6 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(
 
 /** The index of each manager, by the function that reads its state. Only a limited caller creates one. */
 const indexes = new WeakMap<() => ClusterState, ReturnType<typeof createValueIndex>>()
-
-/** Whether the workers of the zone get the secret. */
-function reachesZone(view: ZoneView, secretId: string): boolean {
-  const { secrets, grants } = view.state
-  const { zones, users = [] } = inspectSecret(secrets, secretId) ?? {}
-  return (
-    String(zones) === view.zone ||
-    users.some(({ nodeId }) => ownsNode(view, nodeId)) ||
-    granteesOf(grants, secretId).some(({ zone, nodeId = '' }) => zone === view.zone || ownsNode(view, nodeId))
-  )
-}
 
 /** Whether the operator of the zone may have chosen the texts of an item. */
 function isWrittenInZone(view: ZoneView, { id, name, nodeId, service, taskId, zone, zones }: Item): boolean {

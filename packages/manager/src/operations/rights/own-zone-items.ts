@@ -26,7 +26,9 @@ const WORK = [
   'templates',
 ] as const
 
-export const SECRET = only<Contract.SecretDetails & { readonly keptLimits?: true; readonly nothingRevoked?: true }>(
+export const SECRET = only<
+  Contract.SecretDetails & { readonly blank?: true; readonly keptLimits?: true; readonly nothingRevoked?: true }
+>(
   ({ zones }, view) => String(zones) === view.zone,
   fields(
     [
@@ -43,6 +45,7 @@ export const SECRET = only<Contract.SecretDetails & { readonly keptLimits?: true
       'zones',
       'services',
       'grants',
+      'blank',
       'keptLimits',
       'nothingRevoked',
     ],

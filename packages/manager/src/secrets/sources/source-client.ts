@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import { type Clock, createBackoff, isError } from '@leastwise/base'
+import { type Clock, createBackoff, isBlankValue, isError } from '@leastwise/base'
 import { asError, errorCodeOf, warnOfBlankValue } from '@leastwise/contract'
 import { MAX_SECRET_BYTES, type Secret, SecretsError } from '@leastwise/secrets/internal'
 import { wipeAllSecrets } from '../../sources/grouped-source.ts'
@@ -122,6 +122,13 @@ function createReadingMethods(
     wipeAllSecrets(valid)
     throw asError(busy)
   }
+  /** A source is read again and again, so a path warns only when its value becomes blank. */
+  const blankPaths = new Set<string>()
+  const noteValue = (from: string, bytes: Uint8Array): void => {
+    if (!blankPaths.has(from)) warnOfBlankValue(from, bytes)
+    if (isBlankValue(bytes)) blankPaths.add(from)
+    else blankPaths.delete(from)
+  }
   return {
     kind: 'reading',
     groupOf,
@@ -137,7 +144,7 @@ function createReadingMethods(
       for (const [from, value] of values)
         if (!isError(value))
           value.expose((bytes) => {
-            warnOfBlankValue(from, bytes)
+            noteValue(from, bytes)
           })
       return values
     },

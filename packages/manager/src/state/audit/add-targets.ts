@@ -13,7 +13,12 @@ const shorten = (value: number | string): number | string =>
   typeof value === 'string' && value.length > MAX_DETAIL_CHARS ? `${value.slice(0, MAX_DETAIL_CHARS)}...` : value
 
 /** Adds what the events have changed to the targets of the command. All details of one item go into one target. */
-export function addTargets(command: AuditCommand, events: readonly ClusterEvent[], states: StatesAround): AuditCommand {
+export function addTargets(
+  { callerZone, ...command }: AuditCommand,
+  events: readonly ClusterEvent[],
+  around: StatesAround,
+): AuditCommand {
+  const states = { ...around, callerZone }
   const byItem = new Map<string, Record<string, number | string> & { readonly kind: string }>()
   const add = (target: AuditTarget | null): void => {
     if (target === null) return

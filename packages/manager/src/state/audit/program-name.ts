@@ -1,36 +1,78 @@
+import { createHash } from 'node:crypto'
 import { looksLikeSetting } from '@leastwise/contract'
-import { inspectSecret, type SecretCatalogueState, validValuesOf } from '@leastwise/secrets/internal'
+import {
+  inspectSecret,
+  type SecretCatalogueState,
+  secretCatalogue,
+  secretVersions,
+  touchedSecrets,
+  validValuesOf,
+} from '@leastwise/secrets/internal'
+import type { ClusterState } from '../cluster-state.ts'
+import { reachesZone } from '../zone-contents.ts'
 
-/** The characters of a path. Any other character may begin an argument, the value of a variable, or a login in a URL. */
-const PATH_PATTERN = /^(?!-)[\p{L}\p{M}\p{N}_./+@~-]*/u
+/** A character of a file's name. Any other one may begin an argument, the value of a variable, or a login in a URL. */
+const CHAR = String.raw`[\p{L}\p{M}\p{N}_.+@~-]`
+/** A later directory has more kinds of characters. It may have spaces, unless an option, a path or a login follows. */
+const DIRECTORY = String.raw`(?:${CHAR}|[():=,])+|(?:${CHAR}|[()]|(?<=\d):(?=\d)| (?:- )?(?=[\p{L}\p{N}(]))+`
+const PATH_PATTERN = new RegExp(`^(?!-)(?:${CHAR}*/+(?:(?:${DIRECTORY})/+)*)?${CHAR}*`, 'u')
 const CREDENTIAL_PATTERN = /SWM(?:TKN|KEY)-/
+/** Matches `node`, `MyApp`, `PATH` and `sha256sum`, but few random texts. */
+const NAME_PART_PATTERN = /^(?:[A-Z]?[a-z]*(?:\d+[a-z]*)?|[A-Z]+\d*|(?:[A-Z]?[a-z]+)?(?:[A-Z][a-z]{2,})+\d*)$/
+/** A shorter value occurs inside a path by chance. */
+const MIN_INNER_VALUE_BYTES = 8
+const MAX_REMEMBERED_SEARCHES = 1000
 
-/** Whether the word is a value of the secret, or contains one that is no setting. */
-function hasValueOf(secrets: SecretCatalogueState, id: string, word: Buffer): boolean {
-  return validValuesOf(secrets, id).some(({ value }) =>
+/** Whether the word has a value of the secret that would cover the whole name, or a longer one that is no setting. */
+function hasValueOf(secrets: SecretCatalogueState, id: string, word: Buffer, name: Buffer): boolean {
+  const values = secretVersions(secrets, id).flatMap(({ valueVersion }) => validValuesOf(secrets, id, valueVersion))
+  return values.some(({ value }) =>
     value.expose((bytes) => {
-      const own = bytes.subarray(0, bytes.findLastIndex((byte) => byte > 0x20) + 1)
-      if (own.length === 0 || !word.includes(own as Buffer)) return false
-      return (
-        own.length === word.length || (own.length >= 8 && !looksLikeSetting(value, inspectSecret(secrets, id)?.name))
-      )
+      const isShown = (byte: number): boolean => byte > 0x20
+      const own = bytes.subarray(bytes.findIndex(isShown), bytes.findLastIndex(isShown) + 1) as Buffer
+      if (own.length === 0 || !word.includes(own)) return false
+      const [at, nameAt] = [word.indexOf(own), word.indexOf(name)]
+      if (at <= nameAt && at + own.length >= nameAt + name.length) return true
+      return own.length >= MIN_INNER_VALUE_BYTES && !looksLikeSetting(value, inspectSecret(secrets, id)?.name)
     }),
   )
 }
 
+/** The last search for each word, by the word's hash. A strong reference would keep the values of removed secrets. */
+const searches = new Map<string, { readonly secrets: WeakRef<SecretCatalogueState>; readonly ids: readonly string[] }>()
+
+/** Returns the ids of the secrets whose value is in the word. A repeated search reads only the changed secrets. */
+function findSecretsIn(secrets: SecretCatalogueState, word: Buffer, name: Buffer): readonly string[] {
+  const key = createHash('sha256').update(word).digest('base64')
+  const last = searches.get(key)
+  const changed = touchedSecrets(last?.secrets.deref() ?? secretCatalogue.initial, secrets)
+  const ids = [...new Set([...(last?.ids ?? []), ...changed])].filter((id) => hasValueOf(secrets, id, word, name))
+  if (searches.size >= MAX_REMEMBERED_SEARCHES) searches.clear()
+  searches.set(key, { secrets: new WeakRef(secrets), ids })
+  return ids
+}
+
+const looksRandom = (name: string): boolean =>
+  !/^(?:\.{0,2}|~)\//.test(name) && !name.split(/[^A-Za-z\d]/).every((part) => NAME_PART_PATTERN.test(part))
+
 /**
  * Returns the program of a command for an audit record. The command of an image may be only arguments, so it has none.
+ * The deciding manager writes the result into the log. So other managers, and later changes of secrets, do not affect it.
  *
- * @param secretIds - The secrets that the work gets. A mask for any other secret would confirm a guess of its value.
+ * @param zone - The zone to which the caller is limited. A mask for the value of another zone would confirm the caller's
+ * guess. So only the values of this zone are searched, and each name that looks random is masked.
  */
 export function programNameOf(
   { command: [first] = [], image }: { readonly command?: readonly string[]; readonly image?: string },
-  secrets: SecretCatalogueState,
-  secretIds: readonly string[],
+  state: ClusterState,
+  zone: string | undefined,
 ): string | undefined {
   if (first === undefined || image !== undefined) return undefined
   const word = first.trim()
-  if (CREDENTIAL_PATTERN.test(word) || secretIds.some((id) => hasValueOf(secrets, id, Buffer.from(word)))) return '***'
-  const [path = ''] = PATH_PATTERN.exec(word) ?? []
-  return path === word ? path : `${path}...`
+  const [name = ''] = PATH_PATTERN.exec(word) ?? []
+  const ids = findSecretsIn(state.secrets, Buffer.from(first), Buffer.from(name))
+  const isSecret =
+    zone === undefined ? ids.length > 0 : looksRandom(name) || ids.some((id) => reachesZone({ state, zone }, id))
+  if (isSecret || CREDENTIAL_PATTERN.test(word)) return '***'
+  return name === word ? name : `${name}...`
 }

@@ -10,6 +10,8 @@ import { programNameOf } from './program-name.ts'
 export interface StatesAround {
   readonly before: ClusterState
   readonly after: ClusterState
+  /** The zone to which the caller of the change is limited. */
+  readonly callerZone?: string | undefined
 }
 
 /** Returns null for an event that only cleans up, or only follows from another event of its commit. */
@@ -45,8 +47,8 @@ const formatAudiences = (identity: TaskIdentity | undefined): string | undefined
   identity?.jwt === undefined ? undefined : Object.values(identity.jwt).join(',')
 
 const service = (
-  { name, replicas, current: { number, work, secretIds } }: ServiceDefinition,
-  { after }: StatesAround,
+  { name, replicas, current: { number, work } }: ServiceDefinition,
+  { after, callerZone }: StatesAround,
 ): AuditTarget => ({
   kind: 'service',
   name,
@@ -54,7 +56,7 @@ const service = (
   replicas,
   zone: work.zone,
   node: work.nodeId,
-  program: programNameOf(work, after.secrets, secretIds),
+  program: programNameOf(work, after, callerZone),
   image: work.image,
   handler: work.handler,
   secrets: formatNames(work.references.map(({ from, source }) => ({ name: from ?? source }))),
@@ -82,7 +84,7 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
     event.type === 'secret-granted' || event.type === 'secret-revoked'
       ? { ...secret(event.secretId, states), zone: event.to?.zone, node: event.to?.nodeId }
       : null,
-  tasks: (event, { after }) => {
+  tasks: (event, { after, callerZone }) => {
     if (event.type === 'history-set') return setting('taskHistory', event.limit)
     if (event.type !== 'task-created') return 'id' in event ? { kind: 'task', id: event.id } : null
     const { id, nodeId, service, image, handler, secrets, identity } = event.task
@@ -91,11 +93,7 @@ const TARGETS: { readonly [Part in StatePartName]: TargetOf<Part> } = {
       id,
       node: nodeId,
       service,
-      program: programNameOf(
-        event.task,
-        after.secrets,
-        secrets.map(({ secretId }) => secretId),
-      ),
+      program: programNameOf(event.task, after, callerZone),
       image,
       handler,
       secrets: formatNames(secrets),

@@ -37,7 +37,11 @@ export interface AuditTrail {
 
 type StoredRecord = AuditRecord & { readonly offset?: number }
 
-export type AuditCommand = Omit<StoredRecord, 'number'> & { readonly type: 'record' }
+export type AuditCommand = Omit<StoredRecord, 'number'> & {
+  readonly type: 'record'
+  /** The zone to which the caller is limited. It is not stored. */
+  readonly callerZone?: string | undefined
+}
 
 export type AuditEvent =
   | { readonly type: 'change-recorded'; readonly record: Omit<StoredRecord, 'number'> }
