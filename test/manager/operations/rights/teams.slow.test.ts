@@ -40,6 +40,7 @@ describe('a leaver', { timeout: 60_000 }, () => {
     await expect(manager.operators.revoke(name)).rejects.toThrow(/other spellings.*"Zoë Strauß".*still work: token/)
     await issue('Erin')
     await tokenOf('ERİN')
+    await expect(manager.operators.remove('ERİN')).rejects.toThrow('add --revoke')
     const { id } = await issue('erin')
     expect(await manager.operators.revoke(id)).toMatchObject({
       possible: [{ operator: 'Erin' }, { kind: 'token' }],
