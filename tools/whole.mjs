@@ -6,6 +6,7 @@
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
 import ts from 'typescript'
+import { shareCommonNames } from './common-names.mjs'
 import { withEagerFunctions } from './eager-functions.mjs'
 import { CONTAINED, INTERNAL, PACKAGES, TOP } from './packages.mjs'
 
@@ -114,5 +115,6 @@ function dropUnreachedTypes() {
 if (process.argv.includes('--check')) check()
 else {
   write()
+  await shareCommonNames(join(root, 'dist'))
   dropUnreachedTypes()
 }

@@ -1,0 +1,33 @@
+import { execFile } from 'node:child_process'
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, it } from 'vitest'
+import { tempDir } from '../support/temp-dir.ts'
+import { ROOT } from './repository.ts'
+
+const { shareCommonNames } = (await import(join(ROOT, 'tools/common-names.mjs'))) as {
+  shareCommonNames: (dist: string) => Promise<void>
+}
+
+const SMALL = ['identity', 'raftlog', 'secrets', 'tokens']
+
+it('a file that re-exports all four small packages has their stores, clocks and unlock keys for tests', async () => {
+  const cwd = tempDir()
+  symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+  for (const name of SMALL)
+    cpSync(join(ROOT, 'packages', name, 'dist'), join(cwd, name), {
+      recursive: true,
+      filter: (path) => !/\.(ts|map)$/.test(path),
+    })
+  await shareCommonNames(cwd)
+  writeFileSync(join(cwd, 'all.js'), SMALL.map((name) => `export * from './${name}/node/index.js'\n`).join(''))
+  const program = `import { checkStore, createManualClock, generateUnlockKey, memoryStore, openCa } from './all.js'
+    await checkStore(memoryStore())
+    const ca = await openCa({ store: memoryStore(), clock: createManualClock(), unlockKey: generateUnlockKey() })
+    console.log(ca.trustBundle)
+    await ca.close()`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd })
+  expect(stdout).toContain('BEGIN CERTIFICATE')
+}, 120_000)
