@@ -51,6 +51,18 @@ describe.each(Object.entries(USERS))('%s in the database of the host', (_, open)
     expect([...seen]).toEqual(['opening'])
   })
 
+  it('takes a proxy that has a function for every name', async () => {
+    const { real, read } = setUp()
+    const methods = { ...real, read } as unknown as Record<string | symbol, (...given: unknown[]) => unknown>
+    const get =
+      (_target: object, name: string | symbol) =>
+      (...given: unknown[]) =>
+        methods[name]!(...given)
+    await using opened = await open(new Proxy<Store>(real, { get }))
+    await opened.change()
+    expect(read).toHaveBeenCalled()
+  })
+
   it('reads at the pace of pollMs, and refuses a wrong one', async () => {
     const { read, store } = setUp()
     for (const pollMs of [0, 0.5, 60_001])

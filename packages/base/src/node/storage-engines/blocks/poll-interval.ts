@@ -11,8 +11,10 @@ const MAX_POLL_MS = 60_000
  *
  * @throws TypeError or RangeError for a wrong value.
  */
-export function pollMsOf({ pollMs }: Pick<Store, 'pollMs'>): number | null {
-  if (pollMs === undefined) return null
+export function pollMsOf(store: Pick<Store, 'pollMs'>): number | null {
+  const pollMs = store.pollMs ?? null
+  // A proxy that forwards each call has a function for every name.
+  if (pollMs === null || typeof pollMs === 'function') return null
   const rule = `store.pollMs must be a whole number from ${MIN_POLL_MS} to ${MAX_POLL_MS}`
   if (!Number.isInteger(pollMs)) throw new TypeError(rule)
   if (pollMs < MIN_POLL_MS || pollMs > MAX_POLL_MS) throw new RangeError(rule)
