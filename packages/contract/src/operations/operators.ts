@@ -183,9 +183,13 @@ export interface OperatorMethods<Where extends Place = 'here'> {
   readonly revoke: (operator: string, options?: { readonly zone?: string }) => Promise<OperatorRemoval>
 }
 
-/** A method that is used as a callback gets an index in place of the options. An undefined zone would cover all zones. */
-function readZoneOption(method: string, options: unknown): { readonly zone?: string } {
-  if (options === undefined || options === null || typeof options === 'number') return {}
+/**
+ * A method that is used as a callback gets an index, or a key and its collection, in place of the options. An undefined
+ * zone would cover all zones.
+ */
+function readZoneOption(method: string, [options, ...others]: readonly unknown[]): { readonly zone?: string } {
+  const isKey = typeof options === 'number' || (typeof options === 'string' && others.length > 0)
+  if (options === undefined || options === null || isKey) return {}
   const { zone } = validateOptions(method, options as { readonly zone?: string }, { zone: 'a string?' })
   refuseUndefinedOptions(method, options)
   return zone === undefined ? {} : { zone }
@@ -201,13 +205,13 @@ export const createOperatorIdentityMethods = <Where extends Place>({
     return { ...issued, pem: formatIssuedIdentity(issued) }
   },
   list: (...filter) => list(listOperators, ...filter),
-  remove: async (operator, options) => {
+  remove: async (operator, ...options) => {
     const left = describeOperatorRemoval(
       await call(removeOperator, { operator }, readZoneOption('operators.remove', options)),
     )
     if (left !== null) warnOnce('LEASTWISE_OPERATOR_CREDENTIALS', left)
   },
-  revoke: async (operator, options) =>
+  revoke: async (operator, ...options) =>
     (await call(
       removeOperator,
       { operator, revoke: true },

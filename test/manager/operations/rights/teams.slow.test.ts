@@ -80,6 +80,12 @@ describe('a leaver', { timeout: 60_000 }, () => {
     await tokenOf('amber')
     const [all] = await Promise.all(['erin'].map(manager.operators.revoke as (name: string) => Promise<object>))
     expect(all).toMatchObject({ zones: ['amber', 'birch'], credentials: { length: 3 } })
+
+    await tokenOf('amber')
+    const revoke = manager.operators.revoke as (...given: readonly unknown[]) => Promise<object>
+    await expect(revoke('erin', 'amber')).rejects.toThrow(TypeError)
+    // The method `forEach` of a set or a map gives these arguments.
+    expect(await revoke('erin', 'erin', new Set(['erin']))).toMatchObject({ credentials: { length: 1 } })
   })
 
   it('is named with the keys that it has brought, until they are replaced', async () => {
