@@ -39,7 +39,7 @@ export function selectHeldValues(
   function* list(): Generator<Secret> {
     // A sealed value must not reach the manager, whatever it looks like.
     for (const { value, name } of listAll())
-      if (hasReaderKey || !looksLikeSetting(value, name) || own.includes(value)) yield value
+      if (hasReaderKey || !looksLikeSetting(value, name, 'setting') || own.includes(value)) yield value
   }
   const output = { list, minBytes: hasReaderKey ? READER_NODE_MIN_BYTES : MIN_BYTES }
   return { output, error: isFunction && !hasReaderKey ? { list, minBytes: FUNCTION_ERROR_MIN_BYTES } : output }

@@ -1,7 +1,7 @@
 import type { Secret } from '@leastwise/secrets/internal'
 
-/** `phrase` is several words, or words and a year. It may be a passphrase or a name. */
-type ValueForm = 'other' | 'phrase' | 'setting'
+/** `phrase` is several words, and `dated` is words and a year. Each may be a passphrase or a name. */
+type ValueForm = 'dated' | 'other' | 'phrase' | 'setting'
 
 const MAX_SETTING_BYTES = 255
 /** A number with more digits may be a card number or a token. */
@@ -41,7 +41,7 @@ function findForm(pattern: string): ValueForm {
   // A word that ends in digits is a common form of a password.
   if (parts.length === 1 && !rest.startsWith('9')) return 'other'
   if (!parts.every(isPartOfName) || rest.replace(/[^9]/g, '').length > MAX_DIGITS) return 'other'
-  if (/^(?:[cv]+[._-])+9{4,}$/i.test(rest)) return 'phrase'
+  if (/^(?:[cv]+[._-])+9{4,}$/i.test(rest)) return 'dated'
   return / |(?:^|\/)[cv]+(?:[_-][cv]+){2,}(?:$|\/)/i.test(rest) ? 'phrase' : 'setting'
 }
 
@@ -53,10 +53,12 @@ const forms = new WeakMap<Secret, ValueForm>()
  * a node nor a manager masks them.
  *
  * @param name - The name of the secret, if it is known. It can mark a word as a password, and a phrase as a name.
+ * @param dated - What words and a year count as. A node changes the output for all readers, so it masks less.
  */
-export function looksLikeSetting(value: Secret, name = ''): boolean {
+export function looksLikeSetting(value: Secret, name = '', dated: 'phrase' | 'setting' = 'phrase'): boolean {
   if (value.sizeBytes > MAX_SETTING_BYTES || CREDENTIAL_NAME_PATTERN.test(name)) return false
-  const form = forms.get(value) ?? findForm(value.expose(patternOf).trim())
-  forms.set(value, form)
+  const found = forms.get(value) ?? findForm(value.expose(patternOf).trim())
+  forms.set(value, found)
+  const form = found === 'dated' ? dated : found
   return form === 'setting' || (form === 'phrase' && SETTING_NAME_PATTERN.test(name))
 }

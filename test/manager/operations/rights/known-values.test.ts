@@ -81,7 +81,7 @@ describe('the mask of known values', () => {
     ['DB', 'Meadow-Spring-2040', '***'],
     ['DB_PASSWORD', 'production', '***'],
     ['DB', 'q7Hx2LwPz9RkVb3m', '***'],
-  ])('decides as a node does whether %s=%s is a setting', (name, value, shown) => {
+  ])('decides whether %s=%s is a setting', (name, value, shown) => {
     const { create, mask } = openIndex()
     create('id', value, name)
     expect(mask(`<${value}>`)).toBe(`<${shown}>`)
