@@ -64,7 +64,9 @@ describe('several processes with a reader key', () => {
     const roles: string[] = []
     const successor = await open({
       readerKey: await publisher.addReader({ zone: 'pay', name: 'old' }),
-      onEvent: (event) => void (event.event === 'process-role' && roles.push(event.role)),
+      onEvent: (event) => {
+        if (event.event === 'process-role') roles.push(event.role)
+      },
     })
     const readerKey = await publisher.addReader({ zone: 'pay', name: 'new' })
     for (const name of ['pool', 'old']) await publisher.removeReader({ zone: 'pay', name })
