@@ -25,7 +25,8 @@ function openMeasuredStore(): Store & { readonly bytes: () => Promise<number> } 
     ...table,
     append: async (name, index, record) => {
       names.add(name)
-      return await table.append(name, index, record)
+      // A database keeps a copy. The caller's record may be a part of a large buffer, which would count as heap.
+      return await table.append(name, index, new Uint8Array(record))
     },
     bytes: async () => {
       const records = await Promise.all([...names].map(async (name) => await table.read(name, 0)))

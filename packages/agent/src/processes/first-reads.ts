@@ -1,23 +1,13 @@
-import { type Clock, createBackoff, createDeadline } from '@leastwise/base'
-import { type AnnounceNodeEvent, asError, errorCodeOf, toPublicError } from '@leastwise/contract'
+import { createBackoff, createDeadline } from '@leastwise/base'
+import { asError, errorCodeOf, toPublicError } from '@leastwise/contract'
 import { SecretsError } from '@leastwise/secrets/internal'
 import type { GrantAccess } from '../secrets/granted-files.ts'
-import type { GrantedSecretStore, HeldValue, SealedGrants } from '../secrets/granted-values.ts'
+import type { HeldValue } from '../secrets/granted-values.ts'
+import type { NodeValues } from '../secrets/node-values.ts'
 import { FIRST_READ_TIMEOUT_MS } from '../secrets/secret-requests.ts'
 
 // A node keeps a value that has expired, or whose signature has ended, for the processes that have read it. Another
 // process of the node must not get that value, because it would not get it on a node of its own.
-
-/** The granted values in the memory of the process that holds the session. */
-export interface NodeValues extends Pick<GrantAccess, 'find' | 'received' | 'request'> {
-  readonly held: GrantedSecretStore['held']
-  /** Undefined on a node without a reader key. */
-  readonly sealed: Pick<SealedGrants, 'addReaderKey' | 'refresh' | 'verify'> | undefined
-  /** The manager's clock. */
-  readonly clock: Clock
-  /** Emits an event in the process for which the values are checked. */
-  readonly announce: AnnounceNodeEvent
-}
 
 const MAX_RECHECK_PAUSE_MS = 10_000
 

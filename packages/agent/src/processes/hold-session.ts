@@ -2,10 +2,10 @@ import type { Socket } from 'node:net'
 import { ClusterError, type NodeAnnouncement } from '@leastwise/contract'
 import { type EvictionView, encodeEvictionView } from '@leastwise/identity/internal'
 import { systemDigest } from '@leastwise/identity/node/internal'
+import type { NodeValues } from '../secrets/node-values.ts'
 import type { JoinedNode, NodeSettings } from '../settings/node-settings.ts'
 import { runNode } from '../startup/run-node.ts'
 import { openChannel } from './channel.ts'
-import type { NodeValues } from './first-reads.ts'
 import {
   type FileAnswer,
   type FileSharing,

@@ -2,8 +2,8 @@ import type { NodeAnnouncement } from '@leastwise/contract'
 import type { ClockSkew } from '@leastwise/identity/internal'
 import type { NetworkKey, NodeCredentials } from '@leastwise/swarm'
 import type { Credential, CredentialName, IdentityView } from '../identities/identity-source.ts'
+import type { NodeValues } from '../secrets/node-values.ts'
 import type { NodeSettings, SignedManagers } from '../settings/node-settings.ts'
-import type { NodeValues } from './first-reads.ts'
 
 /**
  * The version of the protocol between a node's processes. Processes with different versions cannot share a node. Adding

@@ -10,10 +10,11 @@ import {
 } from '@leastwise/contract'
 import { parseSecretName, SecretsError } from '@leastwise/secrets/internal'
 import { SwarmError } from '@leastwise/swarm'
+import type { NodeValues } from '../secrets/node-values.ts'
 import { validateEnvOptions } from '../secrets/secret-variables.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import { stripRotationSuffix } from '../secrets/task-contents.ts'
-import { checkFirstRead, type NodeValues } from './first-reads.ts'
+import { checkFirstRead } from './first-reads.ts'
 import type { SecretAnswer, SecretRequest } from './messages.ts'
 
 /** Answers the secret requests of one of the node's processes. */

@@ -14,7 +14,6 @@ import { parseSecretName, type Secret } from '@leastwise/secrets/internal'
 import { type AskForSecrets, createSecretReportQueue, type NodeCredentials, type Worker } from '@leastwise/swarm'
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
-import type { NodeValues } from '../processes/first-reads.ts'
 import { awaitFinalReport } from './final-report.ts'
 import type { GrantAccess } from './granted-files.ts'
 import { createGrantedNames, KNOWN_ANSWER_TIMEOUT_MS } from './granted-names.ts'
@@ -26,6 +25,7 @@ import {
   type GrantedValue,
   type OpenSealedGrants,
 } from './granted-values.ts'
+import type { NodeValues } from './node-values.ts'
 import { createSecretReporter } from './secret-reports.ts'
 import {
   createBatchingSecretRequester,

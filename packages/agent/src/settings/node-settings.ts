@@ -21,8 +21,8 @@ import {
   type TunnelOptions,
 } from '@leastwise/swarm/node'
 import type { IdentityFeed } from '../identities/identity-feed.ts'
-import type { NodeValues } from '../processes/first-reads.ts'
 import type { GrantAccess } from '../secrets/granted-files.ts'
+import type { NodeValues } from '../secrets/node-values.ts'
 import type { AgentSecrets } from '../secrets/secrets-api.ts'
 import type { HandlerRegistry } from '../tasks/handlers/handler-registry.ts'
 import type { NodePrograms } from '../tasks/program-port.ts'
