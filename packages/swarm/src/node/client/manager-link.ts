@@ -234,11 +234,22 @@ export function openStreamLink(open: ConnectStream, trust: LinkTrust): ManagerLi
   }
 }
 
+/** The time that a socket gets to close in order, in milliseconds. */
+const SOCKET_CLOSE_MS = 250
+
+/** Node never closes the socket of an HTTP/2 session whose last write has met a connection that the peer has reset. */
+function destroyUnlessClosedSoon(socket: TLSSocket): void {
+  const timer = setTimeout(() => socket.destroy(), SOCKET_CLOSE_MS).unref()
+  socket.once('close', () => clearTimeout(timer))
+}
+
 function createLink(dial: (options: ConnectionOptions) => TLSSocket, trust: LinkTrust): ManagerLink {
   const options = buildHttp2SessionOptions(trust)
   const gate = createManagerValidityGate(trust)
+  const sockets = new Set<TLSSocket>()
   const createConnection = (): TLSSocket => {
     const socket = secureWithin(MAX_HANDSHAKE_MS, dial(options))
+    sockets.add(socket.once('close', () => sockets.delete(socket)))
     socket.once('secureConnect', () => {
       try {
         gate?.admit(socket)
@@ -267,6 +278,7 @@ function createLink(dial: (options: ConnectionOptions) => TLSSocket, trust: Link
     [Symbol.dispose]: () => {
       gate?.[Symbol.dispose]()
       sessionManager.abort(new SwarmError('MANAGER_UNREACHABLE', 'this node closed the connection'))
+      for (const socket of sockets) destroyUnlessClosedSoon(socket)
     },
   }
 }
