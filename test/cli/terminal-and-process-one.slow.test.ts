@@ -31,6 +31,11 @@ describe('the modes of the terminal', () => {
     expect(await echoesAfter(`mkfifo started prompted; ${run} & ${prompt}; wait`)).toBe(false)
   })
 
+  it('are restored after the program of run has died with the echo off', async () => {
+    const { commandOf } = await openRunCluster()
+    expect(await echoesAfter(toLine(commandOf(sh('stty -echo; kill -9 $$'))))).toBe(true)
+  })
+
   it.each(['cluster/src/leastwise.js', 'raftlog/bin/log.js', 'tokens/bin/scan-leaks.js'])(
     'stay as another program has set them while %s runs',
     async (path) => {
@@ -40,6 +45,21 @@ describe('the modes of the terminal', () => {
       expect(await echoesAfter(`stty -echo; ${toLine([node, '--require', preload, bin, '--help'])}`)).toBe(true)
     },
   )
+})
+
+it('a manager ends quietly at a SIGTERM that comes while it founds its cluster', async () => {
+  const preload = join(tempDir(), 'stop.cjs')
+  const stopAtFirstPort = `const { prototype } = require('node:net').Server
+const { listen } = prototype
+prototype.listen = function (...args) {
+  return listen.apply(this.once('listening', () => this.address()?.port && process.emit('SIGTERM')), args)
+}`
+  writeFileSync(preload, stopAtFirstPort)
+  const flags = ['--data', join(tempDir(), 'manager'), '--listen', '127.0.0.1:0']
+  const command = [process.execPath, '--require', preload, ...LEASTWISE.slice(1), 'manager', ...flags]
+  const { code, stdout, stderr } = await startCommand(command).ended
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+  expect(stdout).not.toContain('ready')
 })
 
 const AS_PROCESS_ONE = ['unshare', '--pid', '--kill-child', '--mount-proc']

@@ -1,7 +1,7 @@
 import { keepDebuggerShut } from '@leastwise/contract'
 import { enableCompileCache } from './compile-cache.ts'
 import { keepSharedStreamsBlocking } from './output/shared-streams.ts'
-import { keepTerminalModesAtExit } from './output/terminal-modes.ts'
+import { hasTerminalAlone, keepTerminalModesAtExit } from './output/terminal-modes.ts'
 import { stopProcessOneAtSignals } from './processes/early-stop.ts'
 import type { CommandProfile } from './profile.ts'
 
@@ -21,11 +21,13 @@ export async function start(command: CommandProfile['command']): Promise<void> {
   // A write error must not end the process. Code that awaits a write gets the error, and a manager or worker continues
   // even if its output is not read.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
+  // The program of `run` may die while it has switched the echo off.
+  const mayRestoreModes = args[0] === 'run' && hasTerminalAlone()
   // The command's code is imported only after the Node.js inspector is closed. The import is slow, and the inspector
   // must not stay open for that long.
   const { runCommandLine } = await import('./command-line.ts')
   process.exitCode = await runCommandLine(command, args)
-  keepTerminalModesAtExit()
+  keepTerminalModesAtExit(mayRestoreModes)
   if (LONG_RUNNING_COMMANDS.includes(args[0] ?? ''))
     setTimeout(() => {
       process.exit()

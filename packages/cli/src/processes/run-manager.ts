@@ -139,8 +139,8 @@ export async function runManager(given: ParsedArguments, profile: CommandProfile
     command,
     signal: stop.signal,
   }).catch((error: unknown) => {
-    // The command was stopped while it was waiting for the data directory or for another manager.
-    if (stop.signal.aborted && error === stop.signal.reason) return null
+    // The command was stopped during its start. The manager has a signal of its own, with another reason.
+    if (stop.signal.aborted && error instanceof Error && error.name === 'AbortError') return null
     throw error
   })
   if (manager !== null && profile.givesHints && given.options['json'] !== true) {
