@@ -121,3 +121,9 @@ describe('an error that a node receives', () => {
     expect(toManagerCallError(new Error('x'))).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
   })
 })
+
+it('a call that fails inside the manager refers to its status', () => {
+  const error = toManagerCallError(toConnectError(Object.assign(new Error(MARK), { code: 'DISK_FULL' })))
+  expect(error).toMatchObject({ code: 'MANAGER_REFUSED' })
+  expect(error.message).toBe('the manager refused the call; look at its output and its status')
+})

@@ -29,7 +29,7 @@ export const SWARM_ERROR_CODES = [
   // The manager does not accept the join token. It gives an anonymous caller no reason. Cause: The token is unknown,
   // expired, used up or revoked. Remedy: Make a new token. `token ls` shows the state of each.
   'JOIN_TOKEN_REJECTED',
-  // The manager refused the call, or another service answers there. Remedy: Look at its output, or check the address.
+  // The manager refused the call, or another service answers there. Remedy: Look at its `status`, or check the address.
   'MANAGER_REFUSED',
   // No manager answers. Cause: The address is wrong, the network is cut, or the manager does not run. With HTTP 502 or
   // 503, the proxy does not reach the server. Remedy: Check these. A node keeps trying.

@@ -4,8 +4,10 @@ import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { connectManager, createIdentityFile } from '@leastwise/cluster/operator'
+import { openManagerLink } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { formatWarning } from '../../../packages/cli/src/commands/overview-command.ts'
+import { toManagerCallError } from '../../../packages/swarm/src/wire/call-errors.ts'
 
 const PATIENT = { timeout: 60_000 }
 
@@ -29,6 +31,12 @@ it('a manager at its limit of connections renews its agents, and shows the limit
   const former = node()?.serial
   await manager.nodes.renew(agent.id)
   await expect.poll(() => node()?.serial, PATIENT).not.toBe(former)
+
+  const full = { kind: 'bundle', trustBundle: Buffer.from(manager.trustBundle) } as const
+  using link = openManagerLink(manager.address, full)
+  const refusal = await link.nodeCa.issueNodeCertificate({}).then(() => null, toManagerCallError)
+  expect(refusal).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+  expect(refusal?.message).toContain('maxConnections')
 
   const identity = join(directory, 'identity')
   const { pem } = await manager.operators.issue({ name: 'alice', csr: await createIdentityFile(identity) })

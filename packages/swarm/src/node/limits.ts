@@ -45,7 +45,7 @@ export interface ServerLimits {
 export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   // Limit (Node protocol): open calls of a node | $ | the call is refused
   maxStreamsPerConnection: 64,
-  // Limit (Connections to a manager): connected nodes | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: further nodes renew, but get no session, and no machine joins
+  // Limit (Connections to a manager): connected nodes | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: further nodes renew, but get `MANAGER_UNREACHABLE` for a session or a join, and hold up a root rotation
   maxConnections: 10_000,
   // Limit (Connections to a manager): callers that are not known yet, from one address | $, or `--max-connections-per-address` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
   maxConnectionsPerAddress: 1024,

@@ -131,9 +131,12 @@ function errorFromStatus(error: ConnectError): SwarmError {
     return createError('SESSION_UNKNOWN', 'the manager does not know this node or session; register again')
   if (isWrongProtocolError(error))
     return createError('MANAGER_REFUSED', 'the server at this address is not a manager; check address and port')
-  return GRPC_CODES_MEANING_NO_ANSWER.has(error.code)
-    ? createError('MANAGER_UNREACHABLE', 'the manager did not answer; check its address, and that it runs')
-    : createError('MANAGER_REFUSED', 'the manager refused the call; look at its output')
+  if (!GRPC_CODES_MEANING_NO_ANSWER.has(error.code))
+    return createError('MANAGER_REFUSED', 'the manager refused the call; look at its output and its status')
+  // A full manager closes a connection that it has accepted.
+  const wasClosed = error.code === Code.Canceled || error.code === Code.Aborted
+  const hint = wasClosed ? '; its status shows whether it is at its limit of connections, maxConnections' : ''
+  return createError('MANAGER_UNREACHABLE', `the manager did not answer; check its address, and that it runs${hint}`)
 }
 
 /**
