@@ -42,3 +42,11 @@ describe('a node that was killed before it saved its new certificate, and is ask
     expect(Buffer.from(credentials.privateKey).equals(key.privateKey)).toBe(false)
   })
 })
+
+it('a node that starts with the key of an unfinished renewal renews without being asked', async () => {
+  const { address, member } = await startManager()
+  const key = await createPendingKey()
+  const agent = probeAgent({ credentials: await member(), managers: [address], recoveryKey: key })
+  const { credentials } = await agent.next('renewed')
+  expect(Buffer.from(credentials.privateKey).equals(key.privateKey)).toBe(true)
+})

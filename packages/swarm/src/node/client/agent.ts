@@ -80,6 +80,8 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
       sessionTimeout.reset()
       sessionPauses.accepted()
       renewal.watch.accepted()
+      // An earlier run has begun a renewal. A manager that has granted it does not ask again.
+      if (lastSessionId === '' && renewal.wasAsked()) renewal.askForRenewal()
       lastSessionId = event.sessionId
     }
     emit(event)
