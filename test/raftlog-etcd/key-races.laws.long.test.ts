@@ -162,7 +162,7 @@ function expectSound({ acknowledged, states, keyIds }: Awaited<ReturnType<typeof
 describe('managers that append, remove members, change the data key and save snapshots at the same moments', () => {
   beforeEach(useNativeX25519)
 
-  it('get what they ask for, or a refusal that says what is the matter', { timeout: 30_000 }, async () => {
+  it('get what they ask for, or a refusal that says what is the matter', async () => {
     let rotations = 0
     await fc.assert(
       fc.asyncProperty(works, turns, async (work, pauses) => {
@@ -178,9 +178,7 @@ describe('managers that append, remove members, change the data key and save sna
     expect(rotations).toBeGreaterThan(12)
   })
 
-  it('lose nothing and leave nothing under an old key when requests and answers are lost as well', {
-    timeout: 30_000,
-  }, async () => {
+  it('lose nothing and leave nothing under an old key when requests and answers are lost as well', async () => {
     const fates = fc.array(
       fc.constantFrom<Fate>('fine', 'fine', 'fine', 'request lost', 'answer lost', 'late', 'before the next'),
       { minLength: 1, maxLength: 40 },
