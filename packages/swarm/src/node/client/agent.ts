@@ -56,6 +56,12 @@ interface SessionDependencies {
   readonly emit: (event: AgentEvent) => void
 }
 
+function pickAfterFailure(pool: SessionDependencies['pool'], failed: string, options: RunAgentOptions): string {
+  pool.observe(failed, 'bad')
+  pool.add(options.findManagers?.() ?? [])
+  return pool.pick(randomFraction(options.random))
+}
+
 /** Keeps a session with one manager of the pool. After a failure it waits, and picks a manager again. */
 function createSessionLoop(options: RunAgentOptions, dependencies: SessionDependencies) {
   const { pool, identity, renewal, notices, pauses, emit } = dependencies
@@ -69,11 +75,7 @@ function createSessionLoop(options: RunAgentOptions, dependencies: SessionDepend
   let lastSessionId = ''
   /** While the current session is with a manager that is cut off: the next address to try, and the pauses. */
   let search: { address: string; readonly pauses: Backoff } | null = null
-  const pickAfter = (failed: string): string => {
-    pool.observe(failed, 'bad')
-    pool.add(options.findManagers?.() ?? [])
-    return pool.pick(randomFraction(random))
-  }
+  const pickAfter = (failed: string): string => pickAfterFailure(pool, failed, options)
   const emitFromSession = (event: AgentEvent): void => {
     if (event.type === 'session') {
       registrations.note(clock.now())
