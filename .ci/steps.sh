@@ -55,9 +55,11 @@ conclude() {
   fi
   # After the name of the program, the 14th and 15th fields are the times of the children.
   echo "total $SECONDS s, $(sed 's/.*) //' "/proc/$$/stat" | awk '{ printf "%d", ($14 + $15) / 100 }') processor s"
-  local failed
+  local failed name
   failed=$(ls "$work/failed")
   if [ -n "$failed" ]; then
+    # A service that shows only the end of a long log must still show each failed test and its error.
+    for name in $failed; do grep -shE -A 1 '^ +FAIL ' "$work/logs/$name" | grep -v '^--$' | cut -c 1-240 | head -n 20 || true; done
     echo "failed: ${failed//$'\n'/ }"
     return 1
   fi

@@ -119,23 +119,38 @@ describePeer('the life of a node under Bun and Deno', lacksPackage(), () => {
   it.skipIf(hasNoNewNetwork)(
     'keepDebuggerShut warns under Deno, and closes the debugger after each SIGUSR1',
     async () => {
-      // Deno handles the signal only some time after its start, so the program repeats it.
-      const { stderr } = await runAlone(
+      // Deno handles the signal only some time after its start, so the program repeats it. Deno does not announce a
+      // debugger that is closed at once, so the program asks the port.
+      const { stdout, stderr } = await runAlone(
         'Deno',
         `import { url } from 'node:inspector'
+      import { connect } from 'node:net'
       import { setTimeout as pause } from 'node:timers/promises'
+      const isOpen = () => new Promise((resolve) => {
+        const socket = connect(9229, '127.0.0.1', () => resolve(true, socket.destroy())).on('error', () => resolve(false))
+      })
+      const until = async (open) => { while ((await isOpen()) !== open) await pause(20) }
+      const signalUntil = async (isDone) => {
+        while (!(await isDone())) {
+          process.kill(process.pid, 'SIGUSR1')
+          await pause(600)
+        }
+      }
+      process.on('SIGUSR1', () => undefined)
+      await signalUntil(isOpen)
       keepDebuggerShut()
+      await until(false)
       let closings = 0
       const write = process.stderr.write.bind(process.stderr)
       process.stderr.write = (text) => ((closings += String(text).includes('closed again;')), write(text))
-      while (closings < 2) {
-        process.kill(process.pid, 'SIGUSR1')
-        do await pause(600)
-        while (url() !== undefined)
-      }`,
+      for (const count of [1, 2]) {
+        await signalUntil(() => closings >= count)
+        await until(false)
+      }
+      console.log(url() ?? 'closed')`,
       )
       expect(stderr).toContain('LEASTWISE_DEBUGGER')
-      expect(stderr.match(/Debugger listening/g)).toHaveLength(2)
+      expect(stdout).toBe('closed\n')
     },
   )
 
