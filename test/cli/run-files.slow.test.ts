@@ -186,8 +186,6 @@ describe('the secrets of leastwise run', { timeout: 90_000 }, () => {
     const show = sh('cat "$LEASTWISE_SECRETS_DIR/pay"')
     expect(await run(...flags, ...show).ended).toMatchObject({ code: 0, stdout: 'heron' })
     expect(await run('--secret', 'pay', ...show).ended).toEqual(failure(125, 'ALREADY_RUNNING'))
-    const source = ['--trust-source', join(trust, 'public')]
-    expect(await run(...flags, ...source, ...show).ended).toEqual(failure(125, 'does not use this --trust-source'))
   })
 
   it('must all be there, or no program starts and a code says why', async () => {

@@ -15,6 +15,7 @@ async function openPolicy(readerKey: string, zone: string, repository: Repositor
     now: Date.now,
     admitsManager: () => true,
     refresh: async () => undefined,
+    addSource: async () => undefined,
     failure: () => '',
     follow: () => undefined,
   }

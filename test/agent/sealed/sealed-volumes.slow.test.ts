@@ -53,7 +53,13 @@ async function openWorker() {
   /** Each call has an admission of its own, as after a restart of the worker. */
   const prepare = async (task: Task) => {
     const repository = await verified()
-    const policy = { zone: 'pay', now: Date.now, repository: () => repository, failure: () => '' }
+    const policy = {
+      zone: 'pay',
+      now: Date.now,
+      repository: () => repository,
+      failure: () => '',
+      addSource: async () => undefined,
+    }
     const idle = { refresh: async () => await Promise.resolve(), follow: () => undefined, admitsManager: () => false }
     const admitted = await createSignedTaskAdmission({ ...policy, ...idle }, undefined, directory)(task)
     await prepareContainer(task, { containers, admitted, post: () => undefined, signal })

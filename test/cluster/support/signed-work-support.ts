@@ -21,7 +21,14 @@ export async function openSignedWork(loginFor?: RegistryLoginLookup, more: Parti
   const refresh = async (): Promise<void> => {
     await trust.refresh().catch(() => undefined)
   }
-  const policy = { now, refresh, repository: trust.repository, failure: () => '', follow: () => undefined }
+  const policy = {
+    now,
+    refresh,
+    addSource: refresh,
+    repository: trust.repository,
+    failure: () => '',
+    follow: () => undefined,
+  }
   const admission = createSignedTaskAdmission({ ...policy, admitsManager: () => false }, loginFor)
   /** Returns the admission of a worker that has just started with this data directory. */
   const admissionIn = (dataDirectory: string) =>

@@ -64,13 +64,7 @@ function createRequestServer(node: HeldNode, send: (answer: RequestAnswer) => vo
 type RequestServer = ReturnType<typeof createRequestServer>
 
 /** Sends the state of the node to the `NodeMirror` of this process, and to each of the node's other processes. */
-function createNodeStatePublisher(
-  mirror: NodeMirror,
-  protocol: Protocol,
-  settings: NodeSettings,
-  sharing?: FileSharing,
-) {
-  const [rule, trustSource] = [settings.join?.rule ?? null, settings.trustSource ?? null]
+function createNodeStatePublisher(mirror: NodeMirror, protocol: Protocol, rule: string | null, sharing?: FileSharing) {
   /**
    * The latest update of each type. The identity comes before each update for which a `NodeMirror` needs it.
    */
@@ -94,10 +88,10 @@ function createNodeStatePublisher(
           take(message)
         })
       else if (message.protocol === protocol) {
-        send({ type: 'hello', protocol, rule, servesIdentities: true, trustSource })
-        const { readerKey, isNew = true } = message
+        send({ type: 'hello', protocol, rule, servesIdentities: true, checksReaders: true })
+        const { readerKey, isNew = true, trustSource } = message
         if (readerKey === undefined || !isNew) admit()
-        if (readerKey !== undefined) void addReader(readerKey, isNew)
+        if (readerKey !== undefined) void addReader(readerKey, isNew, trustSource)
       } else socket.destroy()
     })
     const admit = (): void => {
@@ -107,9 +101,9 @@ function createNodeStatePublisher(
       if (currentSession !== null) send(currentSession)
       receivers.add(send)
     }
-    const addReader = async (readerKey: Uint8Array, isNew: boolean): Promise<void> => {
+    const addReader = async (readerKey: Uint8Array, isNew: boolean, trustSource?: string): Promise<void> => {
       try {
-        await (await joining).values.sealed?.addReaderKey(readerKey, { isNew, signal: closed.signal })
+        await (await joining).values.sealed?.addReaderKey(readerKey, { isNew, trustSource, signal: closed.signal })
         if (isNew) admit()
       } catch (error) {
         if (isNew) send({ type: 'reader-key-refused', ...serializeError(error) })
@@ -161,7 +155,7 @@ export async function runAsSessionHolder(
   const { accept, publish, publishSessionEvent, update, setNode, close } = createNodeStatePublisher(
     mirror,
     protocol,
-    settings,
+    settings.join?.rule ?? null,
     sharing,
   )
   const own: { server?: RequestServer; values?: HeldNode['values']; onEvictions?: (view: EvictionView) => void } = {}

@@ -19,8 +19,7 @@ export type Protocol = number | string
  * with each other.
  *
  * With a reader key, the name also has the key's zone and root, and the option `unsealedSecrets`. So a process never
- * gets a value from a process that checks less. The trust source is compared in the hello, because release 0.6 has to
- * know the name.
+ * gets a value from a process that checks less.
  *
  * @throws TrustError `READER_KEY_INVALID`
  */
@@ -117,9 +116,11 @@ interface HelloMessage {
   readonly rule?: string | null
   /** Whether the process that holds the session answers an {@link IdentityRequest}. Release 0.4 does not. */
   readonly servesIdentities?: boolean
-  /** The trust source of the process that holds the session; null for the managers. Release 0.6 does not send it. */
-  readonly trustSource?: string | null
-  /** The reader key of the process that connects. Release 0.6 neither sends nor uses it. */
+  /** Whether the process that holds the session uses the next two fields. Release 0.6 does not. */
+  readonly checksReaders?: boolean
+  /** The trust source of the process that connects, if it names one. */
+  readonly trustSource?: string | undefined
+  /** The reader key of the process that connects. */
   readonly readerKey?: Uint8Array
   /** Whether that process is still opening the node. Only such a process is refused for its key. */
   readonly isNew?: boolean

@@ -8,6 +8,7 @@ import {
   errorCodeOf,
   prepareDataDirectory,
   translateFileSystemError,
+  warnOnce,
   workerSocketPath,
 } from '@leastwise/contract'
 import { systemFiles } from '@leastwise/identity/node/internal'
@@ -27,11 +28,9 @@ import {
   type SessionHolderMessage,
 } from './messages.ts'
 import { createNodeMirror, type NodeMirror } from './node-mirror.ts'
-import { acceptsTrustSource, inheritTrustSource, warnOfOtherTrustSource } from './same-trust.ts'
 import { deserializeError } from './shared-secrets.ts'
 
 const RETRY_PAUSE_MS = 50
-const OTHER_SOURCE_PAUSE_MS = 1000
 /**
  * After this many refused connections, the process that holds the directory is assumed not to allow sharing of its
  * node. One refusal is not enough, because a process that is shutting down also closes connections without an answer.
@@ -51,7 +50,7 @@ const SHARING_REMEDY =
 const RUN_SHARING_REMEDY =
   'use leastwise run in all processes, with the same --reader-key-file and without --leave-on-stop'
 
-type FollowSessionHolderOutcome = 'absent' | 'ended' | 'other-source' | 'refused' | 'silent'
+type FollowSessionHolderOutcome = 'absent' | 'ended' | 'refused' | 'silent'
 
 interface FollowOptions extends Pick<NodeSettings, 'signal'> {
   readonly settings: NodeSettings
@@ -59,8 +58,6 @@ interface FollowOptions extends Pick<NodeSettings, 'signal'> {
   readonly protocol: Protocol
   /** How long to wait for the first answer of the process that holds the session; null for no limit. */
   readonly timeoutMs: number | null
-  /** Receives the trust source of the process that holds the session, if this process accepts it. */
-  readonly onTrustSource: (place: string | null | undefined) => void
   /** Rejects if this process must not use the identity of the process that holds the session. */
   readonly checkIdentity: (credentials: NodeCredentials, holderRule?: string | null) => Promise<void>
 }
@@ -71,13 +68,19 @@ const sessionHolderTimeoutError = (directory: string, isRun: boolean): ClusterEr
     `the process that holds the node in ${directory} does not answer; end that process, or ${isRun ? 'resume it if it is suspended' : 'raise waitForDirectoryMs'}`,
   )
 
-const notSharedError = (directory: string, outcome: FollowSessionHolderOutcome, isRun: boolean): ClusterError =>
+const notSharedError = (directory: string, isRun: boolean): ClusterError =>
   new ClusterError(
     'ALREADY_RUNNING',
-    outcome === 'other-source'
-      ? `another process has the node in ${directory}, and does not use this --trust-source; restart it with the same one, or use another --data`
-      : `another worker runs in ${directory} and does not share its node; ${isRun ? RUN_SHARING_REMEDY : SHARING_REMEDY}, or stop it first`,
+    `another worker runs in ${directory} and does not share its node; ${isRun ? RUN_SHARING_REMEDY : SHARING_REMEDY}, or stop it first`,
   )
+
+/** This is only a warning: during an upgrade, new processes have to start beside the running ones. */
+function warnOfOlderHolder(directory: string): void {
+  warnOnce(
+    'LEASTWISE_OLDER_PROCESS',
+    `a process of an older release holds the node in ${directory}. It uses its own trust source, and does not check sealed values again for this process; restart it`,
+  )
+}
 
 /** Compares the identity of a running node with the options of this process, as a start in its directory does. */
 const createIdentityCheck =
@@ -95,16 +98,16 @@ const createIdentityCheck =
 /**
  * Follows the process that holds the session, until that process ends or the signal fires.
  *
- * @returns `absent` if no process listens, `refused` if the process does not share its node, `other-source` if it
- * lacks the trust source of this process, and `silent` if its first answer has not come in time.
+ * @returns `absent` if no process listens, `refused` if the process does not share its node, and `silent` if its first
+ * answer has not come in time.
  * @throws `READER_KEY_INVALID` if the operators do not list the reader key of this process.
  */
 async function followSessionHolder(
   path: string,
   mirror: NodeMirror,
-  { settings, signal, clock, protocol, timeoutMs, checkIdentity, onTrustSource }: FollowOptions,
+  { settings, signal, clock, protocol, timeoutMs, checkIdentity }: FollowOptions,
 ): Promise<FollowSessionHolderOutcome> {
-  const { announce, readerKey } = settings
+  const { announce, readerKey, trustSource } = settings
   const refusal: { error?: Error } = {}
   let outcome: FollowSessionHolderOutcome = 'absent'
   const timer = new AbortController()
@@ -128,18 +131,15 @@ async function followSessionHolder(
     heldBack = null
   }
   const send = openChannel<{ sent: FollowerMessage; received: SessionHolderMessage }>(socket, (message) => {
-    if (message.type === 'reader-key-refused' && message.error !== undefined)
-      refusal.error = deserializeError(message.error)
-    const isUnfit = message.type === 'hello' && !acceptsTrustSource(settings, message.trustSource)
-    if (isUnfit) outcome = 'other-source'
-    if (isUnfit || message.type === 'reader-key-refused') {
+    if (message.type === 'reader-key-refused') {
+      if (message.error !== undefined) refusal.error = deserializeError(message.error)
       stop()
       return
     }
     if (message.type === 'hello') {
       outcome = 'ended'
       holderRule = message.rule
-      onTrustSource(message.trustSource)
+      if (readerKey !== undefined && message.checksReaders !== true) warnOfOlderHolder(settings.directory)
       timer.abort()
     }
     if (heldBack === null) apply(message)
@@ -155,7 +155,7 @@ async function followSessionHolder(
   socket.on('connect', () => {
     outcome = 'refused'
     // A process that has opened the node keeps it when its key is removed, as it would on a node of its own.
-    const hello = { type: 'hello', protocol, isNew: mirror.nodeId() === null } as const
+    const hello = { type: 'hello', protocol, trustSource, isNew: mirror.nodeId() === null } as const
     if (readerKey === undefined) send(hello)
     else send({ ...hello, readerKey: typeof readerKey === 'string' ? Buffer.from(readerKey) : readerKey })
   })
@@ -202,10 +202,6 @@ async function holdOrFollowSession(
   const answerWaitMs =
     waitForDirectoryMs === 0 ? DEFAULT_SESSION_HOLDER_WAIT_MS : Math.max(waitForDirectoryMs, MIN_SESSION_HOLDER_WAIT_MS)
   let silentSince = clock.now()
-  let asHolder = settings
-  const onTrustSource: FollowOptions['onTrustSource'] = (place) => {
-    asHolder = inheritTrustSource(settings, place)
-  }
   while (!signal.aborted) {
     const leftMs = Math.max(silentSince + answerWaitMs - clock.now(), MIN_SESSION_HOLDER_WAIT_MS)
     // If the node is already open in this process, its services keep running. This process then waits without a time
@@ -221,22 +217,18 @@ async function holdOrFollowSession(
           clock,
           protocol,
           timeoutMs,
-          onTrustSource,
           checkIdentity: createIdentityCheck(settings, clock, home.path),
         })
     if (settings.signal.aborted || mirror.evicted.aborted) break
     if (outcome === 'ended') silentSince = clock.now()
     if (outcome === 'silent') throw sessionHolderTimeoutError(directory, isRun)
-    // A new process may take the node just after its holder has ended. That must not stop a running program.
-    const isWaiting = outcome === 'other-source' && mirror.nodeId() !== null
-    if (isWaiting) warnOfOtherTrustSource(settings)
-    const count = outcome === 'refused' || (outcome === 'other-source' && !isWaiting) ? refusals.count + 1 : 0
+    const count = outcome === 'refused' ? refusals.count + 1 : 0
     refusals = { count, since: count > 1 ? refusals.since : clock.now() }
     if (count >= MAX_REFUSED_CONNECTION_ATTEMPTS && clock.now() - refusals.since >= waitForDirectoryMs)
-      throw notSharedError(directory, outcome, isRun)
+      throw notSharedError(directory, isRun)
     if (outcome === 'absent')
       try {
-        return await runAsSessionHolder({ ...asHolder, directory }, mirror, protocol, sharing)
+        return await runAsSessionHolder({ ...settings, directory }, mirror, protocol, sharing)
       } catch (error) {
         if (errorCodeOf(error) === 'NODE_EVICTED' && mirror.nodeId() !== null) return 'evicted'
         if (errorCodeOf(error) !== 'ALREADY_RUNNING' || (!mayFollow && clock.now() >= aloneUntil)) throw error
@@ -245,7 +237,7 @@ async function holdOrFollowSession(
         if (timeoutMs !== null && clock.now() - silentSince >= answerWaitMs)
           throw sessionHolderTimeoutError(directory, isRun)
       }
-    await clock.sleep(isWaiting ? OTHER_SOURCE_PAUSE_MS : RETRY_PAUSE_MS, { signal }).catch(() => undefined)
+    await clock.sleep(RETRY_PAUSE_MS, { signal }).catch(() => undefined)
   }
   return mirror.evicted.aborted ? 'evicted' : 'stopped'
 }

@@ -95,6 +95,9 @@ export async function openNodeReader(readerKey: string | Uint8Array, settings: N
       return {
         ...grants,
         addReaderKey: async (other, of) => {
+          const { trustSource: place, signal } = of
+          if (place !== undefined && place !== settings.trustSource && settings.openTrustSource !== undefined)
+            await policy.addSource({ place, source: settings.openTrustSource(place, signal), signal })
           await all.addReaderKey(other, of)
           // The other key may open the values that the node has refused so far.
           if (!all.isOwnListed()) await grants.refresh()

@@ -80,13 +80,13 @@ export interface SealedGrants {
   /** Throws unless the operators have signed the file for this name. */
   readonly verify: (name: string, file: Uint8Array) => unknown
   /**
-   * Lets the node use the reader key of another process, until the signal aborts.
+   * Lets the node use the reader key and the trust source of another process, until the signal aborts.
    *
    * @throws TrustError `READER_KEY_INVALID` if the process is new, and its key is known not to be listed.
    */
   readonly addReaderKey: (
     readerKey: Uint8Array,
-    of: { readonly isNew: boolean; readonly signal: AbortSignal },
+    of: { readonly isNew: boolean; readonly trustSource?: string | undefined; readonly signal: AbortSignal },
   ) => Promise<void>
 }
 

@@ -95,10 +95,10 @@ export interface NodeSettings extends LinkOptions, Omit<NodeOptions, 'managers' 
    * signature.
    */
   readonly trust?: (home: string) => NodeTrust
-  /** The absolute path or the URL from which `trust` reads. Processes compare it before they share a node. */
+  /** The absolute path or the URL from which `trust` reads. The process that holds the session reads it too. */
   readonly trustSource?: string
-  /** Returns `trust` with the source of another process of the node. */
-  readonly trustWithSource?: (place: string) => (home: string) => NodeTrust
+  /** Opens the `trustSource` of another process of the node. */
+  readonly openTrustSource?: (place: string, signal: AbortSignal) => NonNullable<NodeTrust['source']>
   /** Receives the output of the tasks' commands. By default the output is not echoed. */
   readonly echo?: Writable
   readonly announce: AnnounceNodeEvent

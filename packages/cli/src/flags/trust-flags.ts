@@ -11,7 +11,7 @@ const isUrl = (place: string): boolean => /^[a-z][a-z0-9+.-]*:\/\//i.test(place)
 /** Returns the value of `--trust-source` in a form that does not depend on the working directory. */
 export const locateTrustSource = (place: string): string => (isUrl(place) ? place : resolve(place))
 
-const openMetadataSource = (place: string, signal: AbortSignal): MetadataSource => {
+export const openMetadataSource = (place: string, signal: AbortSignal): MetadataSource => {
   if (!isUrl(place)) return directorySource(resolve(place))
   if (/^https?:/i.test(place) && URL.canParse(place)) return httpSource(place, { signal })
   throw new ClusterError('USAGE', '--trust-source wants a directory, or a URL that begins with https:// or http://')

@@ -48,19 +48,17 @@ function findUsageProblem(given: ParsedArguments): string | null {
 /** The code for sealed secrets is loaded only with a reader key. */
 async function readSealingFlags(
   given: ParsedArguments,
-): Promise<Pick<NodeSettings, 'readerKey' | 'trust' | 'trustSource' | 'trustWithSource'>> {
+): Promise<Pick<NodeSettings, 'readerKey' | 'trust' | 'trustSource' | 'openTrustSource'>> {
   if (given.options['reader-key-file'] === undefined) return {}
   const reader = await (await import('../flags/reader-key-flag.ts')).readReaderKeyFlag(given, [])
-  const { locateTrustSource, readTrustFlags } = await import('../flags/trust-flags.ts')
-  const readTrust = (flags: ParsedArguments) =>
-    readTrustFlags(flags, new AbortController().signal, { hasManagers: true, keyRoot: reader?.root })
-  const trust = readTrust(given)
+  const { locateTrustSource, openMetadataSource, readTrustFlags } = await import('../flags/trust-flags.ts')
+  const trust = readTrustFlags(given, new AbortController().signal, { hasManagers: true, keyRoot: reader?.root })
   if (reader === null || trust === null) return {}
   const place = readStringOption(given, 'trust-source')
   return {
     readerKey: reader.readerKey,
     trust,
-    trustWithSource: (other) => readTrust({ ...given, options: { ...given.options, 'trust-source': other } }) ?? trust,
+    openTrustSource: openMetadataSource,
     ...(place === undefined ? {} : { trustSource: locateTrustSource(place) }),
   }
 }

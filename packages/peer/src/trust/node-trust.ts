@@ -2,8 +2,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { type Clock, createNotifier } from '@leastwise/base'
 import { ClusterError, isFingerprint, toPublicError } from '@leastwise/contract'
 import { SwarmError } from '@leastwise/swarm'
-import type { MetadataSource, Repository, TrustParts } from '@leastwise/trust'
+import type { MetadataSource, Repository, Trust, TrustParts } from '@leastwise/trust'
 import type { ManagerMetadataSourceOptions } from './manager-source.ts'
+import { type AddedSource, createSourceTurns } from './source-turns.ts'
 import type { MetadataVerifiedMarker } from './trust-mark.ts'
 
 /** The operators that a node trusts, and the source of the metadata that they have signed. */
@@ -37,6 +38,8 @@ export interface SignedPolicy extends Pick<NodeTrust, 'now' | 'zone'> {
   readonly admitsManager: (fingerprint: string) => boolean
   /** Fetches newly published metadata. It waits only a short time for a source that does not answer. */
   readonly refresh: () => Promise<void>
+  /** Refreshes, and reads a further source from now on. It first waits for a refresh that has begun without it. */
+  readonly addSource: (added: AddedSource) => Promise<void>
   /** Returns why the last refresh failed, as text to append to an error message; empty if it succeeded. */
   readonly failure: () => string
   /** Registers a function to call after each refresh, and when the source has not answered in time. */
@@ -114,6 +117,29 @@ async function openPolicyFromManagers(
   )
 }
 
+async function openOrCreateTrust(
+  root: NodeTrust['root'],
+  given: TrustParts,
+  mark: MetadataVerifiedMarker,
+  signal: AbortSignal,
+): Promise<Trust> {
+  // A node that requires no signatures never loads this package.
+  const { createTrust, openTrust } = await import('@leastwise/trust')
+  const save = async (bytes: Uint8Array): Promise<void> => {
+    // Stops here if the node has stopped. A late answer must not overwrite data that a newer node has saved in the same
+    // directory.
+    signal.throwIfAborted()
+    await given.memory.save(bytes)
+  }
+  const parts = { ...given, memory: { load: given.memory.load, save } }
+  const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
+  // If no metadata was verified yet, the stored root is replaced by the option `root`. The stored root may have been
+  // wrong.
+  const isNew = known === null || (!mark.isSet() && known.repository() === null)
+  const withoutMemory = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
+  return isNew ? await createTrust(root, withoutMemory) : known
+}
+
 async function openPolicyFromSource(
   {
     root,
@@ -127,21 +153,9 @@ async function openPolicyFromSource(
   /** Called after each refresh. */
   refreshed: () => void = () => undefined,
 ): Promise<SignedPolicy> {
-  // A node that requires no signatures never loads this package.
-  const { admitManager, createTrust, openTrust } = await import('@leastwise/trust')
-  const save = async (bytes: Uint8Array): Promise<void> => {
-    // Stops here if the node has stopped. A late answer must not overwrite data that a newer node has saved in the same
-    // directory.
-    signal.throwIfAborted()
-    await given.memory.save(bytes)
-  }
-  const parts = { ...given, memory: { load: given.memory.load, save } }
-  const known = mark.isSet() || (await parts.memory.load()) !== null ? await openTrust(parts) : null
-  // If no metadata was verified yet, the stored root is replaced by the option `root`. The stored root may have been
-  // wrong.
-  const isNew = known === null || (!mark.isSet() && known.repository() === null)
-  const withoutMemory = { ...parts, memory: { load: async () => await Promise.resolve(null), save } }
-  const trust = isNew ? await createTrust(root, withoutMemory) : known
+  const { admitManager } = await import('@leastwise/trust')
+  const sources = createSourceTurns(given.source)
+  const trust = await openOrCreateTrust(root, { ...given, source: sources.source }, mark, signal)
 
   const checked = createNotifier()
   let failure = ''
@@ -153,7 +167,7 @@ async function openPolicyFromSource(
   }
   const take = async (): Promise<void> => {
     try {
-      await trust.refresh()
+      await sources.readEach(trust.refresh)
       if (!mark.isSet()) await mark.set()
       note(null)
     } catch (error) {
@@ -204,10 +218,15 @@ async function openPolicyFromSource(
   await refresh()
   return {
     ...(zone === undefined ? {} : { zone }),
-    now: parts.now,
+    now: given.now,
     repository: trust.repository,
-    admitsManager: (fingerprint) => admitManager(trust.repository(), fingerprint, parts.now()),
+    admitsManager: (fingerprint) => admitManager(trust.repository(), fingerprint, given.now()),
     refresh,
+    addSource: async (added) => {
+      sources.add(added)
+      await refreshing
+      await refresh()
+    },
     failure: () => failure,
     follow: checked.listen,
   }
