@@ -11,6 +11,7 @@ const missing = isRoot ? noOrdinaryUser() : null
 const ATTEMPTS = `cd "$1"; exec >report 2>/dev/null
 for cache in .cache/leastwise real/xdg/leastwise; do touch $cache/planted; done
 grep -q . token && echo read the token
+cp -r token /tmp/copy || echo cannot copy a directory with the token
 for each in token .cache .cache/leastwise real real/xdg var var/lib var/lib/data app app/uploads; do
   mv $each $each.moved && echo moved $each
 done

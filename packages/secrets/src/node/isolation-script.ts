@@ -52,6 +52,9 @@ export const OPEN_VIEW: string = [OPEN, RUN].join('\n')
  */
 export const VIEW_ROOT = '/sys'
 
+/** A file in `VIEW_ROOT` that covers hidden files. With `/dev/null` in its place, `cp -r` and `tar` would fail. */
+export const EMPTY_FILE = '/sys/old/empty'
+
 /** The option of mount(8) that creates a missing mount point. */
 export const MADE = 'X-mount.mkdir'
 
@@ -82,6 +85,7 @@ PATH=/usr/sbin:/usr/bin:/sbin:/bin
 cd ${VIEW_ROOT}
 mkdir -p proc old/nothing dev/pts dev/shm
 mkdir -p -m 1777 tmp var/tmp
+: >${EMPTY_FILE}
 find /etc '(' -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 ')' -prune -print >old/closed 2>old/faults || [ $? = 1 ]
 while IFS= read -r each; do
   if [ -d "$each" ]; then

@@ -7,6 +7,7 @@ import {
   CARRIER,
   CLOSED_VIEW,
   carried,
+  EMPTY_FILE,
   launchScript,
   MADE,
   OPEN_VIEW,
@@ -162,7 +163,7 @@ function locate(path: string): { readonly real: string; readonly isDirectory: bo
 const hidingLine = (path: string): string =>
   locate(path).isDirectory
     ? mountLine('hidden', path, 'tmpfs', 'size=64k,mode=0755')
-    : mountLine('/dev/null', path, 'none', 'bind')
+    : mountLine(EMPTY_FILE, path, 'none', 'bind')
 
 /**
  * Returns the mounts that keep a task from renaming the directories on the way to a hidden path, or to another
