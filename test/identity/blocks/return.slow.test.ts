@@ -66,6 +66,22 @@ describe('an expired worker of the blocks', () => {
     expect(warnings()).toEqual(count === 15 ? [expect.stringContaining('repeat the calls of ca.evict')] : [])
   })
 
+  it('returns through a host that signs by its own login, and takes only short requests', async () => {
+    const { clock, server } = await openWorld()
+    const [grant, lengths] = [newGrant(), [] as number[]]
+    const sign = async (csr: string): Promise<string> => {
+      lengths.push(csr.length)
+      return await server.ca.sign(csr, grant)
+    }
+    const options = { store: memoryStore(), clock, trustBundle: server.ca.trustBundle, join: sign, renew: sign }
+    const first = await openIdentity(options)
+    for (let count = 0; count < 4; count += 1) await first.renewNow()
+    await first.close()
+    await clock.advance(2 * HOUR_MS)
+    expect(closedAtEnd(await openIdentity(options)).expiresAt).toBeGreaterThan(clock.now())
+    expect(Math.max(...lengths)).toBeLessThan(800)
+  })
+
   it('does not return after its eviction, knows that, and asks rarely from then on', async () => {
     const { clock, server, worker, outage } = await openWorld()
     const { me } = await worker()

@@ -36,6 +36,9 @@ const withLengths = (fields: readonly Uint8Array[]): readonly Uint8Array[] =>
 const signedBytes = ({ clusterId, nodeId }: LinkOwner, nextKey: Uint8Array): Uint8Array =>
   concatBytes([CONTEXT, ...withLengths([utf8.encode(clusterId), utf8.encode(nodeId), nextKey])])
 
+const encodeKeyLinks = (links: readonly KeyLink[]): Uint8Array<ArrayBuffer> =>
+  concatBytes(links.flatMap(({ formerKey, signature }) => withLengths([formerKey, signature])))
+
 /** Returns no link for malformed bytes, because a node without links is safe. */
 function readKeyLinks(bytes: Uint8Array): readonly KeyLink[] {
   const links: KeyLink[] = []
@@ -62,9 +65,11 @@ export async function addKeyLink(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const { former, nextKey } = renewal
   const added = { formerKey: former.publicKey, signature: await former.sign(signedBytes(renewal, nextKey)) }
-  const kept = [...readKeyLinks(links), added].slice(-MAX_KEY_LINKS)
-  return concatBytes(kept.flatMap(({ formerKey, signature }) => withLengths([formerKey, signature])))
+  return encodeKeyLinks([...readKeyLinks(links), added].slice(-MAX_KEY_LINKS))
 }
+
+/** Returns only the newest link. It is enough for a CA that has lost no renewal. */
+export const lastKeyLinkOf = (links: Uint8Array): Uint8Array => encodeKeyLinks(readKeyLinks(links).slice(-1))
 
 /** Whether key links name this public key as a former key of their node. No signature is verified. */
 export const hasKeyLink = (links: Uint8Array, formerKey: Uint8Array): boolean =>

@@ -5,12 +5,13 @@ import { atTime } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import type { Eviction } from '../../eviction/eviction.ts'
 import { evictionHitting } from '../../eviction/eviction-set.ts'
+import type { PendingKey } from '../../node/keys/next-key.ts'
 import { createRenewer, type NextKey, type Renewer } from '../../node/keys/renewer.ts'
 import { openSigner } from '../../node/keys/signer.ts'
-import { addKeyLink } from '../../recovery/key-links.ts'
+import { addKeyLink, lastKeyLinkOf } from '../../recovery/key-links.ts'
 import { MAX_RECOVERY_GRACE_MS } from '../../recovery/recoveries.ts'
-import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
-import { createReturnRequest } from '../return-request.ts'
+import { type CertificateRequest, type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
+import { createReturnRequest, type ReturnClaim } from '../return-request.ts'
 import type { IdentityEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import type { IdentityTls } from './identity-tls.ts'
@@ -68,6 +69,26 @@ const expired = ({ notAfter }: Credentials, cause: unknown): IdentityError =>
     { cause },
   )
 
+/**
+ * Asks with the newest key link first. The older ones make the request too long for some servers, and only a restored CA
+ * needs them.
+ */
+async function requestReturn(key: PendingKey, claim: ReturnClaim, terms: CertificateRequest): Promise<Credentials> {
+  const ask = async (keyLinks: Uint8Array): Promise<Credentials> => {
+    const { pem } = await createReturnRequest(openSigner(key.privateKey), { ...claim, keyLinks })
+    terms.signal.throwIfAborted()
+    return await requestCredentials({ ...key, csr: Buffer.from(pem) }, terms)
+  }
+  const newest = lastKeyLinkOf(claim.keyLinks)
+  return await ask(newest).catch(async (error: unknown) => {
+    if (newest.length === claim.keyLinks.length || saysEvicted(error)) throw error
+    return await ask(claim.keyLinks).catch(() => {
+      // A refusal of the long request for its size would hide the cause.
+      throw error
+    })
+  })
+}
+
 /** Gets and stores the next certificate. An expired node proves itself by key links, and not by TLS. */
 async function request(parts: RenewalParts, nextKey: NextKey, stopped: AbortSignal): Promise<void> {
   const { credentials, file, evictions, tls, clock, send } = parts
@@ -81,14 +102,15 @@ async function request(parts: RenewalParts, nextKey: NextKey, stopped: AbortSign
   const former = openSigner((stored.credentials ?? credentials.current()).privateKey)
   const keyLinks = await addKeyLink(stored.keyLinks, { clusterId, nodeId, former, nextKey: key.publicKey })
   const at = clock.now()
-  const returning =
-    at > notAfter ? await createReturnRequest(openSigner(key.privateKey), { nodeId, at, keyLinks }) : null
   stopped.throwIfAborted()
   using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
-  using route = returning && withoutCertificate(parts.renew, trustBundle, { clusterId, evictions: evictions.held })
+  using route =
+    at > notAfter ? withoutCertificate(parts.renew, trustBundle, { clusterId, evictions: evictions.held }) : null
   const terms = { name: 'renew', trustBundle, signal: deadline.signal, now: () => clock.now() } as const
-  const asked = returning === null ? key : { ...key, csr: Buffer.from(returning.pem) }
-  const issued = await requestCredentials(asked, { ...terms, ...(route ?? { send, ...tls.clientOptions() }) })
+  const issued =
+    route === null
+      ? await requestCredentials(key, { ...terms, send, ...tls.clientOptions() })
+      : await requestReturn(key, { nodeId, at, keyLinks }, { ...terms, ...route })
   if (issued.nodeId !== nodeId || issued.clusterId !== clusterId)
     throw new IdentityError(
       'ISSUED_SUBJECT_MISMATCH',
