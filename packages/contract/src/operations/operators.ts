@@ -2,7 +2,7 @@ import type { RemovalAnswer } from '../answers/common.ts'
 import type { OperatorAnswer, OperatorIdentityAnswer, OperatorRemoval, OperatorRights } from '../answers/operators.ts'
 import type { OperationCaller, Place, Reading } from '../calls/caller.ts'
 import { type CallOperation, defineListOperation, type ListOperation, type NoFields } from '../calls/operation.ts'
-import { refuseUndefinedOptions, validateOptions } from '../system/options.ts'
+import { hasExpectedType, refuseUndefinedOptions, validateOptions } from '../system/options.ts'
 import { warnOnce } from '../system/warn-once.ts'
 
 /** The request for an operator's identity. */
@@ -183,15 +183,25 @@ export interface OperatorMethods<Where extends Place = 'here'> {
   readonly revoke: (operator: string, options?: { readonly zone?: string }) => Promise<OperatorRemoval>
 }
 
+/** Matches `Zone`, `zones`, `zoneName`, `zoen` and `zon`. */
+const MISSPELT_ZONE = /^(?:zone.*|(?=.*z)[zones]{3,5})$/i
+
 /**
- * A method that is used as a callback gets an index, or a key and its collection, in place of the options. An undefined
- * zone would cover all zones.
+ * Release 0.6 ignored a second argument, so only what is meant as a zone is refused. A method that is used as a callback
+ * gets an index, or a key and its collection, in place of the options. An undefined zone would cover all zones.
  */
 function readZoneOption(method: string, [options, ...others]: readonly unknown[]): { readonly zone?: string } {
-  const isKey = typeof options === 'number' || (typeof options === 'string' && others.length > 0)
-  if (options === undefined || options === null || isKey) return {}
-  const { zone } = validateOptions(method, options as { readonly zone?: string }, { zone: 'a string?' })
-  refuseUndefinedOptions(method, options)
+  if (options === undefined || options === null || typeof options === 'number') return {}
+  const fields = hasExpectedType(options, 'an object') ? Object.entries(options) : null
+  if (fields === null && others.length > 0) return {}
+  // Without its zone, `revoke` would evict the nodes of other zones for good.
+  if (method === 'operators.revoke' && typeof options === 'string' && /^[a-z0-9-]+$/.test(options))
+    throw new TypeError(`${method} takes a zone only as { zone }`)
+  const meant = Object.fromEntries(fields?.filter(([name]) => MISSPELT_ZONE.test(name)) ?? [])
+  const { zone } = validateOptions(method, meant as { readonly zone?: string }, { zone: 'a string?' })
+  refuseUndefinedOptions(method, meant)
+  if (Object.keys(meant).length !== fields?.length)
+    warnOnce('LEASTWISE_IGNORED', `${method} takes only { zone } after the name, and ignores anything else.`)
   return zone === undefined ? {} : { zone }
 }
 

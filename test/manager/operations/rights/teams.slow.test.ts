@@ -84,8 +84,22 @@ describe('a leaver', { timeout: 60_000 }, () => {
     await tokenOf('amber')
     const revoke = manager.operators.revoke as (...given: readonly unknown[]) => Promise<object>
     await expect(revoke('erin', 'amber')).rejects.toThrow(TypeError)
+    for (const name of ['Zone', 'zones', 'zoen', 'zon', 'zoneName'])
+      await expect(revoke('erin', { [name]: 'amber' })).rejects.toThrow(`has no option "${name}"`)
     // The method `forEach` of a set or a map gives these arguments.
     expect(await revoke('erin', 'erin', new Set(['erin']))).toMatchObject({ credentials: { length: 1 } })
+  })
+
+  it('is removed with a warning if the call has an argument that is no zone', async () => {
+    const { manager, issue } = await openOperatorRig()
+    const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warning.mockRestore())
+    for (const [name, more] of Object.entries({ erin: { reason: 'left' }, frank: 'left' })) {
+      await issue(name)
+      await manager.operators.remove(name, more as never)
+    }
+    expect(manager.operators.list()).toMatchObject([{ state: 'removed' }, { state: 'removed' }])
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining('only { zone }'), { code: 'LEASTWISE_IGNORED' })
   })
 
   it('is named with the keys that it has brought, until they are replaced', async () => {
