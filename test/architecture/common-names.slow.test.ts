@@ -12,18 +12,20 @@ const { shareCommonNames } = (await import(join(ROOT, 'tools/common-names.mjs'))
 
 const SMALL = ['identity', 'raftlog', 'secrets', 'tokens']
 
-it('a file that re-exports all four small packages has their stores, clocks and unlock keys for tests', async () => {
+it('a file that re-exports all four small packages and the stores has their common functions', async () => {
   const cwd = tempDir()
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  for (const name of SMALL)
+  for (const name of [...SMALL, 'cluster'])
     cpSync(join(ROOT, 'packages', name, 'dist'), join(cwd, name), {
       recursive: true,
       filter: (path) => !/\.(ts|map)$/.test(path),
     })
   await shareCommonNames(cwd)
-  writeFileSync(join(cwd, 'all.js'), SMALL.map((name) => `export * from './${name}/node/index.js'\n`).join(''))
-  const program = `import { checkStore, createManualClock, generateUnlockKey, memoryStore, openCa } from './all.js'
+  const entries = [...SMALL.map((name) => `${name}/node`), 'cluster/stores']
+  writeFileSync(join(cwd, 'all.js'), entries.map((entry) => `export * from './${entry}/index.js'\n`).join(''))
+  const program = `import { checkStore, createManualClock, generateUnlockKey, memoryStore, openCa, postgresStore } from './all.js'
+    await postgresStore({ query: () => [] }).read('ca', 0)
     await checkStore(memoryStore())
     const ca = await openCa({ store: memoryStore(), clock: createManualClock(), unlockKey: generateUnlockKey() })
     console.log(ca.trustBundle)
