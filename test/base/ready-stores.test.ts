@@ -34,6 +34,10 @@ describe.each(Object.entries(OPEN))('%s', (call, open) => {
     expect(open({})).not.toHaveProperty('pollMs')
   })
 
+  it('refuses a pollMs out of range', () => {
+    for (const pollMs of [9, 60_001]) expect(() => open({ pollMs })).toThrow(RangeError)
+  })
+
   it.each([
     { prefix: 'a; DROP TABLE b' },
     { prefix: 'a'.repeat(41) },

@@ -23,7 +23,7 @@ export {
 export { type Backoff, createBackoff } from './async/backoff.ts'
 export { createDeadline } from './async/deadline.ts'
 export { createGate, type Gate } from './async/gate.ts'
-export { type InKeptContext, keepAsyncContext } from './async/keep-context.ts'
+export { keepAsyncContext, keepLoadingContext } from './async/keep-context.ts'
 export { createNotifier, type Notifier } from './async/notifier.ts'
 export {
   awaitUnlessAborted,

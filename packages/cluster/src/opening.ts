@@ -1,4 +1,5 @@
 import type { NodeOptions } from '@leastwise/agent'
+import { keepLoadingContext } from '@leastwise/base'
 import {
   checkArgument,
   openWithRuntimeChecks,
@@ -11,6 +12,8 @@ import type { Manager } from '@leastwise/manager/open-manager'
 import type { Restored, RestoreOptions } from '@leastwise/manager/restore'
 import type { DeciderJournal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node/internal'
 import type { Node } from '@leastwise/runner/open-node'
+
+keepLoadingContext()
 
 // Each function in this file imports its implementation on demand. So a program spends no start time or memory on the
 // functions that it does not call.

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
 import { openJournal } from '@leastwise/raftlog/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 type Opened = AsyncDisposable & { readonly change: () => Promise<unknown> }
 
@@ -51,6 +51,37 @@ describe.each(Object.entries(USERS))('%s in the database of the host', (_, open)
     expect([...seen]).toEqual(['opening'])
   })
 
+  it('goes on outside any transaction when that of the opening has ended', async () => {
+    const { real, read, store } = setUp()
+    const [context, seen] = [new AsyncLocalStorage<{ hasEnded: boolean }>(), new Set<unknown>()]
+    read.mockImplementation(async (...given) => {
+      if (context.getStore()?.hasEnded === true) throw new Error('the transaction has ended')
+      seen.add(context.getStore())
+      return await real.read(...given)
+    })
+    const first = { hasEnded: false }
+    await using opened = await context.run(first, open, store)
+    first.hasEnded = true
+    await context.run({ hasEnded: false }, opened.change)
+    expect([...seen]).toEqual([first, undefined])
+  })
+
+  it('stays with the tenant of the opening while its database is down', async () => {
+    const { real, read, store } = setUp()
+    const [context, other] = [new AsyncLocalStorage<{ isDown: boolean }>(), memoryStore()]
+    await using _ofOther = await open(other)
+    read.mockImplementation(async (name, from) => {
+      if (context.getStore()?.isDown === true) throw new Error('down')
+      return await (context.getStore() === undefined ? other : real).read(name, from)
+    })
+    const tenant = { isDown: false }
+    await using opened = await context.run(tenant, open, store)
+    tenant.isDown = true
+    await expect(opened.change()).rejects.toThrowCode('STORE_FAILED')
+    tenant.isDown = false
+    await opened.change()
+  })
+
   it('takes a proxy that has a function for every name', async () => {
     const { real, read } = setUp()
     const methods = { ...real, read } as unknown as Record<string | symbol, (...given: unknown[]) => unknown>
@@ -63,10 +94,15 @@ describe.each(Object.entries(USERS))('%s in the database of the host', (_, open)
     expect(read).toHaveBeenCalled()
   })
 
-  it('reads at the pace of pollMs, and refuses a wrong one', async () => {
+  it('reads at the pace of pollMs, and warns of a wrong one', async () => {
     const { read, store } = setUp()
-    for (const pollMs of [0, 0.5, 60_001])
-      await expect(open({ ...store, pollMs })).rejects.toThrow('store.pollMs must be')
+    const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warning.mockRestore())
+    for (const pollMs of [0, 0.5, 60_001]) {
+      await using _other = await open({ ...memoryStore(), pollMs })
+      expect(warning).toHaveBeenLastCalledWith(expect.stringContaining('pollMs'), { code: 'LEASTWISE_IGNORED' })
+      warning.mockClear()
+    }
     await using _opened = await open({ ...store, pollMs: 5000 })
     read.mockClear()
     await vi.advanceTimersByTimeAsync(21_000)

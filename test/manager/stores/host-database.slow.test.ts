@@ -139,11 +139,27 @@ describe('a manager in the database of its host', () => {
     expect(await warnings()).toEqual([])
   })
 
-  it('refuses a wrong pollMs before its first call', async () => {
+  it('warns of a wrong pollMs, and opens', async () => {
     const { open, store } = setUp()
-    await expect(open({ store: { ...store, pollMs: 60_001 } })).rejects.toThrow(RangeError)
-    await expect(open({ store: { ...store, pollMs: '5000' as never } })).rejects.toThrow('store.pollMs must be')
-    expect(store.read).not.toHaveBeenCalled()
+    const warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warning.mockRestore())
+    await open({ store: { ...store, pollMs: 0 } })
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining('pollMs'), { code: 'LEASTWISE_IGNORED' })
+  })
+
+  it('goes on when the transaction of its opening has ended', async () => {
+    const { open, store, real } = setUp()
+    const [context, first] = [new AsyncLocalStorage<{ hasEnded: boolean }>(), { hasEnded: false }]
+    const database = (): typeof real => {
+      if (context.getStore()?.hasEnded === true) throw new Error('the transaction has ended')
+      return real
+    }
+    store.read.mockImplementation(async (...given) => await database().read(...given))
+    store.append.mockImplementation(async (...given) => await database().append(...given))
+    const manager = await context.run(first, open)
+    first.hasEnded = true
+    await manager.secrets.create({ name: 'db', value: 'heron' })
+    expect(secretNames(manager)).toEqual(['db'])
   })
 
   it('with a long pollMs, raises no alarm for a worker at another replica, and makes no routine calls', async () => {

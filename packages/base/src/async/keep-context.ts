@@ -1,5 +1,5 @@
 /** Runs a function in the async context in which {@link keepAsyncContext} was called. */
-export type InKeptContext = <Result>(run: () => Promise<Result>) => Promise<Result>
+type InKeptContext = <Result>(run: () => Promise<Result>) => Promise<Result>
 
 /**
  * Keeps the present async context for later calls of the host's code. An ORM may find an open transaction in the
@@ -25,4 +25,15 @@ export function keepAsyncContext(): InKeptContext {
       waiting.push(() => void Promise.resolve().then(run).then(resolve, reject))
       wake()
     })
+}
+
+const LOADING_CONTEXT = Symbol.for('leastwise.loading-context')
+
+/**
+ * Returns the async context in which the host has first imported Leastwise, which belongs to no request. An entry point
+ * calls this while it loads, because code that is loaded on demand has the context of its first caller.
+ */
+export function keepLoadingContext(): InKeptContext {
+  const shared = globalThis as { [LOADING_CONTEXT]?: InKeptContext }
+  return (shared[LOADING_CONTEXT] ??= keepAsyncContext())
 }

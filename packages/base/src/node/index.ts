@@ -43,6 +43,7 @@ export { DEFAULT_POLL_MS, pollMsOf } from './storage-engines/blocks/poll-interva
 export { storeInParts } from './storage-engines/blocks/record-parts.ts'
 export type { BlockState } from './storage-engines/blocks/state-types.ts'
 export { memoryStore, type Store, type StoredRecord } from './storage-engines/blocks/store.ts'
+export { outsideCallersContext } from './storage-engines/blocks/store-context.ts'
 export {
   type AppStateRecord,
   FIRST_VERSION,

@@ -2,9 +2,7 @@ import {
   awaitUnlessAborted,
   type Clock,
   createDeadline,
-  type InKeptContext,
   joinSignals,
-  keepAsyncContext,
   readMonotonic,
   whenAborted,
 } from '@leastwise/base'
@@ -53,18 +51,12 @@ async function* watchSpan(
 /**
  * Creates the key-value store of a shared log on the host's `Store`. Each process holds all keys in memory. It decides a
  * transaction on its copy, and appends the effects at the next index. After a conflict it reads and decides again.
- *
- * @param inContext - Runs each call of the store.
  */
-export function createKeyValueClient(
-  store: ManagerStore,
-  clock: Clock,
-  inContext: InKeptContext = keepAsyncContext(),
-): KeyValueStore {
+export function createKeyValueClient(store: ManagerStore, clock: Clock): KeyValueStore {
   const now = (): number => readMonotonic(clock)
   // The second signal ends the calls of the store that are still running.
   const [closing, closed] = [new AbortController(), new AbortController()]
-  const calls = createStoreCalls(store, clock, closed.signal, inContext)
+  const calls = createStoreCalls(store, clock, closed.signal)
   const copy = new RecordFollower(calls, now)
   const writer = createRecordWriter(calls, copy, clock)
   const pollMs = pollMsOf(store)

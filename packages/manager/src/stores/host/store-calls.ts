@@ -1,12 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import {
-  awaitUnlessAborted,
-  type Clock,
-  createDeadline,
-  type InKeptContext,
-  isBytes,
-  readMonotonic,
-} from '@leastwise/base'
+import { awaitUnlessAborted, type Clock, createDeadline, isBytes, readMonotonic } from '@leastwise/base'
 import { reasonOfStoreFailure, type Store, type StoredRecord } from '@leastwise/base/node'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 
@@ -41,12 +34,7 @@ const isAscending = (records: readonly (Partial<StoredRecord> | null)[], from: n
       isBytes(each?.record),
   )
 
-export function createStoreCalls(
-  store: ManagerStore,
-  clock: Clock,
-  closed: AbortSignal,
-  inContext: InKeptContext,
-): StoreCalls {
+export function createStoreCalls(store: ManagerStore, clock: Clock, closed: AbortSignal): StoreCalls {
   let answeredAt: number | null = null
   const call = async (method: string, limitMs: number, run: () => Promise<unknown>): Promise<unknown> => {
     // A synchronous database must not keep the timers and sockets of the process waiting.
@@ -54,7 +42,7 @@ export function createStoreCalls(
     closed.throwIfAborted()
     using deadline = createDeadline(closed, limitMs, clock)
     try {
-      return await awaitUnlessAborted(inContext(run), deadline.signal)
+      return await awaitUnlessAborted(run(), deadline.signal)
     } catch (cause) {
       const isLate = deadline.signal.aborted && !closed.aborted
       const reason = isLate ? `no answer in ${limitMs / 1000} seconds` : reasonOfStoreFailure(cause)

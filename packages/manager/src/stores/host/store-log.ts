@@ -1,5 +1,5 @@
-import { awaitUnlessAborted, createDeadline, keepAsyncContext } from '@leastwise/base'
-import { pollMsOf, type Store, systemClock } from '@leastwise/base/node'
+import { awaitUnlessAborted, createDeadline } from '@leastwise/base'
+import { outsideCallersContext, pollMsOf, type Store, systemClock } from '@leastwise/base/node'
 import { checkArgument } from '@leastwise/contract'
 import type { RollbackAnchor } from '@leastwise/raftlog/internal'
 import { warnOfSecondCluster } from '../../settings/expected-cluster.ts'
@@ -26,7 +26,7 @@ async function warnIfHoldsCa(store: Store, signal: AbortSignal): Promise<void> {
 /**
  * Replaces the option `store` of `openManager` or `restoreManager` with the log of replicas in that store.
  *
- * @throws TypeError if the store lacks a method, and RangeError for a wrong `pollMs`.
+ * @throws TypeError if the store lacks a method.
  */
 export function withStoreAsLog<Options extends StoreOptions>(
   call: string,
@@ -36,11 +36,11 @@ export function withStoreAsLog<Options extends StoreOptions>(
   for (const name of ['read', 'append', 'trim'] as const)
     checkArgument(call, `store.${name}`, store?.[name], 'a function')
   if (anchor !== undefined) checkArgument(call, 'anchor.advance', anchor.advance, 'a function')
-  pollMsOf(store ?? {})
-  const inOpeningContext = keepAsyncContext()
+  const pollMs = pollMsOf(store ?? {})
+  const called = { ...outsideCallersContext(store as ManagerStore), ...(pollMs !== null && { pollMs }) }
   const log: ReplicaLog = {
     kind: 'replicas',
-    connect: () => createKeyValueClient(store as ManagerStore, systemClock, inOpeningContext),
+    connect: () => createKeyValueClient(called, systemClock),
     beforeFounding: async (signal) => await warnIfHoldsCa(store as ManagerStore, signal),
     clusterId: null,
     rollbackAnchor: anchor ?? null,

@@ -1,4 +1,7 @@
+import { keepLoadingContext } from '@leastwise/base'
 import type { DeciderJournal, JournalOptions, StoreJournalOptions } from './journal-types.ts'
+
+keepLoadingContext()
 
 /**
  * Opens an encrypted journal of events in a directory or a store, and creates it the first time. With `decide`, the

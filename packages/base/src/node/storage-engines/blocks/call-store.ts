@@ -1,4 +1,3 @@
-import { keepAsyncContext } from '../../../async/keep-context.ts'
 import { isBytes } from '../../../realms.ts'
 import type { SerialQueue } from '../../../serial-queue.ts'
 import { markStoreSilent } from '../../../silent-store.ts'
@@ -6,6 +5,7 @@ import { reasonOfStoreFailure } from './failure-reason.ts'
 import type { Block } from './open-block.ts'
 import { DEFAULT_POLL_MS, pollMsOf } from './poll-interval.ts'
 import type { Store, StoredRecord } from './store.ts'
+import { outsideCallersContext } from './store-context.ts'
 
 // Limit (Certificates): time for a call of a `store` | $ | `STORE_FAILED`
 const STORE_TIMEOUT_MS = 30_000
@@ -32,8 +32,8 @@ interface StoreCalls extends BlockStore {
   readonly inTurn: SerialQueue
 }
 
-export function callStore({ name, Refusal, inTurn }: Block, store: Store): StoreCalls {
-  const inOpeningContext = keepAsyncContext()
+export function callStore({ name, Refusal, inTurn }: Block, given: Store): StoreCalls {
+  const store = outsideCallersContext(given)
   let limitMs = STORE_TIMEOUT_MS
   let silence: Error | null = null
   const failed = (method: string, problem: string, cause?: unknown): Error =>
@@ -47,7 +47,7 @@ export function callStore({ name, Refusal, inTurn }: Block, store: Store): Store
       return await new Promise<Result>((resolve, reject) => {
         // The timer is real, because a clock for tests may stand still.
         timer = setTimeout(() => reject((timeout = new Error(`no answer in ${allowedMs / 1000} seconds`))), allowedMs)
-        inOpeningContext(run).then(resolve, reject)
+        run().then(resolve, reject)
       })
     } catch (cause) {
       const error = failed(method, `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`, cause)
@@ -59,7 +59,7 @@ export function callStore({ name, Refusal, inTurn }: Block, store: Store): Store
     }
   }
   return {
-    pollMs: pollMsOf(store) ?? DEFAULT_POLL_MS,
+    pollMs: pollMsOf(given) ?? DEFAULT_POLL_MS,
     inTurn: async (job) => {
       const before = silence
       return await inTurn(async () => {
@@ -78,7 +78,7 @@ export function callStore({ name, Refusal, inTurn }: Block, store: Store): Store
       throw failed('append', 'has a wrong result; return true or false')
     },
     trim: async (before) => {
-      await call('trim', async () => await store.trim?.(name, before))
+      await call('trim', async () => await store.trim(name, before))
     },
   }
 }

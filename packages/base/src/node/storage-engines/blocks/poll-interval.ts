@@ -3,20 +3,22 @@ import type { Store } from './store.ts'
 /** The pause between two reads for the changes of other processes, unless the store has `pollMs`. */
 export const DEFAULT_POLL_MS = 400
 const MIN_POLL_MS = 10
-// Limit (The log): `pollMs` of a `store` | 10 ms to $; 400 ms unless set | `RangeError`
+// Limit (The log): `pollMs` of a `store` | 10 ms to $; 400 ms unless set | the warning `LEASTWISE_IGNORED`
 const MAX_POLL_MS = 60_000
 
-/**
- * Returns the `pollMs` of a store, or null if it has none.
- *
- * @throws TypeError or RangeError for a wrong value.
- */
+export const describePollMs = (): string => `a whole number from ${MIN_POLL_MS} to ${MAX_POLL_MS}`
+
+export const isPollMs = (value: unknown): value is number =>
+  Number.isInteger(value) && Number(value) >= MIN_POLL_MS && Number(value) <= MAX_POLL_MS
+
+/** Returns the `pollMs` of a store, or null. A wrong value only warns, because it may be meant for the store's own use. */
 export function pollMsOf(store: Pick<Store, 'pollMs'>): number | null {
-  const pollMs = store.pollMs ?? null
+  const pollMs: unknown = store.pollMs ?? null
+  if (isPollMs(pollMs)) return pollMs
   // A proxy that forwards each call has a function for every name.
-  if (pollMs === null || typeof pollMs === 'function') return null
-  const rule = `store.pollMs must be a whole number from ${MIN_POLL_MS} to ${MAX_POLL_MS}`
-  if (!Number.isInteger(pollMs)) throw new TypeError(rule)
-  if (pollMs < MIN_POLL_MS || pollMs > MAX_POLL_MS) throw new RangeError(rule)
-  return pollMs
+  if (pollMs !== null && typeof pollMs !== 'function')
+    process.emitWarning(`store.pollMs is ignored; give ${describePollMs()}, or rename it`, {
+      code: 'LEASTWISE_IGNORED',
+    })
+  return null
 }

@@ -1,4 +1,5 @@
 // These functions only check their arguments. The code of the stores is loaded by the first call of a store.
+import { describePollMs, isPollMs } from '../blocks/poll-interval.ts'
 import { memoryStore } from '../blocks/store.ts'
 import {
   hasMethod,
@@ -22,6 +23,7 @@ function checkPlace(name: string, index: number): void {
 }
 
 function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
+  if (pollMs !== undefined && !isPollMs(pollMs)) throw new RangeError(`pollMs must be ${describePollMs()}`)
   let opened: ReadyStore | null = null
   const load = async (name: string, index: number): Promise<ReadyStore> => {
     checkPlace(name, index)

@@ -1,0 +1,69 @@
+import { createHash } from 'node:crypto'
+import { keepAsyncContext, keepLoadingContext } from '../../../async/keep-context.ts'
+import { isBytes } from '../../../realms.ts'
+import type { Store, StoredRecord } from './store.ts'
+
+/** An ORM refuses a query in an ended transaction at once. A slower failure is one of the database. */
+const MAX_REFUSAL_MS = 1000
+
+const inLoadingContext = keepLoadingContext()
+
+/** The result of a host's `read` is not checked yet. */
+const recordsIn = (result: unknown): readonly StoredRecord[] =>
+  Array.isArray(result)
+    ? (result as StoredRecord[]).filter((each) => isBytes((Object(each) as StoredRecord).record))
+    : []
+
+const digestOf = ({ record }: StoredRecord): string => createHash('sha256').update(record).digest('base64')
+
+/**
+ * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in the
+ * present context, which may name a tenant. If that was a transaction and has ended, they go on outside any request.
+ */
+export function outsideCallersContext(store: Store): Required<Omit<Store, 'pollMs'>> {
+  let inContext = keepAsyncContext()
+  let last: { readonly index: number; readonly digest: string } | null = null
+  const note = (stored: StoredRecord | undefined): void => {
+    if (stored !== undefined) last = { index: stored.index, digest: digestOf(stored) }
+  }
+
+  /** Leaves the opening's context if only that context fails. Returns the newest records then, and otherwise none. */
+  const leaveEndedContext = async (name: string): Promise<readonly StoredRecord[]> => {
+    const [known, failing] = [last, inContext]
+    if (known === null || failing === inLoadingContext) return []
+    const read = async (): Promise<unknown> => await store.read(name, known.index)
+    const records = recordsIn(await inLoadingContext(read).catch(() => null))
+    // Without its tenant, the store may have read another database.
+    if (records[0] === undefined || digestOf(records[0]) !== known.digest) return []
+    const [again] = await Promise.allSettled([failing(read)])
+    if (again.status === 'fulfilled') return []
+    inContext = inLoadingContext
+    return records
+  }
+
+  /** @param written - The index of an append. It is not repeated if the store has a record there. */
+  const call = async <Result>(name: string, run: () => Promise<Result>, written = Infinity): Promise<Result> => {
+    const beganAt = performance.now()
+    try {
+      return await inContext(run)
+    } catch (error) {
+      const newest = performance.now() - beganAt < MAX_REFUSAL_MS ? (await leaveEndedContext(name)).at(-1) : undefined
+      if (newest === undefined || newest.index >= written) throw error
+      return await inContext(run)
+    }
+  }
+
+  return {
+    read: async (name, from) => {
+      const records = await call(name, async () => await store.read(name, from))
+      note(recordsIn(records).at(-1))
+      return records
+    },
+    append: async (name, index, record) => {
+      const isStored = await call(name, async () => await store.append(name, index, record), index)
+      if (isStored) note({ index, record })
+      return isStored
+    },
+    trim: async (name, before) => await call(name, async () => await store.trim?.(name, before)),
+  }
+}
