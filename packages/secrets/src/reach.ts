@@ -67,7 +67,9 @@ export function checkReachSpelling(command: Reach): void {
     if (value === undefined || value === null) continue
     for (const limit of ['zones', 'services'] as const)
       if (command[limit] === undefined && field.length <= limit.length && lettersOf(field) === lettersOf(limit))
-        throw new TypeError(`a secret has no field ${JSON.stringify(field)}; give ${limit} with a list of names`)
+        throw new TypeError(
+          `a secret has no field ${JSON.stringify(field)}; give ${limit} with a list of names, or leave it out`,
+        )
   }
 }
 
