@@ -354,11 +354,12 @@ describe('certificate renewal', () => {
       goOn = resolve
     })
     let waits = 0
+    const start = systemClock.now()
     const clock: Clock = {
-      now: systemClock.now,
+      now: () => start,
       sleep: async (ms, options) => {
-        // Between two renewals that are asked for a second has to pass.
-        if (ms > 500 && ms <= 1000) {
+        // Two renewals are a second apart. The clock stands still, so no random pause has the length of that one.
+        if (ms === 1000) {
           waits += 1
           await gate
         } else await hurried.sleep(ms, options)
