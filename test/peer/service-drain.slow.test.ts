@@ -43,7 +43,12 @@ async function openCluster() {
     /** Resolves when both nodes trust only the new root. */
     rotate: async (body: object) => {
       await order('root/rotate', body)
-      await until('the old root to leave', () => count('api', 'trust-bundle') + count('web', 'trust-bundle') === 4)
+      const counts = (kind: string): number[] => [count('api', kind), count('web', kind)]
+      // A rotation takes about 200 turns of the event loop, and the load makes them long. So each step has its own wait.
+      await until('the new root to come', () => Math.min(...counts('trust-bundle')) >= 1)
+      await until('the renewals', () => Math.min(...counts('renewed')) >= 1)
+      await until('the old root to leave', () => Math.min(...counts('trust-bundle')) >= 2)
+      expect(counts('trust-bundle')).toEqual([2, 2])
     },
   }
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer, get, type Server } from 'node:https'
-import { type AddressInfo, createConnection } from 'node:net'
+import { type AddressInfo, createConnection, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -11,6 +11,9 @@ import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLines } from '../cluster/support/service-stacks.ts'
 import { until } from '../support/until.ts'
+
+/** Unlike `once`, it does not reject if the server resets the connection. */
+const closed = async (socket: Socket): Promise<unknown> => await new Promise((resolve) => socket.once('close', resolve))
 
 // A node needs an in-memory file system.
 describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluster', () => {
@@ -211,7 +214,7 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     await once(open, 'secureConnect')
     open.on('error', () => undefined)
     open.resume()
-    const gone = once(open, 'close')
+    const gone = closed(open)
     expect(refusals).toEqual([])
     await manager.nodes.evict(leaving.id)
     await gone
@@ -237,25 +240,12 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
     again.on('data', (part: Buffer) => {
       answer += part.toString()
     })
-    await once(again, 'close')
+    await closed(again)
     expect(answer).toBe('')
   })
 
   it("onRefused and the peer-refused event report the refused peer, the peer's address and the cause of the refusal", async () => {
-    // An event of the previous test may have the current time.
-    const since = Date.now() + 1
-    await until('the next millisecond', () => Date.now() >= since)
-    const refusals: Refusal[] = []
-    const server = createServer(api.tls.serverOptions())
-    servers.push(server)
-    const onRefused = (refusal: Refusal): void => {
-      refusals.push(refusal)
-    }
-    api.tls.serve(server, { admit: () => false, onRefused })
-    server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const { port } = server.address() as AddressInfo
-    await expect(ask(web, port)).rejects.toMatchObject({ code: 'PEER_HUNG_UP' })
+    const { port, refusals } = await serve(() => false)
     const evicted = await joinAs(manager, 'evicted', 'web')
     const { privateKey, certificateChain } = await credentialsOf(evicted, directory, 'evicted')
     await manager.nodes.evict(evicted.id)
@@ -270,8 +260,17 @@ describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluste
       })
       open.on('error', () => undefined)
       open.resume()
-      await once(open, 'close')
+      await closed(open)
     }
+    // The evicted node may hear of its eviction before the service does.
+    await until('the service to know of the eviction', async () => {
+      await call({ key: privateKey, cert: certificateChain })
+      return refusals.splice(0).some(({ code }) => code === 'PEER_EVICTED')
+    })
+    // An earlier event may have the current time.
+    const since = Date.now() + 1
+    await until('the next millisecond', () => Date.now() >= since)
+    await expect(ask(web, port)).rejects.toMatchObject({ code: 'PEER_HUNG_UP' })
     await call({ key: privateKey, cert: certificateChain })
     await call({})
     const address = '127.0.0.1'

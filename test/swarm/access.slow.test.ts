@@ -246,7 +246,7 @@ describe('connections to a manager', () => {
   it('closes a connection that sends only pings when the timeout for the first request expires', async () => {
     const running = await startManager({ limits: { firstCallTimeoutMs: 300 } })
     const session = await rawHttp2(running.port, { ALPNProtocols: ['h2'] })
-    const pings = setInterval(() => session.ping(() => undefined), 50)
+    const pings = setInterval(() => session.destroyed || session.ping(() => undefined), 50)
     await new Promise((resolve) => session.once('close', resolve))
     clearInterval(pings)
     expect(running.server.sessions()).toEqual([])

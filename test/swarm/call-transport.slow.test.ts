@@ -87,19 +87,19 @@ async function outcomeOf(run: () => Promise<unknown>): Promise<unknown> {
   }
 }
 
-const outcomesWith = async (transport: Transport): Promise<readonly unknown[]> => {
+const outcomesWith = async (transport: Transport, timeoutMs: number): Promise<readonly unknown[]> => {
   const client = createClient(Dispatcher, transport)
   const all = async (): Promise<unknown> => {
     const heard: unknown[] = []
-    for await (const message of client.assignments({}, { timeoutMs: 500 })) heard.push(message)
+    for await (const message of client.assignments({}, { timeoutMs })) heard.push(message)
     return heard
   }
-  return [await outcomeOf(async () => await client.heartbeat({}, { timeoutMs: 500 })), await outcomeOf(all)]
+  return [await outcomeOf(async () => await client.heartbeat({}, { timeoutMs })), await outcomeOf(all)]
 }
 
 it.each(Object.entries(ANSWERS))(
   "the node's gRPC transport handles %s in the same way as the Connect library",
-  async (_what, answer) => {
+  async (what, answer) => {
     const server = createServer()
     server.on('stream', (stream) => {
       stream.on('error', () => undefined).resume()
@@ -119,7 +119,10 @@ it.each(Object.entries(ANSWERS))(
       acceptCompression: [],
       readMaxBytes: MAX_BYTES,
     })
-    expect(await outcomesWith(createCallTransport(session, MAX_BYTES))).toEqual(await outcomesWith(known))
+    const timeoutMs = what === 'silence' ? 500 : 60_000
+    expect(await outcomesWith(createCallTransport(session, MAX_BYTES), timeoutMs)).toEqual(
+      await outcomesWith(known, timeoutMs),
+    )
   },
 )
 

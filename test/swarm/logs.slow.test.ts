@@ -2,6 +2,7 @@ import type { TLSSocket } from 'node:tls'
 import { toBinary } from '@bufbuild/protobuf'
 import { clientContextOptions, systemClock, systemRandom } from '@leastwise/identity/node/parts'
 import {
+  type Clock,
   createLogBroker,
   type LogBroker,
   MAX_LOG_READERS,
@@ -31,7 +32,12 @@ const textOf = ({ data }: TaskOutput): string => Buffer.from(data).toString()
 
 /** A manager that reads, and a node whose worker answers so. */
 async function scene(taskOutput: NonNullable<Worker['taskOutput']>) {
-  const logs = createLogBroker({ clock: hurriedClock(20), random: systemRandom })
+  // The broker counts its pauses while it waits for a node. So a pause lasts until the node has opened its streams.
+  const sleep: Clock['sleep'] = async (ms, options) => {
+    await hurriedClock(20).sleep(ms, options)
+    await until('the streams of the node', () => running.manager.openStreams() > 0)
+  }
+  const logs = createLogBroker({ clock: { sleep }, random: systemRandom })
   const running = await startManager({ logs })
   const sockets = new Set<TLSSocket>()
   running.listener.on('secureConnection', (socket: TLSSocket) => sockets.add(socket))

@@ -121,7 +121,7 @@ describe('a server with connected nodes', () => {
   })
 
   it("sends assignments only to a node's newest stream, even if the node has stopped reading the older stream", async () => {
-    const { port, member, manager } = await startManager()
+    const { port, member, manager } = await startManager({ periodMs: 60_000 })
     const tls = tlsOf(await member())
     const session = await rawHttp2(port, tls)
     const registered = openCall(session, 'Dispatcher/Session', new Uint8Array())

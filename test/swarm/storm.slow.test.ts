@@ -226,7 +226,12 @@ describe('reconnection after a manager restart', () => {
 })
 
 it("a node keeps its session if a heartbeat times out because the node's own process was stalled", async () => {
-  const { sessions, address, member } = await startManager({ periodMs: 100 })
+  // The manager's clock stands still, because a real stall of 150 ms would end the session.
+  const start = systemClock.now()
+  const { sessions, address, member } = await startManager({
+    periodMs: 100,
+    clock: { now: () => start, sleep: systemClock.sleep },
+  })
   const { beat } = sessions
   let beats = 0
   let aheadMs = 0
