@@ -1,3 +1,5 @@
+import { awaitUnlessAborted } from '@leastwise/base'
+import { errorCodeOf } from '@leastwise/contract'
 import { systemClock } from '@leastwise/identity/node'
 import type { IdentityUpdate, ServiceIdentityCalls } from '@leastwise/swarm'
 import { expect, it, onTestFinished } from 'vitest'
@@ -29,7 +31,33 @@ function openFeed(updates: readonly (IdentityUpdate | null)[], clock = systemClo
     issue: () => Promise.resolve({ credential: keys[0]?.caCertificate ?? '', keyId: '', lifetimeMs: 60_000 }),
   }
   feed.connect(calls)
-  return { feed, seen }
+  return { feed, seen, calls }
+}
+
+/** Asks for 80 JWTs at once. The manager answers a request only when the test calls its function in `asked`. */
+async function askForMany() {
+  const clock = manualClock()
+  const { feed, calls } = openFeed([UPDATE], clock)
+  const asked: (() => void)[] = []
+  const issue: ServiceIdentityCalls['issue'] = async ({ audience: aud }, signal) => {
+    await awaitUnlessAborted(new Promise<void>((resolve) => asked.push(resolve)), signal)
+    return {
+      credential: `a.${Buffer.from(JSON.stringify({ aud })).toString('base64url')}.c`,
+      keyId: '',
+      lifetimeMs: 60_000,
+    }
+  }
+  feed.connect({ ...calls, issue })
+  const { obtain } = await feed.share()
+  const outcomes = Array.from({ length: 80 }, (_, at) =>
+    obtain({ service: 'shop', audience: `a${at}` }, new AbortController().signal).then(() => 'issued', errorCodeOf),
+  )
+  const answerAfter = async (ms: number): Promise<void> => {
+    await clock.advance(ms)
+    expect(asked).toHaveLength(16)
+    for (const answer of asked.splice(0)) answer()
+  }
+  return { clock, answerAfter, outcomes: async () => await Promise.all(outcomes) }
 }
 
 it('a node asks for the bundle only at its first use', async () => {
@@ -51,6 +79,19 @@ it('agent.identity stops waiting for a silent manager', async () => {
   await until('the request', () => seen.streams === 1)
   await clock.advance(15_000, { next: () => Infinity, done: () => Promise.resolve() })
   await refusal
+})
+
+it('many requests wait in the node for as long as a slow manager answers', async () => {
+  const { answerAfter, outcomes } = await askForMany()
+  for (let round = 0; round < 5; round += 1) await answerAfter(4000)
+  expect(new Set(await outcomes())).toEqual(new Set(['issued']))
+})
+
+it('all waiting requests fail 15 seconds after the last answer', async () => {
+  const { clock, answerAfter, outcomes } = await askForMany()
+  await answerAfter(4000)
+  await clock.advance(15_000)
+  expect(await outcomes()).toEqual(Array.from({ length: 80 }, (_, at) => (at < 16 ? 'issued' : 'MANAGER_UNREACHABLE')))
 })
 
 it('a node refuses a bundle with arbitrary text, and a certificate for another key', async () => {

@@ -4,8 +4,11 @@ import { parseCertificate, parseTrustDomain } from '@leastwise/identity/internal
 import { type IdentityUpdate, type ServiceIdentityCalls, SwarmError } from '@leastwise/swarm'
 import type { IdentityBundle } from './identity-api.ts'
 import { requestCredential } from './identity-requests.ts'
-import type { CredentialName, IdentitySource } from './identity-source.ts'
+import type { Credential, CredentialName, IdentitySource } from './identity-source.ts'
+import { createRequestQueue } from './request-queue.ts'
 
+/** More requests wait in the node, so that the timeout of a call does not count the time of all calls before it. */
+const MAX_REQUESTS_IN_FLIGHT = 16
 const MAX_KEY_SETS = 8
 const KEY_FIELD_PATTERN = /^[\w-]{1,1024}$/
 const ISSUER_PATTERN = /^[!-~]{0,255}$/
@@ -48,14 +51,9 @@ function toBundle({ trustDomain, issuer, keys }: IdentityUpdate): IdentityBundle
 }
 
 /** Gets identities from the manager of one session, and validates them. */
-export const createManagerSource = (calls: ServiceIdentityCalls, clock: Clock): IdentitySource => ({
-  async *views(signal) {
-    for await (const update of calls.watch(signal)) {
-      if (update === null) throw tooOldError()
-      yield { bundle: toBundle(update), services: update.services }
-    }
-  },
-  obtain: async (name, signal) => {
+export function createManagerSource(calls: ServiceIdentityCalls, clock: Clock): IdentitySource {
+  const inTurn = createRequestQueue(MAX_REQUESTS_IN_FLIGHT)
+  const obtain = async (name: CredentialName, signal: AbortSignal): Promise<Credential> => {
     const askedAt = clock.now()
     const issued = await requestCredential(name.audience, async (csr) => {
       const answer = await calls.issue({ service: name.service, audience: name.audience ?? '', csr }, signal)
@@ -65,5 +63,14 @@ export const createManagerSource = (calls: ServiceIdentityCalls, clock: Clock): 
     if (issued === null || !isIdentityLifetime(issued.answer.lifetimeMs)) throw wrongAnswerError()
     const { text, key, answer } = issued
     return { text, key, askedAt, keyId: answer.keyId, lifetimeMs: answer.lifetimeMs }
-  },
-})
+  }
+  return {
+    async *views(signal) {
+      for await (const update of calls.watch(signal)) {
+        if (update === null) throw tooOldError()
+        yield { bundle: toBundle(update), services: update.services }
+      }
+    },
+    obtain: async (name, signal) => await inTurn(async () => await obtain(name, signal), signal),
+  }
+}

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { createBackoff, createDeadline, joinSignals } from '@leastwise/base'
+import { createBackoff, joinSignals, readMonotonic } from '@leastwise/base'
 import { asError, toPublicError } from '@leastwise/contract'
 import { SwarmError } from '@leastwise/swarm'
 import type { IdentityBundle } from './identity-api.ts'
@@ -28,17 +28,37 @@ function chooseBundle(last: IdentityBundle | null, sent: IdentityBundle | null):
   return isDeepStrictEqual(next, last) ? last : next
 }
 
+/** Returns a signal that aborts when no request has got an answer for the whole time limit. Always dispose it. */
+function limitSilence({ clock, closed }: IdentityLine, answeredAt: () => number) {
+  const joined = joinSignals(closed)
+  const end = (): void => {
+    joined.abort(new DOMException('the time is over', 'TimeoutError'))
+  }
+  const wait = async (): Promise<void> => {
+    for (let leftMs = ANSWER_TIMEOUT_MS; leftMs > 0; ) {
+      await clock.sleep(leftMs, { signal: joined.signal })
+      leftMs = ANSWER_TIMEOUT_MS - Math.abs(readMonotonic(clock) - answeredAt())
+    }
+  }
+  wait().then(end, end)
+  return { signal: joined.signal, [Symbol.dispose]: end }
+}
+
 /** Keeps the newest view, across sessions. */
 export interface ViewFollower {
   /** Returns the last view. Its bundle stays the same object until the keys change. */
   readonly view: () => IdentityView | null
-  /** Waits until the current source has sent a view, and then makes a request. Both share one time limit. */
+  /**
+   * Waits until the current source has sent a view, and then makes a request. Both share one time limit, which
+   * begins again with each answer to another request.
+   */
   readonly ask: <Answer>(request: (source: IdentitySource, signal: AbortSignal) => Answer) => Promise<Awaited<Answer>>
 }
 
 export function followViews(line: IdentityLine): ViewFollower {
   const { changed, clock, closed } = line
   let view: IdentityView | null = null
+  let answeredAt = -Infinity
   /** The source that has sent a view, or the reason why it has sent none. */
   let outcome: { readonly of: IdentityLine['to']; readonly result: IdentitySource | Error } | null = null
 
@@ -84,11 +104,13 @@ export function followViews(line: IdentityLine): ViewFollower {
   return {
     view: () => view,
     ask: async <Answer>(request: (source: IdentitySource, signal: AbortSignal) => Answer): Promise<Awaited<Answer>> => {
-      using deadline = createDeadline(closed, ANSWER_TIMEOUT_MS, clock)
+      using deadline = limitSilence(line, () => answeredAt)
       for (;;) {
         const { to } = line
         try {
-          return await request(await waitForSource(deadline.signal), deadline.signal)
+          const answer = await request(await waitForSource(deadline.signal), deadline.signal)
+          answeredAt = readMonotonic(clock)
+          return answer
         } catch (error) {
           closed.throwIfAborted()
           // The request is repeated only if its source was replaced meanwhile.
