@@ -113,6 +113,7 @@ describe.each(Object.entries(USERS))('%s in the database of the host', (_, open)
     const { real, read, store } = setUp()
     // After a failure of this test, `close` would wait for a timer that never fires.
     const opened = await open(store)
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
     read.mockImplementation(never)
     const errors: unknown[] = []
     for (let count = 0; count < 4; count += 1) {
@@ -121,6 +122,7 @@ describe.each(Object.entries(USERS))('%s in the database of the host', (_, open)
     }
     await vi.advanceTimersByTimeAsync(2500)
     expect(errors).toMatchObject(Array.from({ length: 4 }, () => ({ code: 'STORE_FAILED' })))
+    expect(warn.mock.calls).toMatchObject([[{ code: 'STORE_FAILED' }]])
     read.mockImplementation(real.read).mockImplementationOnce(never)
     await vi.advanceTimersByTimeAsync(1000)
     await Promise.all([opened.change(), vi.advanceTimersByTimeAsync(30_000)])
