@@ -10,6 +10,7 @@ import { connect } from 'node:tls'
 import { createNodeKey, type Identity, openIdentity, secureContextOptions } from '@leastwise/identity/node/parts'
 import { createCsr, parseCertificate, parseClusterId, signEvictionList } from '@leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
@@ -83,7 +84,8 @@ describe('identity.peerOf', () => {
     expect(await ask(url, client.clientOptions(AS_WORKER))).toBe(client.nodeId)
 
     await ca.evict(client.nodeId)
-    await service.updateEvictions(Buffer.from(`${await ca.evictions()}\r\n`))
+    const list = await ca.evictions()
+    await service.updateEvictions(Buffer.from(`${list}\r\n`))
     // The kept-alive connection was cut, so the first request may fail on it.
     await ask(url, client.clientOptions(AS_WORKER)).then(
       (answer) => expect(answer).toBe('PEER_EVICTED'),
@@ -92,8 +94,9 @@ describe('identity.peerOf', () => {
     await service.close()
     url = await tellsPeer(closedAtEnd(await openIdentity(options)))
     expect(await ask(url, client.clientOptions(AS_WORKER))).toBe('PEER_EVICTED')
+    await clock.advance(readSignedList(Buffer.from(list, 'base64')).head.validUntil - clock.now())
     expect(await ask(url, other.clientOptions(AS_WORKER))).toBe(other.nodeId)
-    await clock.advance(25 * 3_600_000)
+    await clock.advance(1)
     expect(await ask(url, other.clientOptions(AS_WORKER))).toBe('EVICTIONS_STALE')
   })
 
