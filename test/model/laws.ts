@@ -42,7 +42,8 @@ export function checkAlways(model: Model, system: System): void {
   }
   expect(new Set(manager.identities.list().map(({ zone }) => zone)), 'granted identities').toEqual(model.identityZones)
   const tokens = new Map(manager.tokens.list().map(({ id, state }) => [id, state === 'revoked']))
-  for (const [id, isRevoked] of model.tokens) expect(tokens.get(id) ?? isRevoked, 'a revoked token').toBe(isRevoked)
+  for (const [id, isRevoked] of model.tokens)
+    if (isRevoked !== null) expect(tokens.get(id) ?? isRevoked, 'a revoked token').toBe(isRevoked)
   const nodes = manager.nodes.list().flatMap(({ id, role }) => (role === 'worker' ? [id] : []))
   const joined = MACHINES.map((name) => system.machines[name].id).filter((id) => id !== '')
   expect(nodes.sort(), 'nodes').toEqual(joined.sort())
@@ -75,11 +76,15 @@ export function checkQuiet(model: Model, system: System): void {
       expect(system.openManager?.ca.bundle().bundle, 'the keys of a granted certificate').toContain(issuer.slice(-20))
     }
   }
-  for (const { name, node, nodeId, isRevoked, watched } of model.grants)
-    if (node !== null && MACHINES.some((machine) => system.machines[machine].node === node))
+  for (const { name, node, nodeId, isRevoked, lost, watched } of model.grants) {
+    if (node === null || !MACHINES.some((machine) => system.machines[machine].node === node)) continue
+    const hasValue = watched?.includes(MARK) === true
+    if (lost === 'kept') expect(watched, 'the watch of a lost grant').toContain(MARK)
+    else if (lost === undefined || !hasValue)
       expect(watched, 'the watch of a node').toEqual(
         isRevoked ? 'SECRET_NOT_GRANTED' : valueAt(model, system, name, nodeId),
       )
+  }
   for (const task of model.tasks) {
     const [run] = runsOf(system, task)
     if (task.isRemoved || task.fate === 'evicted') {

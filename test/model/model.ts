@@ -32,6 +32,8 @@ export interface ModelGrant {
   /** The opened node that watches the secret; null if the node was closed. */
   readonly node: Node | null
   isRevoked: boolean
+  /** Set if a restore has lost the grant. The node has `kept` its value, unless a delivery or an end was `under way`. */
+  lost?: 'kept' | 'under way'
   /** The last value of the watch, or the code of its error. */
   watched: string | null
 }
@@ -80,6 +82,8 @@ export interface ModelBackup {
   readonly copied: Pick<Model, 'drained' | 'entries' | 'identityZones' | 'secrets' | 'services' | 'tokens'>
   readonly restore: () => Promise<void>
   readonly nodeIds: readonly string[]
+  /** The length of `evicted`. */
+  readonly evictions: number
   readonly taskIds: readonly string[]
   /** The grants that were valid. */
   readonly grants: readonly ModelGrant[]
@@ -97,8 +101,8 @@ export interface Model {
   readonly services: Map<string, ModelService>
   /** The ids of the drained nodes. */
   readonly drained: Set<string>
-  /** By id, whether the token is revoked. */
-  readonly tokens: Map<string, boolean>
+  /** By id, whether the token is revoked. Null if a reported removal revokes it at some time. */
+  readonly tokens: Map<string, boolean | null>
   readonly evicted: string[]
   /** Numbers values and entries, so that no two are equal. */
   counter: number

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect } from 'vitest'
 import { until } from '../../support/until.ts'
 import { settle } from '../laws.ts'
-import { MACHINES, type Model, type ModelBackup } from '../model.ts'
+import { MACHINES, MARK, type Model, type ModelBackup } from '../model.ts'
 import { LISTEN, type System } from '../system.ts'
 import { type Command, command } from './command.ts'
 import { update } from './secrets.ts'
@@ -17,6 +17,7 @@ export async function backUp(model: Model, system: System): Promise<ModelBackup>
     restore: await system.testbed.backUp('manager'),
     copied: structuredClone({ drained, entries, identityZones, secrets, services, tokens }),
     nodeIds,
+    evictions: model.evicted.length,
     taskIds: model.tasks.flatMap(({ id, isRemoved }) => (isRemoved ? [] : id)),
     grants: model.grants.filter(({ isRevoked, nodeId }) => !isRevoked && nodeIds.includes(nodeId)),
   }
@@ -34,7 +35,10 @@ function restoreModel(model: Model, { copied, grants, taskIds }: ModelBackup): v
   const lost = model.grants.filter(
     (one) => !grants.some(({ name, nodeId }) => name === one.name && nodeId === one.nodeId),
   )
-  for (const grant of lost) grant.isRevoked = true
+  for (const grant of lost) {
+    grant.lost ??= !grant.isRevoked && grant.watched?.includes(MARK) === true ? 'kept' : 'under way'
+    grant.isRevoked = true
+  }
   // A watch that was revoked since the backup may or may not have ended.
   model.grants = [...lost, ...grants.map((one) => (one.isRevoked ? { ...one, isRevoked: false, node: null } : one))]
 }
@@ -43,6 +47,7 @@ function restoreModel(model: Model, { copied, grants, taskIds }: ModelBackup): v
 export const restore = command('restore the last backup', async (model, system) => {
   const backup = model.backup ?? (await backUp(model, system))
   await system.closeManager()
+  const hasUnknownRemoval = model.evicted.slice(backup.evictions).some((id) => !backup.nodeIds.includes(id))
   // A node that has joined since the backup is unknown afterwards, so its machine joins again.
   for (const name of MACHINES) {
     const machine = system.machines[name]
@@ -54,6 +59,8 @@ export const restore = command('restore the last backup', async (model, system) 
   }
   await backup.restore()
   restoreModel(model, backup)
+  // When the nodes report that removal, the manager revokes the tokens for one use that the restore has brought back.
+  for (const [id, isRevoked] of model.tokens) if (hasUnknownRemoval && isRevoked === false) model.tokens.set(id, null)
   const manager = await system.manager()
   for (const [name, secret] of model.secrets) secret.restoredVersion = manager.secrets.inspect(name).valueVersion
   for (const task of model.tasks) {
@@ -145,6 +152,7 @@ const loseJoin = (isApproved: boolean): Command =>
     for (const { id, state, maxUses } of isApproved ? [] : tokens.list())
       if (state === 'live' && maxUses === 1 && model.tokens.has(id)) model.tokens.set(id, true)
     await system.drive(nodes.evict(late.id))
+    model.evicted.push(late.id)
     expect([await system.drive(late.closed), nodes.waiting()]).toEqual(['evicted', []])
   })
 

@@ -51,7 +51,9 @@ const remove = (name: SecretName): Command =>
     const isFree = users.every(({ end }) => end !== null) && !services.some((one) => one.secretsEver.includes(name))
     if (isInUse || isNamed || granteesOf(model, name).length > 0) expect(refusal).toBe('SECRET_IN_USE')
     else expect(refusal).toBeOneOf(isFree ? [null] : [null, 'SECRET_IN_USE'])
-    if (refusal === null) model.secrets.delete(name)
+    if (refusal !== null) return
+    model.secrets.delete(name)
+    for (const grant of model.grants) if (grant.name === name && grant.lost === 'kept') grant.lost = 'under way'
   })
 
 type Source = 'accepts' | 'accepts as the network fails' | 'refuses'
