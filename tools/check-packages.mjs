@@ -388,9 +388,7 @@ const WITHOUT_TYPES = './identity/x509'
 /** The package `leastwise`, from every kind of TypeScript program that can import it, with nothing of a browser's unless the program wants that. */
 function checkWhole(dir) {
   const user = join(dir, 'user')
-  mkdirSync(join(dir, 'tools'))
-  for (const file of ['whole.mjs', 'packages.mjs', 'eager-functions.mjs', 'start-functions.txt'])
-    cpSync(join(root, 'tools', file), join(dir, 'tools', file))
+  cpSync(join(root, 'tools'), join(dir, 'tools'), { recursive: true })
   if (!node('leastwise', [join(dir, 'tools', 'whole.mjs')]).ok) return
   mkdirSync(join(user, 'node_modules'), { recursive: true })
   symlinkSync(dir, join(user, 'node_modules', 'leastwise'))
