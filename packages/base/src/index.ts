@@ -34,6 +34,7 @@ export {
   raceJobs,
   whenAborted,
 } from './async/signals.ts'
+export { createSlots } from './async/slots.ts'
 export { decodeBase36, encodeBase36 } from './base36.ts'
 export {
   base64Length,

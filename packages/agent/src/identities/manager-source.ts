@@ -1,11 +1,10 @@
-import type { Clock } from '@leastwise/base'
+import { type Clock, createSlots } from '@leastwise/base'
 import { ClusterError, isIdentityLifetime } from '@leastwise/contract'
 import { parseCertificate, parseTrustDomain } from '@leastwise/identity/internal'
 import { type IdentityUpdate, type ServiceIdentityCalls, SwarmError } from '@leastwise/swarm'
 import type { IdentityBundle } from './identity-api.ts'
 import { requestCredential } from './identity-requests.ts'
 import type { Credential, CredentialName, IdentitySource } from './identity-source.ts'
-import { createRequestQueue } from './request-queue.ts'
 
 /** More requests wait in the node, so that the timeout of a call does not count the time of all calls before it. */
 const MAX_REQUESTS_IN_FLIGHT = 16
@@ -52,8 +51,9 @@ function toBundle({ trustDomain, issuer, keys }: IdentityUpdate): IdentityBundle
 
 /** Gets identities from the manager of one session, and validates them. */
 export function createManagerSource(calls: ServiceIdentityCalls, clock: Clock): IdentitySource {
-  const inTurn = createRequestQueue(MAX_REQUESTS_IN_FLIGHT)
+  const slots = createSlots(MAX_REQUESTS_IN_FLIGHT)
   const obtain = async (name: CredentialName, signal: AbortSignal): Promise<Credential> => {
+    using _slot = await slots.take(signal)
     const askedAt = clock.now()
     const issued = await requestCredential(name.audience, async (csr) => {
       const answer = await calls.issue({ service: name.service, audience: name.audience ?? '', csr }, signal)
@@ -71,6 +71,6 @@ export function createManagerSource(calls: ServiceIdentityCalls, clock: Clock): 
         yield { bundle: toBundle(update), services: update.services }
       }
     },
-    obtain: async (name, signal) => await inTurn(async () => await obtain(name, signal), signal),
+    obtain,
   }
 }

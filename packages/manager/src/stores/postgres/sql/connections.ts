@@ -4,6 +4,7 @@ import {
   createBackoff,
   createNotifier,
   createSerialQueue,
+  createSlots,
   joinSignals,
   onAbort,
 } from '@leastwise/base'
@@ -19,7 +20,6 @@ import {
 } from './driver-errors.ts'
 import { type Connection, openPool, type PostgresTarget } from './pools.ts'
 import { CUSTOM_SQLSTATES } from './schema.ts'
-import { createSlots } from './slots.ts'
 
 // Limit (Members): silence of PostgreSQL during one call | $ | `ETCD_UNREACHABLE`
 export const CALL_TIMEOUT_MS = 10_000

@@ -1,7 +1,7 @@
-import { onAbort } from '@leastwise/base'
+import { onAbort } from './signals.ts'
 
 /** A semaphore. Waiting callers get a slot in the order of their arrival. */
-export interface Slots {
+interface Slots {
   /**
    * Waits for a free slot. Dispose the result to free the slot.
    *
@@ -35,7 +35,8 @@ export function createSlots(count: number): Slots {
         }
         const aborting = onAbort(signal, () => {
           waiting.delete(grant)
-          reject(signal.reason as Error)
+          const reason = signal.reason as Error
+          reject(reason)
         })
         waiting.add(grant)
       })
