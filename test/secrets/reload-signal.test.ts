@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { flatten, programsOf, type TaskProcess } from '../../packages/secrets/src/node/extras/processes/process-tree.ts'
 import { createReload, tellPrograms } from '../../packages/secrets/src/node/extras/processes/reload-signal.ts'
@@ -12,6 +14,7 @@ it.each(['trap reload HUP', 'trap "save; exit" HUP', 'trap : HUP TERM'])(
       ...{ pid, children, kind: 'shell', words: ['sh', '-c', `${trap}; serve`] },
       handles: (signal) => signal === 'SIGHUP',
       ignores: () => false,
+      mayBeStarting: false,
     })
     const told: number[] = []
     const processes = { ...systemProcesses, own: { pid: 2, users: [] }, kill: (pid: number) => void told.push(pid) }
@@ -27,8 +30,15 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
   const LATE = `$| = 1; $SIG{USR1} = sub { $SIG{HUP} = sub { print "late\\n" } }; print "up\\n"; sleep 1 while 1`
   const NODE = 'process.on("SIGHUP", () => console.log("reload")); console.log("up"); setInterval(() => {}, 1000)'
 
-  function start(shell: string, script: string) {
-    const child = spawn(shell, ['-c', script], {
+  function fileOf(script: string): string {
+    const directory = mkdtempSync(join(tmpdir(), 'reload-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    writeFileSync(join(directory, 'script'), script)
+    return join(directory, 'script')
+  }
+
+  function start(shell: string, script: string, from: 'argument' | 'file' = 'argument') {
+    const child = spawn(shell, from === 'file' ? [fileOf(script)] : ['-c', script], {
       env: { PATH: '/usr/bin:/bin', SERVER, LATE, NODE, EXECUTABLE: process.execPath },
       detached: true,
       stdio: ['ignore', 'pipe', 'ignore'],
@@ -133,6 +143,22 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
     await task.allSleep()
     expect(task.proceed()).toBeNull()
     await task.pidOf('700')
+    await task.prints('up\nreload\n')
+  })
+
+  it.each(['sh', 'bash'])('does not reach the commands that a script file of %s is just starting', async (shell) => {
+    const task = start(shell, 'trap exit HUP INT TERM; echo up; while :; do /bin/true | /bin/true; done', 'file')
+    await task.prints('up\n')
+    for (let look = 0; look < 100; look++) expect(task.proceed()).toMatch(/no program/)
+    expect(task.signalled).toEqual([])
+  })
+
+  it('goes to a waiting subshell with its own trap, in a script file that cleans up at the signal', async () => {
+    const inner = `eval 'tr''ap "echo reload" HUP'; mkfifo "$0.pipe"; echo up; read -r line <>"$0.pipe"`
+    const task = start('sh', `trap exit HUP INT TERM; (${inner}) & wait`, 'file')
+    await task.prints('up\n')
+    await task.allSleep()
+    expect(task.proceed()).toBeNull()
     await task.prints('up\nreload\n')
   })
 

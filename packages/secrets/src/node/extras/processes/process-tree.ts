@@ -20,6 +20,8 @@ export interface TaskProcess {
   readonly kind: 'package-manager' | 'program' | 'shell'
   readonly handles: (signal: NodeJS.Signals) => boolean
   readonly ignores: (signal: NodeJS.Signals) => boolean
+  /** Whether the process may be between fork and exec. Its signal handlers can still be those of its parent. */
+  readonly mayBeStarting: boolean
   /** The child processes, oldest first. */
   readonly children: readonly TaskProcess[]
 }
@@ -48,7 +50,12 @@ function childrenOfAllThreads(processes: Processes, pid: number): readonly numbe
   }
 }
 
-function treesOf(processes: Processes, pids: readonly number[], depth: number): readonly TaskProcess[] {
+function treesOf(
+  processes: Processes,
+  pids: readonly number[],
+  depth: number,
+  parentLine = '',
+): readonly TaskProcess[] {
   return pids.flatMap((pid) => {
     // Read the children before the status. Otherwise a shell could seem to lack a trap that its child has inherited.
     const childPids = depth < MAX_DEPTH ? childrenOfAllThreads(processes, pid) : []
@@ -57,10 +64,12 @@ function treesOf(processes: Processes, pids: readonly number[], depth: number): 
     const [line, status] = [processes.read(pid, 'cmdline'), processes.read(pid, 'status')]
     if (status === null || line === null || /^State:\s+[ZX]/m.test(status)) return []
     const words = line.split('\0')
-    const children = treesOf(processes, childPids, depth + 1)
+    const children = treesOf(processes, childPids, depth + 1, line)
+    // The command line is that of the parent until exec, and it is empty during exec.
+    const mayBeStarting = [parentLine, ''].includes(line) && childPids.length === 0 && !/^State:\s+S/m.test(status)
     const handles = (signal: NodeJS.Signals): boolean => handlesSignal(status, constants.signals[signal])
     const ignores = (signal: NodeJS.Signals): boolean => ignoresSignal(status, constants.signals[signal])
-    return [{ pid, words, kind: kindOf(words), handles, ignores, children }]
+    return [{ pid, words, kind: kindOf(words), handles, ignores, mayBeStarting, children }]
   })
 }
 

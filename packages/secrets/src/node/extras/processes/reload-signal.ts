@@ -53,14 +53,17 @@ function isLastResort(process: TaskProcess, signal: NodeJS.Signals): boolean {
 interface Audience {
   /** The topmost processes that reload on the signal. Each is responsible for the reload of its descendants. */
   readonly receivers: readonly TaskProcess[]
-  /** The programs that do not handle the signal, and have no receiver among their ancestors or descendants. */
+  /** The programs that are not known to handle the signal, and have no receiver among their ancestors or descendants. */
   readonly unreached: readonly TaskProcess[]
 }
 
-function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals): Audience {
+function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals, parent?: TaskProcess): Audience {
   const parts = trees.map((process): Audience => {
+    // An inherited handler is about to be reset, and the signal would then kill the new command.
+    if (process.mayBeStarting && process.handles(signal) && parent?.handles(signal) === true)
+      return { receivers: [], unreached: [process] }
     if (reloads(process, signal)) return { receivers: [process], unreached: [] }
-    const below = audienceOf(process.children, signal)
+    const below = audienceOf(process.children, signal, process)
     // A shell forks for each command. Until the child calls exec, it has the same handlers as the shell.
     const hasOnlyCopies = below.receivers.every(({ words }) => words.join('\0') === process.words.join('\0'))
     if (hasOnlyCopies && isLastResort(process, signal)) return { receivers: [process], unreached: [] }
