@@ -1,4 +1,4 @@
-import { type Clock, createBackoff, createDeadline, createNotifier, type Notifier } from '@leastwise/base'
+import { type Clock, createBackoff, createDeadline, createNotifier, createSlots, type Notifier } from '@leastwise/base'
 import {
   type AnnounceNodeEvent,
   createSharedAbortController,
@@ -111,30 +111,13 @@ function withIdentityFiles({ reader, versions }: TaskFileValues, files: readonly
   }
 }
 
-/** Returns a function that runs calls in the order of their arrival, and only a few at once. */
-function createRequestQueue(): <Result>(call: () => Promise<Result>) => Promise<Result> {
-  const waiting = new Set<() => void>()
-  let open = 0
-  return async (call) => {
-    if (open < MAX_CONCURRENT_IDENTITY_REQUESTS) open += 1
-    else await new Promise<void>((resolve) => waiting.add(resolve))
-    try {
-      return await call()
-    } finally {
-      const [next] = waiting
-      if (next === undefined) open -= 1
-      else if (waiting.delete(next)) next()
-    }
-  }
-}
-
 export function createTaskIdentityRenewer({
   clock,
   announce,
   onRenewed,
 }: TaskIdentityRenewerOptions): TaskIdentityRenewer {
   const tasks = new Map<string, TaskIdentityState>()
-  const inTurn = createRequestQueue()
+  const slots = createSlots(MAX_CONCURRENT_IDENTITY_REQUESTS)
   let ask: AskForTaskIdentity | null = null
 
   /** Keeps renewing one identity file until `close` is called for the file's task. */
@@ -159,10 +142,8 @@ export function createTaskIdentityRenewer({
       const [asked, { wantedKeyId }] = [ask, kept]
       kept.wantedKeyId = null
       try {
-        const credential = await inTurn(async () => {
-          signal.throwIfAborted()
-          return await requestIdentityFileContent(ask, { taskId, file: kept.file }, { clock, signal })
-        })
+        using _slot = await slots.take(signal)
+        const credential = await requestIdentityFileContent(ask, { taskId, file: kept.file }, { clock, signal })
         wipeIdentityFileContent(isOver() ? credential : kept.credential)
         if (isOver()) return
         Object.assign(kept, { credential, version: kept.version + 1, failure: null })
