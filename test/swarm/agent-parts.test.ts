@@ -10,6 +10,7 @@ import {
 import { createEventQueue } from '../../packages/swarm/src/client/event-queue.ts'
 import { createManagerPool } from '../../packages/swarm/src/client/manager-pool.ts'
 import { type PreparedSession, runSessionsWithHandover } from '../../packages/swarm/src/client/session-handover.ts'
+import { isCollected } from '../support/garbage.ts'
 import { seededRandom } from '../support/seeded-random.ts'
 
 describe('backoff', () => {
@@ -85,6 +86,28 @@ describe('session handover', () => {
 
   it('throws the error of a failed session if there is no other session', async () => {
     expect(await run([false])).toEqual({ seen: ['0 opens'], error: new Error('0 was refused') })
+  })
+
+  it('keeps no replaced session in memory', async () => {
+    const errors: WeakRef<Error>[] = []
+    const stop = new AbortController()
+    const next = (): PreparedSession => ({
+      run: async ({ signal, takeOver }) => {
+        await takeOver()
+        await whenAborted(signal)
+        const error = new Error('replaced')
+        errors.push(new WeakRef(error))
+        throw error
+      },
+      due: async (signal) => {
+        if (errors.length === 2) await whenAborted(signal)
+      },
+    })
+    const running = runSessionsWithHandover(stop.signal, next, async () => undefined).catch(() => undefined)
+    await expect.poll(() => errors).toHaveLength(2)
+    expect(await Promise.all(errors.map(isCollected))).toEqual([true, true])
+    stop.abort()
+    await running
   })
 })
 

@@ -28,7 +28,8 @@ interface StartedSession {
   readonly end: () => Promise<void>
 }
 
-function startSession({ run }: PreparedSession, former: StartedSession | null, parent: AbortSignal): StartedSession {
+function startSession({ run }: PreparedSession, current: StartedSession | null, parent: AbortSignal): StartedSession {
+  let former = current
   const scope = joinSignals(parent)
   let failure: SessionFailure | null = null
   let reportStart: (refusal: SessionFailure | null) => void = () => undefined
@@ -37,6 +38,8 @@ function startSession({ run }: PreparedSession, former: StartedSession | null, p
   })
   const takeOver = async (): Promise<void> => {
     await former?.end()
+    // Otherwise each session would keep all earlier sessions in memory.
+    former = null
     reportStart(null)
   }
   const over = run({ signal: scope.signal, takeOver, formerEnd: former?.over ?? null })
