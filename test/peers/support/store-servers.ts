@@ -15,7 +15,14 @@ export interface TestServer {
 
 const SERVERS = {
   mongod: { scheme: 'mongodb', flags: ['--dbpath', '.', '--bind_ip', '127.0.0.1', '--nounixsocket'] },
-  'redis-server': { scheme: 'redis', flags: ['--bind', '127.0.0.1', '--appendonly', 'yes', '--appendfsync', 'always'] },
+  'redis-server': {
+    scheme: 'redis',
+    flags: [
+      ...['--bind', '127.0.0.1', '--appendonly', 'yes', '--appendfsync', 'always'],
+      // Redis forks to save and to rewrite. Such a child outlives `close`, and writes to the directory.
+      ...['--save', '', '--auto-aof-rewrite-percentage', '0'],
+    ],
+  },
 }
 
 /** Starts MongoDB or Redis on loopback, without accounts. */
