@@ -1,6 +1,7 @@
-import { Readable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import { ConnectError } from '@connectrpc/connect'
+import { IdentityError, parseCertificateChain } from '@leastwise/identity'
 import { systemClock, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
 import {
   createEvictionPublisher,
@@ -311,6 +312,31 @@ describe('an agent', () => {
       await until(() => streams >= before + 2)
     }
     expect(await agent.next('evictions-refused')).toMatchObject({ code: 'MANAGER_UNREACHABLE' })
+  })
+
+  it("opens the stream of eviction lists with the new certificate if the manager refuses the node's old one", async () => {
+    const streams: PassThrough[] = []
+    const lists = (): AsyncIterable<Uint8Array> => streams[streams.push(new PassThrough()) - 1]!
+    let [former, refused] = ['', 0]
+    const authorize = ({ serial }: { serial: string }): void => {
+      if (serial !== former) return
+      refused += 1
+      throw new IdentityError('PEER_UNKNOWN', 'a newer certificate of the node is in use')
+    }
+    const running = await startManager({ evictions: { lists }, authorize, periodMs: 60_000 })
+    const credentials = await running.member()
+    const saveCredentials = async (): Promise<void> => {
+      former = parseCertificateChain(credentials.certificateChain)[0]!.serial
+    }
+    const agent = probeAgent({ credentials, managers: [running.address], evictions: holding(running), saveCredentials })
+    await agent.next('assignments')
+    await until(() => streams.length === 1)
+    running.manager.rotate(credentials.nodeId)
+    await agent.next('renewed')
+    streams[0]!.end()
+    await until(() => streams.length === 2)
+    expect(refused).toBeGreaterThan(0)
+    expect(agent.events).not.toContainEqual(expect.objectContaining({ code: 'MANAGER_REFUSED' }))
   })
 
   it('reports a failed save of an eviction list, and still refuses the evicted nodes', async () => {

@@ -1,4 +1,4 @@
-import { Code, ConnectError } from '@connectrpc/connect'
+import { type CallOptions, Code, ConnectError } from '@connectrpc/connect'
 import { awaitUnlessAborted } from '@leastwise/base'
 import type { NodeCredentials } from '../../client/events.ts'
 import { pickRandomDurationUpTo } from '../../client/heartbeat-pause.ts'
@@ -39,55 +39,45 @@ const isCallerRefusedError = (error: unknown): boolean =>
   error instanceof ConnectError && (error.code === Code.PermissionDenied || error.code === Code.Unauthenticated)
 
 /**
- * Repeats a refused call on a newer connection, if the call's failure would end the session. A manager stops accepting
- * a node's old certificate when the node connects with its new certificate. A call on the old connection may still be
- * in progress at that time.
+ * Repeats a refused call on a newer connection, if the call's failure would end the session or cause an event. A manager
+ * stops accepting a node's old certificate when the node connects with its new certificate. A call on the old
+ * connection may still be in progress at that time.
  *
  * @param newer - Returns the newer connection, or null if the node has no newer certificate.
  */
 function withRetryOnNewerLink(link: ManagerLink, newer: () => Promise<ManagerLink | null>): ManagerLink {
-  const dispatcherForRetry = async (
-    error: unknown,
-    signal: AbortSignal | undefined,
-  ): Promise<ManagerLink['dispatcher']> => {
+  const linkForRetry = async (error: unknown, options: CallOptions | undefined): Promise<ManagerLink> => {
     const next = isCallerRefusedError(error)
-      ? await awaitUnlessAborted(newer(), signal ?? new AbortController().signal)
+      ? await awaitUnlessAborted(newer(), options?.signal ?? new AbortController().signal)
       : null
     if (next === null) throw error
-    return next.dispatcher
+    return next
   }
-  const { dispatcher } = link
+  const unary = async <T>(options: CallOptions | undefined, call: (on: ManagerLink) => Promise<T>): Promise<T> =>
+    await call(link).catch(async (error: unknown) => await call(await linkForRetry(error, options)))
+  async function* stream<T>(options: CallOptions | undefined, call: (on: ManagerLink) => AsyncIterable<T>) {
+    let hasBegun = false
+    try {
+      for await (const message of call(link)) {
+        hasBegun = true
+        yield message
+      }
+    } catch (error) {
+      if (hasBegun) throw error
+      yield* call(await linkForRetry(error, options))
+    }
+  }
   return {
     ...link,
     dispatcher: {
-      ...dispatcher,
+      ...link.dispatcher,
       heartbeat: async (request, options) =>
-        await dispatcher
-          .heartbeat(request, options)
-          .catch(
-            async (error: unknown) =>
-              await (await dispatcherForRetry(error, options?.signal)).heartbeat(request, options),
-          ),
+        await unary(options, async (on) => await on.dispatcher.heartbeat(request, options)),
       updateTaskStatus: async (request, options) =>
-        await dispatcher
-          .updateTaskStatus(request, options)
-          .catch(
-            async (error: unknown) =>
-              await (await dispatcherForRetry(error, options?.signal)).updateTaskStatus(request, options),
-          ),
-      async *assignments(request, options) {
-        let hasBegun = false
-        try {
-          for await (const message of dispatcher.assignments(request, options)) {
-            hasBegun = true
-            yield message
-          }
-        } catch (error) {
-          if (hasBegun) throw error
-          yield* (await dispatcherForRetry(error, options?.signal)).assignments(request, options)
-        }
-      },
+        await unary(options, async (on) => await on.dispatcher.updateTaskStatus(request, options)),
+      assignments: (request, options) => stream(options, (on) => on.dispatcher.assignments(request, options)),
     },
+    evictions: { follow: (request, options) => stream(options, (on) => on.evictions.follow(request, options)) },
   }
 }
 
