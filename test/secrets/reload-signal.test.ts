@@ -162,6 +162,14 @@ describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl')
     await task.prints('up\nreload\n')
   })
 
+  it('goes to a subshell with its own trap that never waits, in a script file that cleans up at the signal', async () => {
+    const inner = 'trap "echo reload" HUP; echo up; while :; do :; done'
+    const task = start('sh', `trap exit HUP INT TERM; (${inner}) & wait`, 'file')
+    await task.prints('up\n')
+    await expect.poll(task.proceed, PATIENT).toBeNull()
+    await task.prints('up\nreload\n')
+  })
+
   it('goes to a script that exits at the signal and runs no other program', async () => {
     const task = start('sh', 'trap "exit 0" HUP; echo up; while sleep 0.1; do :; done')
     await task.prints('up\n')

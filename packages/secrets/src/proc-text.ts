@@ -120,6 +120,12 @@ export function parseProcessStat(text: string): ProcessStat {
  */
 export const showsExitCode = (text: string): boolean => Number(statFields(text)[23]) > 1
 
+/** Returns the processor time of a process from `/proc/PID/stat`, in clock ticks of 10 ms. */
+export function parseProcessorTicks(text: string): number {
+  const [user = 0, system = 0] = statFields(text).slice(11, 13).map(Number)
+  return user + system
+}
+
 /** Returns the process group from `/proc/PID/stat`, and whether the process has a controlling terminal. */
 export function parseProcessGroup(text: string): { readonly groupId: number; readonly hasTerminal: boolean } {
   const [, , group, , terminal = '0'] = text === '' ? [] : statFields(text)

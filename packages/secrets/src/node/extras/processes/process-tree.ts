@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
-import { handlesSignal, ignoresSignal } from '../../../proc-text.ts'
+import { handlesSignal, ignoresSignal, parseProcessorTicks } from '../../../proc-text.ts'
 import type { IsolationLevel } from '../../isolation-capabilities.ts'
 import { childrenOf, type Processes } from './task-processes.ts'
 
@@ -30,6 +30,8 @@ const SHELL = /^-?(?:a|ba|da|k|mk|z)?sh$/
 const PACKAGE_MANAGER = /^(?:corepack|np[mx]|pnp[mx]|yarn)(?:-cli|-[\d.]+)?(?:\.[cm]?js)?$/
 /** Processes at a greater depth in the tree are ignored. They end together with their task. */
 const MAX_DEPTH = 64
+/** A process with this much processor time is not between fork and exec. It is a subshell that does its own work. */
+const MAX_START_TICKS = 5
 
 function kindOf([first = '', second = '']: readonly string[]): TaskProcess['kind'] {
   const name = basename(first)
@@ -66,7 +68,11 @@ function treesOf(
     const words = line.split('\0')
     const children = treesOf(processes, childPids, depth + 1, line)
     // The command line is that of the parent until exec, and it is empty during exec.
-    const mayBeStarting = [parentLine, ''].includes(line) && childPids.length === 0 && !/^State:\s+S/m.test(status)
+    const mayBeStarting =
+      [parentLine, ''].includes(line) &&
+      childPids.length === 0 &&
+      !/^State:\s+S/m.test(status) &&
+      parseProcessorTicks(processes.read(pid, 'stat') ?? '') < MAX_START_TICKS
     const handles = (signal: NodeJS.Signals): boolean => handlesSignal(status, constants.signals[signal])
     const ignores = (signal: NodeJS.Signals): boolean => ignoresSignal(status, constants.signals[signal])
     return [{ pid, words, kind: kindOf(words), handles, ignores, mayBeStarting, children }]
