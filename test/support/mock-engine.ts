@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { onTestFinished } from 'vitest'
 import { tempDir } from './temp-dir.ts'
 import { until } from './until.ts'
@@ -88,6 +89,8 @@ export class MockEngine {
   readonly fileModes = new Map<string, number>()
   /** Called when a container starts. */
   onStart: (container: MockContainer) => void = () => undefined
+  /** How long the list of all running containers takes, in milliseconds. */
+  listDelayMs = 0
   readonly #sockets = new Set<Socket>()
   readonly #server = createServer((request, response) => void this.#serve(request, response)).on(
     'connection',
@@ -204,6 +207,7 @@ export class MockEngine {
     const body = await text(request).catch(() => '')
     const { oldest, newest } = this.versions
     const [, minor = '0', url = ''] = /^(?:\/v1\.(\d+))?(.*)$/.exec(request.url ?? '') ?? []
+    if (url === '/containers/json' && this.listDelayMs > 0) await sleep(this.listDelayMs)
     if (url === '/_ping') response.writeHead(200, { 'api-version': `1.${newest}` }).end('OK')
     else if (url === '/version')
       answer(response, 200, { ApiVersion: `1.${newest}`, MinAPIVersion: `1.${oldest}`, Os: 'linux', Arch: 'amd64' })

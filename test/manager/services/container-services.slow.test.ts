@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { formatServiceProgress } from '../../../packages/cli/src/output/service-table.ts'
 import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { type MockContainer, mockDigestOf } from '../../support/mock-engine.ts'
@@ -238,6 +238,24 @@ describe.skipIf(tmpfsMissing() !== null)('placement of services with an image', 
     expect((await settled()).tasks).toMatchObject([{ nodeId: second.id }])
     await apply({ replicas: 2 })
     await reason('a copy holds its port or volume on each suitable worker')
+  })
+
+  it('a worker that is slow to check its ports gets no drained copy before it has checked them', async () => {
+    const { manager, addWorker, apply, settled, reason, running } = await startCluster()
+    const server = createServer().listen(0, '127.0.0.1')
+    onTestFinished(() => void server.close())
+    await once(server, 'listening')
+    const first = await addWorker()
+    await apply()
+    await settled()
+    const before = running()
+    const second = await addWorker()
+    await second.close()
+    await manager.nodes.drain(first.id)
+    second.engine.listDelayMs = 1000
+    await second.open({ ports: [`db=${(server.address() as AddressInfo).port}:3306`] })
+    await reason('another container or program holds its port')
+    expect([running(), second.engine.pulls]).toEqual([before, []])
   })
 
   it('a service with more copies than workers with its volume names that reason before any copy has started', async () => {

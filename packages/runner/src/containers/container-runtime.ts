@@ -73,6 +73,7 @@ export async function connectContainerEngine(
       listed ??= await listWhenEngineAnswers(api, watching)
       await guard.begin(listed)
       await engine.refreshVolumes()
+      await engine.portsChecked
     }
     const clean = cleanUp()
     const waitsUntil = clock.now() + ENGINE_WAIT_MS

@@ -10,6 +10,8 @@ import { reportVolumeIds } from './volume-identities.ts'
 
 /** Watches the engine, the ports of services, and the health of their copies. */
 export interface EngineWatch extends EngineReporter {
+  /** Resolves when the report first names the taken ports. The check is slow on a machine with many sockets. */
+  readonly portsChecked: Promise<void>
   /** Reads the ids of the volumes at once. Never rejects: after a failure, the report keeps the known ids. */
   readonly refreshVolumes: () => Promise<void>
   /**
@@ -34,6 +36,13 @@ export interface EngineWatch extends EngineReporter {
 // Limit (Secrets and tasks): time until a worker notices a stopped container engine | 2 seconds, or 12 if the engine hangs | `engine-unreachable`
 const POLL_INTERVAL_MS = 2000
 const POLL_TIMEOUT_MS = 10_000
+
+async function keepPolling(poll: () => Promise<void>, clock: Clock, signal: AbortSignal): Promise<never> {
+  for (;;) {
+    await clock.sleep(POLL_INTERVAL_MS, { signal })
+    await poll()
+  }
+}
 
 /** @param signal - Ends the watch. */
 export function watchEngine(
@@ -80,27 +89,23 @@ export function watchEngine(
   }
 
   const poll = async (): Promise<void> => {
-    for (;;) {
-      const before = [...copies.values()]
-      const path = ports.length === 0 ? '/_ping' : '/containers/json'
-      const answer = await api.call({ method: 'GET', path, signal }, POLL_TIMEOUT_MS).catch(() => null)
-      signal.throwIfAborted()
-      if (answer !== null) await refreshVolumes()
-      isDown = answer === null
-      const taken = await findServicesWithTakenPorts(
-        ports,
-        Array.isArray(answer?.body) ? answer.body : [],
-        new Set(before),
-      )
-      takenPorts = taken.filter((service) => ![...copies.values()].includes(service))
-      update()
-      await clock.sleep(POLL_INTERVAL_MS, { signal })
-    }
+    const before = [...copies.values()]
+    const path = ports.length === 0 ? '/_ping' : '/containers/json'
+    const answer = await api.call({ method: 'GET', path, signal }, POLL_TIMEOUT_MS).catch(() => null)
+    signal.throwIfAborted()
+    if (answer !== null) await refreshVolumes()
+    isDown = answer === null
+    const containers = Array.isArray(answer?.body) ? answer.body : []
+    const taken = await findServicesWithTakenPorts(ports, containers, new Set(before))
+    takenPorts = taken.filter((service) => ![...copies.values()].includes(service))
+    update()
   }
-  poll().catch(() => undefined)
+  const firstPoll = poll()
+  firstPoll.then(async () => await keepPolling(poll, clock, signal)).catch(() => undefined)
 
   return {
     changed,
+    portsChecked: ports.length === 0 ? Promise.resolve() : firstPoll.catch(() => undefined),
     refreshVolumes,
     report: () => report,
     watchCopy: async ({ id, serviceName }, { name, check, hasOwnCommand, exited }, onHealthy) => {
