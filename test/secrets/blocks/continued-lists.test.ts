@@ -55,17 +55,19 @@ describe('the evictions in a response of secrets.assignments', () => {
     expect(await until('the second list', () => lists[1] ?? null)).toBe(await ca.evictions())
   })
 
-  it('are whole after the host has refused the first request with a mark', async () => {
+  it('stay small behind a route that accepts only the form of after that 0.7 sent', async () => {
     const { ca, secrets } = await openWithEvictions()
     const identity = await openWorkerIdentity(() => ca)
-    let count = 0
+    const areWhole: boolean[] = []
     const ask = async (after: string): Promise<string> => {
-      if (after.split('.').length > 2) throw new Error('the route refuses this form')
-      if ((count += 1) > 1) await ca.evict(count < 4 ? idOf(100 + count) : identity.nodeId)
-      return await secrets.assignments(identity, after)
+      if (!/^([0-9a-f]{32}\.\d{13})?$/.test(after)) throw new Error('the route refuses this form')
+      if (areWhole.length > 0) await ca.evict(areWhole.length < 3 ? idOf(100 + areWhole.length) : identity.nodeId)
+      const answer = await secrets.assignments(identity, after)
+      areWhole.push(answer.length > 1000)
+      return answer
     }
     const { ended, errors } = startReceiver({ identity, ask })
-    expect([await ended, errors.length]).toEqual(['evicted', 1])
+    expect([await ended, errors, areWhole]).toEqual(['evicted', [], [true, false, false, false]])
   })
 
   it('come from the method evictions of a proxy around the CA', async () => {

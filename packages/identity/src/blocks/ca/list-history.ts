@@ -6,16 +6,17 @@ import { encodeEviction, entriesOf, isCoveredByNode } from '../../eviction/evict
 import { encodeListRoots } from '../list-roots.ts'
 
 // Table (mark of the list of a CA):
-// - hash | 11 digits of base 36, from the number, the evictions and the roots of the list. The number alone would not
-//   do, because a restored CA can repeat it
-// - hour | the hour of signing since 1970, in base 36. So the mark of an unchanged list changes once an hour
+// - hash | 12 hex digits, from the number, the evictions and the roots of the list. The number alone would not do,
+//   because a restored CA can repeat it
+// - hour | the hour of signing since 1970, in 6 hex digits. So the mark of an unchanged list changes once an hour
 
 // Limit (Members): changes of the list of `openCa` that a machine may miss | $ | it gets the whole list, as after each start
 const KEPT_LISTS = 1024
 // Limit (Members): evictions of `openCa` that a machine may miss | $ | it gets the whole list
 const KEPT_ENTRIES = 4096
 
-const HASH_LENGTH = 11
+const HASH_LENGTH = 12
+const HOUR_LENGTH = 6
 const HOUR_MS = 3_600_000
 
 /** What a list says. `roots` is the PEM for `encodeListRoots`. */
@@ -42,7 +43,8 @@ export interface ListHistory {
 
 const hourOf = (ms: number): number => Math.floor(ms / HOUR_MS)
 
-export const markOf = ({ hash }: ListStep, signedAt: number): string => hash + hourOf(signedAt).toString(36)
+export const markOf = ({ hash }: ListStep, signedAt: number): string =>
+  hash.slice(0, HASH_LENGTH) + hourOf(signedAt).toString(16).padStart(HOUR_LENGTH, '0')
 
 /** A change replaces one row of the book, so only that row is hashed again. */
 const rowDigests = new WeakMap<object, Uint8Array>()
@@ -59,7 +61,7 @@ function hashOf({ number, book, roots }: Listed): string {
     rowDigests.set(row, digest)
     whole.update(digest)
   }
-  return whole.digest().readBigUInt64BE().toString(36).padStart(HASH_LENGTH, '0').slice(-HASH_LENGTH)
+  return whole.digest('hex')
 }
 
 const isFilled = (bucket: Uint8Array | null): bucket is Uint8Array => bucket !== null
@@ -96,10 +98,10 @@ export function createListHistory(first: Listed): ListHistory {
     },
     baseOf: (mark, now) => {
       // While the clocks were ahead, the machine may have dropped evictions as expired. The whole list returns them.
-      if (!(Number.parseInt(mark.slice(HASH_LENGTH), 36) <= hourOf(now) + 1)) return undefined
+      if (!(Number.parseInt(mark.slice(HASH_LENGTH), 16) <= hourOf(now) + 1)) return undefined
       const wanted = mark.slice(0, HASH_LENGTH)
       // With the base 0, a part would pass for the whole list.
-      return steps.findLast(({ hash, number }) => hash === wanted && number > 0)
+      return steps.findLast(({ hash, number }) => hash.startsWith(wanted) && number > 0)
     },
     entries: (base) => [
       ...(base === undefined

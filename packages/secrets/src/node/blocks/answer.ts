@@ -11,8 +11,8 @@ import { checkId } from '../../limits.ts'
 // - nodeId | the node that the answer is for. The answer is a JSON object
 // - tag | the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a
 //   dot, and the number of the list of evictions. It is `null` for a node that the CA does not know
-// - held | `tag`, a dot, and the mark of the list. A worker that has accepted the list sends it in place of `tag`.
-//   Release 0.7 neither sends nor reads it
+// - held | `tag`, with the mark of the list after the first 14 digits of the hash. A worker that has accepted the list
+//   sends it in place of `tag`. Both have one form, because a host may check it. Release 0.7 does not use it
 // - evictions | the result of `ca.evictions()`. If `after` has the mark of a recent list, it only continues that list
 // - set | the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
 //   `null`. The `id` of a task is that of its grant, and `taskId` is the host's
@@ -29,12 +29,6 @@ export interface Answer {
 
 export const encodeAnswer = (nodeId: string, { tag, held, evictions, set }: Answer): string =>
   JSON.stringify({ nodeId, tag, held, evictions, set: set && textOfOwnSet(set) })
-
-/** Splits `after` into the tag and the mark of a list. A missing part is empty. */
-export function splitAfter(after: string): { readonly tag: string; readonly mark: string } {
-  const parts = after.split('.', 3)
-  return { tag: parts.slice(0, 2).join('.'), mark: parts[2] ?? '' }
-}
 
 /** Overwrites the values of a decoded set. */
 export function wipeSet({ changes }: AssignmentSet<SentTask>): void {
