@@ -243,6 +243,7 @@ const loseSecret = command('back up, read a new secret, restore, and remove that
   await system.drive(manager.dismissRestore())
   for (const kind of ['restored', 'secrets-lost']) expect(await warnings()).not.toContain(kind)
   await system.drive(manager.nodes.evict(reader.id))
+  model.evicted.push(reader.id)
   await system.drive(reader.closed)
 })
 
