@@ -1,4 +1,4 @@
-import { setTimeout as timer } from 'node:timers/promises'
+import { clearTimeout as clearTimer, setTimeout as setTimer } from 'node:timers'
 import type { Clock } from '../ports.ts'
 
 // The longest delay that `setTimeout` supports. A timer with a longer delay fires at once.
@@ -14,6 +14,18 @@ export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<vo
   }
 }
 
+/** An abort of `node:timers/promises` would end a process that has frozen `Error.prototype`. */
+const timeOrAbort = async (ms: number, signal: AbortSignal): Promise<void> =>
+  await new Promise((resolve) => {
+    const end = (): void => {
+      clearTimer(timer)
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = setTimer(end, ms)
+    signal.addEventListener('abort', end)
+  })
+
 /** The {@link Clock} that uses the system time and real timers. */
 export const systemClock: Clock = {
   now: () => Date.now(),
@@ -23,12 +35,8 @@ export const systemClock: Clock = {
     let left = Math.max(0, ms)
     do {
       const slice = Math.min(left, LONGEST_TIMER_MS)
-      try {
-        await timer(slice, undefined, { signal })
-      } catch (error) {
-        signal.throwIfAborted()
-        throw error
-      }
+      await timeOrAbort(slice, signal)
+      signal.throwIfAborted()
       left -= slice
     } while (left > 0)
   },

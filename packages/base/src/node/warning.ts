@@ -1,0 +1,8 @@
+/** As `process.emitWarning`, which throws for a text if the host has frozen `Error.prototype`. */
+export function emitWarning(message: string, options?: { readonly code: string }): void {
+  if (Object.getOwnPropertyDescriptor(Error.prototype, 'name')?.writable === false) {
+    const warning = Object.defineProperty(new Error(message), 'name', { value: 'Warning' })
+    process.emitWarning(Object.assign(warning, options))
+  } else if (options === undefined) process.emitWarning(message)
+  else process.emitWarning(message, options)
+}
