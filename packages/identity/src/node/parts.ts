@@ -1,6 +1,7 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
 export {
+  type BlockEvent,
   checkStore,
   createManualClock,
   generateUnlockKey,

@@ -29,7 +29,14 @@ export { nodeCipherSuite } from './cipher-suite.ts'
 export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
 
 // Tests without a disk, and without waiting
-export { checkStore, createManualClock, type ManualClock, memoryStore, type Store } from '@leastwise/base/node'
+export {
+  checkStore,
+  createManualClock,
+  type ManualClock,
+  memoryStore,
+  type BlockEvent,
+  type Store,
+} from '@leastwise/base/node'
 
 // The other names of `parts.ts`, for programs that import them from here
 export * from './deprecated.ts'

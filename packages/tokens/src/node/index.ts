@@ -11,7 +11,14 @@ export {
 } from './open-join-tokens.ts'
 
 // Unlock keys and ports
-export { generateUnlockKey, memoryStore, type Store, systemDigest, systemRandom } from '@leastwise/base/node'
+export {
+  generateUnlockKey,
+  memoryStore,
+  type BlockEvent,
+  type Store,
+  systemDigest,
+  systemRandom,
+} from '@leastwise/base/node'
 
 // Stores in your database
 export { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore, storeTables } from '@leastwise/base/node'
