@@ -18,6 +18,7 @@ export const EXECUTED: Readonly<Record<string, readonly string[]>> = {
     'docs/blocks/raft.md',
     'docs/blocks/root-rotation.md',
     'docs/blocks/secrets.md',
+    'docs/blocks/serve-https.md',
     'docs/blocks/stores.md',
     'docs/concepts/node-kinds.md',
     'docs/guides/labels.md',
