@@ -1,6 +1,6 @@
 // The part of a machine in a root rotation: it trusts the new root, and confirms it after its renewal.
 
-import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock } from '@leastwise/base/node'
 import { parseCertificate } from '../../certificate/certificate.ts'
 import { verifyCrossSigned } from '../../external/verify-cross-signed.ts'
 import { openSigner, systemVerifier } from '../../node/keys/signer.ts'
@@ -86,7 +86,7 @@ export async function confirmNewRoots(identity: ConfirmingIdentity, signal: Abor
     }
     // The confirmation may end the rotation, and that cuts each connection with a certificate of the old root.
     for (let waitedMs = 0; waitedMs < DRAIN_MS && identity.hasFormerConnections(); waitedMs += DRAIN_POLL_MS)
-      await sleep(DRAIN_POLL_MS, undefined, { signal })
+      await systemClock.sleep(DRAIN_POLL_MS, { signal })
     try {
       const { pem } = await createConfirmation(
         openSigner(identity.current().privateKey),

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { asError, errorCodeOf } from '@leastwise/base'
-import type { Block } from '@leastwise/base/node'
+import { type Block, emitWarning } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { Credentials } from '../credentials.ts'
 import { isRefusal } from '../protocol/send-message.ts'
@@ -62,9 +62,7 @@ export async function openByJoin(block: Block, file: IdentityFile, options: Opti
     // With `url`, neither an outage nor a man in the middle costs a machine its id.
     if (hasUrl && !hasOtherRoot && !isRefusal(asError(error).cause)) throw error
     const joined = await joinAgain(error)
-    process.emitWarning(
-      `the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`,
-    )
+    emitWarning(`the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`)
     return await run(joined)
   })
 }

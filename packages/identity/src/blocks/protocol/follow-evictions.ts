@@ -1,4 +1,5 @@
 import { asError, type Clock, createBackoff, createDeadline, errorCodeOf, readMonotonic } from '@leastwise/base'
+import { emitWarning } from '@leastwise/base/node'
 import { sleepOrWake } from '../../renewal/sleep-or-wake.ts'
 import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
 import type { IdentityEvictions } from '../identity/identity-evictions.ts'
@@ -45,7 +46,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     if (code === 'NODE_UNKNOWN') void identity.renewNow()
     if (isOutage(error) || QUIET_CODES.test(code) || message === warned) return
     warned = message
-    process.emitWarning(`the evictions were not fetched, and will be tried again: ${message}`)
+    emitWarning(`the evictions were not fetched, and will be tried again: ${message}`)
   }
 
   while (identity.isEvicted !== true) {

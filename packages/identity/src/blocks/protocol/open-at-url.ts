@@ -9,7 +9,7 @@ import {
   readMonotonic,
   saysEvicted,
 } from '@leastwise/base'
-import { waitAtMost } from '@leastwise/base/node'
+import { emitWarning, waitAtMost } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { Identity, IdentityRequestOptions, OpenIdentity, UrlIdentityOptions } from '../identity/identity-types.ts'
 import type { Joining } from '../identity/join.ts'
@@ -147,9 +147,7 @@ export async function openAtUrl(
       if (!mayPass(error)) throw error
       if (onRenewalFailed !== undefined) tell(onRenewalFailed, asError(error))
       else if (!hasWarned)
-        process.emitWarning(
-          `openIdentity waits: ${asError(error).message}; onRenewalFailed gets each error with its cause`,
-        )
+        emitWarning(`openIdentity waits: ${asError(error).message}; onRenewalFailed gets each error with its cause`)
     }
     // A slow failure may mean that the server is overloaded by a whole fleet, so the pause is about as long.
     const pauseMs = Math.max(backoff.next(), Math.min(readMonotonic(clock) - startedAt, LONGEST_PAUSE_MS))

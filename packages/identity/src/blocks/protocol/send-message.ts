@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { request } from 'node:https'
 import type { TLSSocket } from 'node:tls'
-import { asError, errorCodeOf } from '@leastwise/base'
+import { asError, errorCodeOf, onAbort } from '@leastwise/base'
 import { IDENTITY_ERROR_CODES, IdentityError } from '../../errors.ts'
 import { unreachable } from '../../node/streams/stream-tunnel.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/tls/hot-tls.ts'
@@ -16,6 +16,11 @@ const MAX_PEM_RESPONSE_BYTES = 2 * MAX_TRUST_BUNDLE_BYTES
 const MAX_LIST_RESPONSE_BYTES = 256 * 1024 * 1024
 
 const BEHIND_PROXY = 'check the url, and give the option connect if a proxy ends TLS'
+const BY_SNI = 'a proxy that routes by SNI must route both the host of the url and the name swarm-manager'
+/** How a proxy ends a handshake with a server name that it does not know. */
+const ENDED_HANDSHAKE = /before secure TLS connection|unrecognized.name|alert.handshake.failure|ECONNRESET/i
+/** A proxy's own certificate may give these codes too, so they are no outage. */
+const WRONG_TIME = /^CERT_(?:NOT_YET_VALID|HAS_EXPIRED)$/
 const NEW_TOKEN = 'join with a new token'
 const REMEDIES: Readonly<Record<string, string>> = {
   NODE_EVICTED: 'to join again, remove the stored identity and give a new token',
@@ -49,16 +54,29 @@ function refusalOf(url: URL, sent: string): IdentityError {
   return error
 }
 
+/** The error of Node's option `signal`. That option itself ends a process that has frozen `Error.prototype`. */
+const abortError = (cause: unknown): Error =>
+  Object.defineProperty(
+    Object.assign(new Error('The operation was aborted', { cause }), { code: 'ABORT_ERR' }),
+    'name',
+    {
+      value: 'AbortError',
+      writable: true,
+    },
+  )
+
 /** Explains why a request has had no response. */
-function explainSilence({ origin }: URL, cause: unknown, isUntrusted: boolean): Error {
+function explainSilence({ origin }: URL, cause: unknown, isUntrusted: boolean, isSecure: boolean): Error {
   const { message } = asError(cause)
   // A proxy may send plain text only while its server is down, so this is an outage too.
   if (/wrong version number|packet length too long/.test(message))
     return unreachable(`${origin} does not speak TLS; ${BEHIND_PROXY}`, cause)
-  if (!isUntrusted) return unreachable(`${origin} does not answer (${message}); check that it runs`, cause)
+  const hint = !isSecure && ENDED_HANDSHAKE.test(message) ? `; ${BY_SNI}` : ''
+  if (!isUntrusted) return unreachable(`${origin} does not answer (${message}); check that it runs${hint}`, cause)
   if (cause instanceof IdentityError) return cause
   const problem = `${origin} has no certificate of a manager of this CA (${errorCodeOf(cause)})`
-  return new IdentityError('PEER_UNTRUSTED', `${problem}; ${BEHIND_PROXY}`, { cause })
+  const clocks = WRONG_TIME.test(errorCodeOf(cause) ?? '') ? 'check the clocks of both machines; if they agree, ' : ''
+  return new IdentityError('PEER_UNTRUSTED', `${problem}; ${clocks}${BEHIND_PROXY}; ${BY_SNI}`, { cause })
 }
 
 async function readResponse(
@@ -74,7 +92,11 @@ async function readResponse(
   let length = 0
   for await (const part of response as AsyncIterable<Buffer>) {
     length += part.length
-    if (length > maxBytes) throw new Error(`its response has over ${maxBytes} bytes`)
+    if (length > maxBytes) {
+      // Leaving the loop would destroy it with an `AbortError` of Node.
+      response.destroy()
+      throw new Error(`its response has over ${maxBytes} bytes`)
+    }
     parts.push(part)
   }
   return [response.statusCode ?? 0, Buffer.concat(parts).toString()]
@@ -95,8 +117,9 @@ export async function sendMessage(
   const { origin, hasOthers } = server
   const url = new URL(ROUTES_PATH + route, origin)
   const maxBytes = route === 'evictions' || route === 'secrets' ? MAX_LIST_RESPONSE_BYTES : MAX_PEM_RESPONSE_BYTES
-  const sent = request(url, { agent, signal, method: 'POST', headers: { 'content-type': 'application/json' } })
+  const sent = request(url, { agent, method: 'POST', headers: { 'content-type': 'application/json' } })
   sent.on('error', () => undefined).end(JSON.stringify(message))
+  using _aborting = onAbort(signal, () => sent.destroy(abortError(signal.reason)))
   let response: readonly [number, string]
   try {
     response = await readResponse(sent, maxBytes, hasOthers)
@@ -104,11 +127,10 @@ export async function sendMessage(
     // The server may have closed an idle connection at this moment. Each route is idempotent.
     if (sent.reusedSocket && errorCodeOf(cause) === 'ECONNRESET')
       return await sendMessage(server, route, message, { agent, signal })
-    throw explainSilence(
-      url,
-      cause,
-      route !== 'trust' && Boolean((sent.socket as TLSSocket | null)?.authorizationError),
-    )
+    const socket = sent.socket as TLSSocket | null
+    const hasUntrustedChain = Boolean(socket?.authorizationError)
+    const isSecure = hasUntrustedChain || socket?.authorized === true
+    throw explainSilence(url, cause, route !== 'trust' && hasUntrustedChain, isSecure)
   }
   const [status, text] = response
   if (status === 200) return text
@@ -121,5 +143,8 @@ export async function sendMessage(
 /** The error for a response that `serveHttps` would not give. */
 export const wrongServer = (origin: string, route: RouteName): IdentityError =>
   route === 'trust'
-    ? new IdentityError('TRUST_BUNDLE_UNAVAILABLE', `${origin} is no server of serveHttps with a CA; ${BEHIND_PROXY}`)
+    ? new IdentityError(
+        'TRUST_BUNDLE_UNAVAILABLE',
+        `${origin} is no server of serveHttps with a CA; ${BEHIND_PROXY}; ${BY_SNI}`,
+      )
     : new IdentityError('ROUTE_UNKNOWN', `${origin} does not know the route ${route}; ${REMEDIES['ROUTE_UNKNOWN']}`)
