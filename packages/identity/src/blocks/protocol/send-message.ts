@@ -117,7 +117,9 @@ export async function sendMessage(
   const { origin, hasOthers } = server
   const url = new URL(ROUTES_PATH + route, origin)
   const maxBytes = route === 'evictions' || route === 'secrets' ? MAX_LIST_RESPONSE_BYTES : MAX_PEM_RESPONSE_BYTES
-  const sent = request(url, { agent, method: 'POST', headers: { 'content-type': 'application/json' } })
+  // The signal limits the handshake, and so does `readResponse` if there is another server.
+  const via = { agent, handshakeTimeoutMs: Infinity }
+  const sent = request(url, { ...via, method: 'POST', headers: { 'content-type': 'application/json' } })
   sent.on('error', () => undefined).end(JSON.stringify(message))
   using _aborting = onAbort(signal, () => sent.destroy(abortError(signal.reason)))
   let response: readonly [number, string]

@@ -2,7 +2,7 @@ import type { ClientRequest } from 'node:http'
 import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { HotTls } from './hot-tls-types.ts'
+import type { DialOptions, HotTls } from './hot-tls-types.ts'
 import { type DialSettings, dialSettingsOf } from './stock-settings.ts'
 import type { ManagerServerName } from './tls-options.ts'
 import { whenRetired } from './when-retired.ts'
@@ -75,9 +75,10 @@ class IdentityAgent extends Agent {
    * Returns the socket before its handshake, so that the agent counts the connection, and the request can time out or
    * be aborted. No request is sent before the server was admitted.
    */
-  override createConnection(target: RequestOptions): Duplex {
+  override createConnection(target: RequestOptions & Pick<DialOptions, 'handshakeTimeoutMs'>): Duplex {
     const socket = this.#hot.dial({
       ...dialSettingsOf(target),
+      ...(target.handshakeTimeoutMs !== undefined && { handshakeTimeoutMs: target.handshakeTimeoutMs }),
       host: target.host ?? 'localhost',
       port: Number(target.port ?? 443),
       servername: this.#servername,
