@@ -1,5 +1,6 @@
 import { describeBlankValue, isBlankValue } from '@leastwise/base'
 import { ClusterError } from '@leastwise/contract'
+import { readHiddenInput } from './hidden-input.ts'
 
 /**
  * After this time, the command tells the user that it is waiting for input. A pipe may never end, for example if a
@@ -8,31 +9,23 @@ import { ClusterError } from '@leastwise/contract'
 const STDIN_WAITING_NOTICE_DELAY_MS = 2_000
 const LINE_FEED = 0x0a
 
-/**
- * Tells the user that the command waits for standard input. At a terminal the notice is printed at once, and otherwise
- * after a delay.
- *
- * @returns the timer of the delayed notice, if there is one.
- */
-function printStdinWaitingNotice(): NodeJS.Timeout | undefined {
-  if (!process.stdin.isTTY)
-    return setTimeout(() => {
-      process.stderr.write('Waiting for the end of standard input. Close it, or give none with: < /dev/null\n')
-    }, STDIN_WAITING_NOTICE_DELAY_MS)
-  process.stderr.write('Type or paste it here, and end with Ctrl-D on a line of its own.\n')
-  return undefined
-}
+const printWaitingNotice = (): void =>
+  void process.stderr.write('Waiting for the end of standard input. Close it, or give none with: < /dev/null\n')
+const printPrompt = (): void =>
+  void process.stderr.write('Type or paste it here, and end with Ctrl-D on a line of its own. It is not shown.\n')
 
-/** Reads all of standard input, without adding or trimming any byte. */
+/** Reads all of standard input, without adding or trimming any byte. A terminal does not show it. */
 export async function readStandardInput(
   maxBytes: number,
   from: AsyncIterable<Uint8Array> = process.stdin,
 ): Promise<Uint8Array> {
-  const timer = from === process.stdin ? printStdinWaitingNotice() : undefined
+  const isTyped = from === process.stdin && process.stdin.isTTY
+  const isPiped = from === process.stdin && !isTyped
+  const timer = isPiped ? setTimeout(printWaitingNotice, STDIN_WAITING_NOTICE_DELAY_MS) : undefined
   const chunks: Uint8Array[] = []
   let size = 0
   try {
-    for await (const chunk of from) {
+    for await (const chunk of isTyped ? readHiddenInput(printPrompt) : from) {
       size += chunk.length
       if (size > maxBytes)
         throw new ClusterError('INPUT_TOO_LARGE', `standard input has more than ${maxBytes} bytes; send less`)
