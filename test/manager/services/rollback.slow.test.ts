@@ -59,6 +59,9 @@ describe('the return to a former version', () => {
     expect(specsOf(cluster)).toEqual([1, 1])
     await secrets.remove('db')
     await expect(services.rollback('shop')).rejects.toThrowCode('NOT_FOUND')
+    await expect(services.rollback('shop')).rejects.toThrow('needs the removed secret db for the file db')
+    await secrets.create({ name: 'db', value: 'two' })
+    await services.rollback('shop')
   })
 
   it('a new value of a secret restarts the former version, and does not try the failed update again', async () => {

@@ -9,7 +9,7 @@ import {
   SecretsError,
   secretVersions,
 } from '@leastwise/secrets/internal'
-import { findSecret } from '../secrets/find-secret.ts'
+import { findSecret, lookUpSecret } from '../secrets/find-secret.ts'
 import type { ClusterCommand, ClusterState } from '../state/cluster-state.ts'
 import { resolveSkippedVersion } from '../state/last-restore.ts'
 import {
@@ -126,7 +126,8 @@ const nonExternalSecretReferencesOf = ({ references }: ServiceTaskTemplate) =>
  */
 export const sumUnpinnedSecretVersions = (state: ClusterState, work: ServiceTaskTemplate): number =>
   nonExternalSecretReferencesOf(work).reduce(
-    (sum, { source, version }) => sum + (version === undefined ? findSecret(state, source).valueVersion : 0),
+    (sum, { source, target, version }) =>
+      sum + (version === undefined ? findSecret(state, source, target).valueVersion : 0),
     0,
   )
 
@@ -215,11 +216,20 @@ export function buildServiceRollbackCommand(state: ClusterState, service: Servic
   const { request, revision } = version
   resolveTaskIdentityNames(state, { ...revision.work, service: name })
   // Copies that still run the former version need no restart.
-  const current = service.former.find(({ number }) => number === revision.number) ?? {
-    ...renewRevision(state, service, revision),
-    secretIds: resolveSecretIds(state, name, revision.work),
-  }
+  const current =
+    service.former.find(({ number }) => number === revision.number) ?? reviveRevision(state, service, revision)
   return toUpdateServiceCommand(state, service, { ...service, request }, current, at)
+}
+
+/** A stored reference has once named a secret, so it is no mistyped value, and the error may show it. */
+function reviveRevision(state: ClusterState, service: ServiceRecord, revision: ServiceRevision): ServiceRevision {
+  for (const { source, target } of nonExternalSecretReferencesOf(revision.work))
+    if (lookUpSecret(state, source) === null)
+      throw new ClusterError(
+        'NOT_FOUND',
+        `the former version needs the removed secret ${source} for the file ${target}; create it again, or use service update`,
+      )
+  return { ...renewRevision(state, service, revision), secretIds: resolveSecretIds(state, service.name, revision.work) }
 }
 
 /** Returns a revision under a new number, so that it replaces all copies. */
