@@ -75,8 +75,13 @@ To publish with provenance, push the tag to GitHub:
 
   git push origin HEAD v${version}
 
-Or publish from this machine, without provenance:
+The workflow cannot create a package. So for the first publication, run these commands before you push the tag:
 
+  npm login
 ${tarballsOf(version)
   .map((path) => `  npm publish ./${path}`)
   .join('\n')}`)
+if (read('README.md').includes('never install it by its name'))
+  console.warn(
+    '\nrelease: do not publish this README; follow "The first publication" in docs/contributing/releasing.md',
+  )

@@ -48,7 +48,7 @@ ${ROLES[name].example}
 
 The manual is in the folder \`docs\` of the package \`leastwise\`. ${ROLES[name].imports}
 
-[THIRD-PARTY.md](THIRD-PARTY.md) lists the libraries that this package contains.
+The file \`THIRD-PARTY.md\` in the installed package lists the libraries that it contains.
 `
 
 /** For a library that ships no licence file. */

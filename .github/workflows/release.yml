@@ -23,6 +23,10 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 24
+      - name: The README allows an installation by name
+        run: if grep -F 'never install it by its name' README.md; then exit 1; fi
+      # Ubuntu 24.04 denies user namespaces to ordinary users, and the isolation of tasks needs them.
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: npm run release -- "$GITHUB_REF_NAME"
       - name: The tagged commit has the version and the date
         run: git diff --exit-code
@@ -34,6 +38,7 @@ jobs:
             tarballs/*.tgz
           if-no-files-found: error
 
+  # Trusted publishing needs no stored token: npm 11.5.1 or newer logs in with the OIDC token of this job.
   publish:
     needs: build
     runs-on: ubuntu-24.04
@@ -50,10 +55,7 @@ jobs:
           name: tarballs
       - name: Publish each tarball that the registry lacks, so that a failed run can be repeated
         run: |
-          if [ -n "$NPM_TOKEN" ]; then npm config set "$(npm config get registry | cut -d: -f2):_authToken" "$NPM_TOKEN"; fi
           for tarball in ./tarballs/*.tgz ./leastwise-*.tgz; do
             name=$(tar -xOf "$tarball" package/package.json | jq -r '.name + "@" + .version')
             if [ -z "$(npm view "$name" version 2>/dev/null)" ]; then npm publish --provenance "$tarball"; fi
           done
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

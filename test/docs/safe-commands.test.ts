@@ -24,7 +24,7 @@ const lines = [
 const placesOf = (isUnsafe: (text: string) => boolean): readonly string[] =>
   lines.filter(({ text }) => isUnsafe(text)).map(({ place }) => place)
 
-/** The project owns no name in the registry, so a stranger could publish under each of them. */
+/** Until the first publication, a stranger could publish under each of our names. */
 const installsOurName = (text: string): boolean =>
   [...text.matchAll(/\b(?:npm|pnpm|yarn|bun) (?:install|i|add|exec|dlx) ([^`#&;]*)/g)]
     .flatMap(([, operands]) => operands!.split(' '))
@@ -42,9 +42,12 @@ const PRINTS_KEY_TO_FILE =
 const writesOpenKey = (text: string): boolean => PRINTS_KEY_TO_FILE.test(text) && !text.includes('umask 077')
 
 describe('a command that a user may copy', () => {
-  it('installs Leastwise from a file, and never by its name', () => {
+  it('installs Leastwise only from a file, until the README says that it is in the registry', () => {
     expect(['npm install express leastwise', 'yarn add @leastwise/tokens'].every(installsOurName)).toBe(true)
-    expect(placesOf(installsOurName)).toEqual([])
+    const readme = readFileSync(join(ROOT, 'README.md'), 'utf8')
+    const isPublished = readme.includes('Leastwise is in the npm registry')
+    expect(readme.includes('never install it by its name')).toBe(!isPublished)
+    expect(placesOf((text) => !isPublished && installsOurName(text))).toEqual([])
   })
 
   it("never lets npx download a stranger's package", () => {
