@@ -1,5 +1,5 @@
 // Installs each tarball in `tarballs` into an empty project, and uses it there: it imports each entry point, compiles
-// their types, and starts each command. The agent and the manager also run the README's first program with each other.
+// their types, and starts each command. The agent and the manager also run the manual's hello.mjs with each other.
 // Run `npm run package` first.
 //
 //   node tools/check-alone.mjs [NAME...]
@@ -121,7 +121,7 @@ function checkLinks(home) {
 
 function checkFirstProgram(name, project) {
   for (const other of SINGLE_PACKAGES) if (other !== name) install(other, project)
-  const [, program] = /^## The manager\n[\s\S]+?^```js.*\n([\s\S]+?)^```/m.exec(read(root, 'README.md'))
+  const [, program] = /^```js hello\.mjs\n([\s\S]+?)^```/m.exec(read(root, 'docs/guides/programs.md'))
   const cwd = mkdtempSync(join(project, 'hello-'))
   writeFileSync(
     join(cwd, 'hello.mjs'),

@@ -50,8 +50,6 @@ describe('a program in', () => {
 
   it.each(programs)('$page runs in an empty directory, and prints what the page says', async ({ text }) => {
     const page = ['```js hello.mjs', text, '```', '```sh', 'node hello.mjs', '```'].join('\n')
-    expect(await runHere(page)).toMatch(
-      text.includes('openManager') ? /^hello.*\n$/ : /^bill has read 4242\nevicted\n$/,
-    )
+    expect(await runHere(page)).toBe('bill has read 4242\nevicted\n')
   })
 })
