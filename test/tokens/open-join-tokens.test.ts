@@ -118,8 +118,8 @@ describe('openJoinTokens', () => {
     const last = await tokens.rotate(many)
     await expect(tokens.redeem(next.token)).rejects.toThrowCode('TOKEN_REVOKED')
     expect((await tokens.redeem(manager.token)).role).toBe('manager')
-    // The tokens that had ended before the first rotation were pruned.
-    expect(tokens.list().map(({ id }) => id)).toEqual([old.id, manager.id, next.id, last.id])
+    // The expired token was pruned. The revoked one stays for a week.
+    expect(tokens.list().map(({ id }) => id)).toEqual([revoked.id, old.id, manager.id, next.id, last.id])
   })
 
   it('neither stores nor lists the secret of a token', async () => {

@@ -53,17 +53,33 @@ describe('an expired machine at a host with one route for joins and renewals', (
     expect((await ca.nodes()).filter((node) => node.nodeId !== nodeId)).toMatchObject([{ nodeId: me.nodeId }])
   })
 
-  it('costs no use of a token, and gets no new id, in any encoding of its request', async () => {
+  it('costs one use of a token, and gets no new id, in any encoding of its request', async () => {
     const { ca, tokens, token, start } = await openExpired()
     let pem = ''
     await start({ renew: async (csr) => await Promise.reject(new Error((pem = csr))) }).catch(() => undefined)
     const { der } = parseCsr(pem)
-    const texts = [pem, `A request:\r\n${pem.replaceAll('\n', '\r\n')}`, Buffer.from(der).toString('base64')]
+    const texts = [pem, pem.replaceAll('\n', '\r\n'), Buffer.from(der).toString('base64')]
     for (const csr of [...texts, der, Buffer.from(pem), Buffer.from(`\ufeff${pem}`, 'utf16le')])
       await expect(ca.sign(pem, await tokens.redeem(token, { csr }))).rejects.toThrowCode('TOKEN_NOT_FOR_RENEWAL')
-    expect(tokens.list()[0]?.state).toBe('live')
-    await tokens.redeem(token)
-    await expect(tokens.redeem(token, { csr: pem })).rejects.toThrowCode('TOKEN_EXHAUSTED')
+    expect(tokens.list()[0]?.uses).toBe(1)
+    // With further text, the request counts by that text.
+    const [csr, other] = [`A request:\r\n${pem}`, await tokens.create({ role: 'worker' })]
+    await expect(tokens.redeem(token, { csr })).rejects.toThrowCode('TOKEN_EXHAUSTED')
+    await expect(ca.sign(pem, await tokens.redeem(other.token, { csr }))).rejects.toThrowCode('TOKEN_NOT_FOR_RENEWAL')
+  })
+
+  it('costs one use with its requests of many hours and its later join', async () => {
+    const { clock, ca, tokens, start } = await openExpired()
+    watchWarnings()
+    const { id, token } = await tokens.create({ role: 'worker', uses: 20, lifetimeMs: Infinity })
+    const route = async (csr: string): Promise<string> => await ca.sign(csr, await tokens.redeem(token, { csr }))
+    for (let hour = 0; hour < 4; hour += 1) {
+      await expect(start({ renew: route })).rejects.toThrowCode('IDENTITY_EXPIRED')
+      await clock.advance(HOUR_MS)
+    }
+    await start({ token, join: route, renew: route })
+    expect(tokens.list().find((each) => each.id === id)?.uses).toBe(1)
+    expect(await ca.nodes()).toHaveLength(2)
   })
 
   it('keeps its id if the host redeems the token before it calls ca.renew', async () => {

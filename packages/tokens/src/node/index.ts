@@ -1,14 +1,14 @@
 // The block, and the ports for Node.
 
 // Create and redeem join tokens
-export {
-  type CreatedJoinToken,
-  type JoinTokenOptions,
-  type JoinTokens,
-  type JoinTokensOptions,
-  type OpenJoinTokensOptions,
-  openJoinTokens,
-} from './open-join-tokens.ts'
+export type {
+  CreatedJoinToken,
+  JoinTokenOptions,
+  JoinTokens,
+  JoinTokensOptions,
+  OpenJoinTokensOptions,
+} from './join-token-types.ts'
+export { openJoinTokens } from './open-join-tokens.ts'
 
 // Unlock keys and ports
 export {

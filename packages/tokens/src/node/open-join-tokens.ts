@@ -9,13 +9,14 @@ import {
 } from '@leastwise/base'
 import {
   BLOCK_OPTION_TYPES,
-  type BlockMethods,
-  type BlockOptions,
+  type BlockState,
+  type EventFacts,
   openBlock,
   openBlockState,
   systemDigest,
   systemRandom,
-  type WithStorage,
+  TOKENS_LINK,
+  type TokensLink,
 } from '@leastwise/base/node'
 import { TokenError } from '../errors.ts'
 import { createId } from '../id.ts'
@@ -25,91 +26,17 @@ import { tokenRegistry } from '../registry/registry.ts'
 import type { TokenCommand, TokenEvent } from '../registry/registry-messages.ts'
 import {
   listTokens,
-  type Redemption,
   redemptionOf,
   type StoredToken,
   type TokenRecord,
   type TokenRegistry,
   withoutPrunedRedemptions,
 } from '../registry/registry-state.ts'
-import type { Role } from '../role.ts'
 import { hashTokenSecret, type TokenHash } from '../token-hash.ts'
 import { canonicalPem, trustDigestOf, verifyTrustBundle } from '../trust-digest.ts'
-import { isReturnRequest, pretend, withUnusableId } from './redeem-renewal.ts'
-
-/** The form of {@link OpenJoinTokensOptions} with a directory and a fixed trust bundle. */
-export interface JoinTokensOptions extends BlockOptions {
-  /** The root certificates in PEM, such as `ca.trustBundle`. Each token contains their digest. */
-  readonly trustBundle: string | Uint8Array
-}
-
-/** Options of {@link openJoinTokens}, with `directory` or `store`. */
-export type OpenJoinTokensOptions = WithStorage<Omit<JoinTokensOptions, 'trustBundle'>> & {
-  /**
-   * The root certificates in PEM. Each token contains their digest. A function is called for each token: use
-   * `() => ca.trustBundle`, so that new tokens name a new root.
-   */
-  readonly trustBundle: string | Uint8Array | (() => string | Uint8Array)
-}
-
-/** Options of a new join token. */
-export interface JoinTokenOptions {
-  readonly role: Role
-  /** The zone of the machines that join with the token. It is in each of their certificates, and never changes. */
-  readonly zone?: string | undefined
-  /**
-   * How long the token is valid, in ms. The default is one hour. With `Infinity`, the token is valid until it is
-   * revoked or rotated.
-   */
-  readonly lifetimeMs?: number
-  /** How many machines can join with the token. The default is one. `Infinity` means no limit. */
-  readonly uses?: number
-}
-
-/** A new join token. Only its hash is stored, so the token cannot be shown again. */
-export interface CreatedJoinToken extends Pick<TokenRecord, 'expiresAt' | 'id' | 'maxUses' | 'role' | 'zone'> {
-  readonly token: string
-}
-
-/**
- * Creates, redeems and revokes the join tokens of one directory or store. Each change is durable when its
- * promise resolves.
- */
-export interface JoinTokens extends BlockMethods {
-  /**
-   * Creates a join token.
-   *
-   * @throws TokenError `LIFETIME_OUT_OF_RANGE`, `USES_OUT_OF_RANGE`, `TOKEN_LIMIT`.
-   */
-  readonly create: (options: JoinTokenOptions) => Promise<CreatedJoinToken>
-  /** Creates a token, and revokes all other tokens of that role in each zone, at once or after `overlapMs`. */
-  readonly rotate: (options: JoinTokenOptions & { readonly overlapMs?: number }) => Promise<CreatedJoinToken>
-  /**
-   * Checks a token, and counts one use of it. Returns the token's role and zone, and a new node id. You can pass
-   * them to `ca.sign` as the grant.
-   *
-   * @param options - `csr` is the CSR that you are about to sign. The same token with the same request
-   *   gives the same grant again and costs no use. So a machine can repeat a join whose answer was lost.
-   * @throws TokenError `TOKEN_MALFORMED`, `TOKEN_UNKNOWN`, `TOKEN_EXPIRED`, `TOKEN_EXHAUSTED`, `TOKEN_REVOKED`, or
-   *   `CA_DIGEST_MISMATCH` for a token of another CA. The renewal of an expired machine costs no use, and gets
-   *   an id that `ca.sign` refuses.
-   */
-  readonly redeem: (
-    token: string | Uint8Array,
-    options?: { readonly csr?: string | Uint8Array },
-  ) => Promise<Redemption & Pick<TokenRecord, 'zone'>>
-  /**
-   * Revokes the token with this id. Machines that have already joined with it are not affected.
-   *
-   * @throws TokenError `TOKEN_UNKNOWN`, `ID_MALFORMED`.
-   */
-  readonly revoke: (id: string) => Promise<void>
-  /**
-   * Returns the tokens without their secrets, the oldest first. A token for another trust bundle, such as the one
-   * before a root rotation, has the state `revoked`.
-   */
-  readonly list: () => readonly TokenRecord[]
-}
+import { countRequest, withUnusableId } from './count-request.ts'
+import type { CreatedJoinToken, JoinTokenOptions, JoinTokens, OpenJoinTokensOptions } from './join-token-types.ts'
+import { decidePrune } from './prune-tokens.ts'
 
 /** The SHA-256 of the trust bundle that a token names, in hex. A token of release 0.5 lacks it. */
 interface ForBundle {
@@ -156,37 +83,73 @@ function hashOfToken(token: string | Uint8Array, bundle: Uint8Array): TokenHash 
   return hashTokenSecret(secret, systemDigest)
 }
 
-/** Returns the hash that identifies a join. Without a CSR the hash is random, so each call counts as a new join. */
-function hashOfJoin(options: { readonly csr?: string | Uint8Array }): string {
+function requestOf(options: { readonly csr?: string | Uint8Array }): string | Uint8Array | undefined {
   // `csr: undefined` is refused, so that a machine that sent no CSR does not use up the token.
   const wanted = Object.hasOwn(Object(options) as object, 'csr') ? 'a string or bytes' : 'a string or bytes?'
   const { csr } = checkOptions('tokens.redeem', options, { csr: wanted }, TYPES)
   if (csr?.length === 0) throw new TypeError('tokens.redeem: csr is empty; give the certificate request of the machine')
-  return formatHex(csr === undefined ? systemRandom.bytes(32) : systemDigest.sha256(Buffer.from(csr)))
+  return csr
 }
 
 const zoneField = (zone: string | undefined): Pick<TokenRecord, 'zone'> => (zone === undefined ? {} : { zone })
 
 const limitOf = (value: number): number | null => (value === Infinity ? null : value)
 
+async function redeem(
+  file: BlockState<TokenRegistry, StoredEvent>,
+  secretHash: TokenHash,
+  csr: string | Uint8Array | undefined,
+  now: number,
+): ReturnType<JoinTokens['redeem']> {
+  const [request, nodeId] = [countRequest(csr), createId(systemRandom)]
+  let publicKeyHash = ''
+  // Another process may record the same key first, so the hash is chosen inside the commit.
+  const registry = await file.commit((before) => {
+    publicKeyHash = request.hashFor((hash) => redemptionOf(before, secretHash, hash, now) !== null)
+    return tokenRegistry.decide(before, { type: 'redeem', secretHash, publicKeyHash, nodeId, now })
+  })
+  const redemption = redemptionOf(registry, secretHash, publicKeyHash, now)
+  if (redemption === null) throw new TypeError('the registry has accepted a token without recording its use')
+  const grant = { ...redemption, ...zoneField(get(registry.tokens, redemption.tokenId)?.zone) }
+  return request.isRenewal ? withUnusableId(grant) : grant
+}
+
+function describeCreation(
+  type: 'mint' | 'rotate',
+  { id, role, zone, expiresAt, maxUses }: CreatedJoinToken,
+): EventFacts {
+  const expires = expiresAt === null ? 'never' : new Date(expiresAt).toISOString()
+  const target = { kind: 'token', id, role, ...zoneField(zone), expires, uses: maxUses ?? 'unlimited' }
+  return { event: 'changed', operation: type === 'mint' ? 'token/create' : 'token/rotate', targets: [target] }
+}
+
 /**
- * Opens the join tokens in a directory or a store. The first call creates their state.
+ * Opens the join tokens in a directory or a store. The first call creates their state. Pass them to `serveHttps`, and a
+ * machine joins with a token at your `url`. With your own CA or transport, call `redeem`.
  *
  * @throws TokenError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `STATE_FILE_DAMAGED`.
  * @throws TypeError for an option that does not exist or has a wrong type.
  *
  * @example
  * ```ts
- * import { openCa } from 'leastwise/identity/node'
+ * import { once } from 'node:events'
+ * import type { AddressInfo } from 'node:net'
+ * import { openCa, openIdentity } from 'leastwise/identity/node'
  * import { openJoinTokens } from 'leastwise/tokens/node'
  *
- * await using ca = await openCa({ directory: 'ca' }) // or any other CA: the tokens need only its root in PEM
- * await using tokens = await openJoinTokens({ directory: 'tokens', trustBundle: ca.trustBundle })
- *
+ * // On the server
+ * await using ca = await openCa({ directory: 'server' })
+ * await using tokens = await openJoinTokens({ directory: 'server', trustBundle: () => ca.trustBundle })
+ * await using me = await openIdentity({ directory: 'server', ca })
+ * await using server = me.serveHttps({ tokens })
+ * await once(server.listen(0, '127.0.0.1'), 'listening')
+ * const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
  * const { token } = await tokens.create({ role: 'worker' }) // for one machine, within one hour
- * const grant = await tokens.redeem(token) // pass it to `ca.sign`
- * assert.equal(grant.role, 'worker')
- * await assert.rejects(tokens.redeem(token), { code: 'TOKEN_EXHAUSTED' })
+ *
+ * // On a new machine
+ * await using worker = await openIdentity({ directory: 'worker', url, token })
+ * assert.equal(worker.role, 'worker')
+ * await assert.rejects(openIdentity({ directory: 'other', url, token }), { code: 'TOKEN_EXHAUSTED' })
  * ```
  */
 export async function openJoinTokens(options: OpenJoinTokensOptions): Promise<JoinTokens> {
@@ -212,12 +175,14 @@ export async function openJoinTokens(options: OpenJoinTokensOptions): Promise<Jo
       create: () => [],
     })
     const clockNow = (): number => Math.floor(block.clock.now())
-    const run = async (command: TokenCommand, mark: ForBundle = {}): Promise<TokenRegistry> =>
-      await file.commit((registry) =>
-        tokenRegistry
-          .decide(registry, command)
-          .map((event) => (event.type === 'token-minted' ? { ...event, ...mark } : event)),
-      )
+    const run = async (command: TokenCommand, mark: ForBundle = {}): Promise<readonly TokenEvent[]> => {
+      let events: readonly TokenEvent[] = []
+      await file.commit((registry) => {
+        events = tokenRegistry.decide(registry, command)
+        return events.map((event) => (event.type === 'token-minted' ? { ...event, ...mark } : event))
+      })
+      return events
+    }
     const opened = { minted: file.state().minted, bundleHash: hashOfBundle(bundle()) }
     /** Whether a token names this bundle. Without a record of its bundle, it is assumed to have worked at the start. */
     const isForBundle = (token: (StoredToken & ForBundle) | null, bundleHash: string): boolean =>
@@ -239,10 +204,12 @@ export async function openJoinTokens(options: OpenJoinTokensOptions): Promise<Jo
       if (prunes) prunedAt = now
       // Both are queued at once. A later `rotate` would else pass this call, and leave its token valid.
       await Promise.all([
-        prunes ? run({ type: 'prune', now }) : null,
+        prunes ? file.commit((registry) => decidePrune(registry, now)) : null,
         run({ ...kind, ...terms, secretHash, now, ttlMs }, { bundleHash: hashOfBundle(roots) }),
       ])
-      return { ...terms, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs }
+      const created = { ...terms, token: made.token, expiresAt: ttlMs === null ? null : now + ttlMs }
+      block.emit?.(describeCreation(kind.type, created))
+      return created
     }
 
     return {
@@ -252,19 +219,12 @@ export async function openJoinTokens(options: OpenJoinTokensOptions): Promise<Jo
         checkOptions('tokens.rotate', terms, { ...TOKEN_OPTION_TYPES, overlapMs: 'a number?' }, TYPES)
         return await mint(terms, { type: 'rotate', overlapMs: terms.overlapMs ?? 0 })
       },
-      redeem: async (token, join = {}) => {
-        const [secretHash, publicKeyHash, now] = [hashOfToken(token, bundle()), hashOfJoin(join), clockNow()]
-        const command = { type: 'redeem', secretHash, publicKeyHash, nodeId: createId(systemRandom), now } as const
-        const isRenewal = join.csr !== undefined && isReturnRequest(join.csr)
-        const registry = isRenewal ? pretend(await file.commit(() => []), command) : await run(command)
-        const redemption = redemptionOf(registry, secretHash, publicKeyHash, now)
-        if (redemption === null) throw new TypeError('the registry has accepted a token without recording its use')
-        const grant = { ...redemption, ...zoneField(get(registry.tokens, redemption.tokenId)?.zone) }
-        return isRenewal ? withUnusableId(grant) : grant
-      },
+      redeem: async (token, join = {}) => await redeem(file, hashOfToken(token, bundle()), requestOf(join), clockNow()),
       revoke: async (id) => {
         checkOption('tokens.revoke', 'id', id, 'a string', TYPES)
-        await run({ type: 'revoke', id, now: clockNow() })
+        const events = await run({ type: 'revoke', id, now: clockNow() })
+        if (events.length > 0)
+          block.emit?.({ event: 'changed', operation: 'token/revoke', targets: [{ kind: 'token', id }] })
       },
       list: () => {
         block.checkOpen()
@@ -276,6 +236,8 @@ export async function openJoinTokens(options: OpenJoinTokensOptions): Promise<Jo
         )
       },
       ...block.methods(file.rewrap),
+      // It is enumerable, so that `{ ...tokens, redeem }` keeps it.
+      [TOKENS_LINK]: { sync: file.sync } satisfies TokensLink,
     }
   })
 }

@@ -25,11 +25,11 @@ export type {
   FileUnread,
   UnreadReason,
 } from './extras/leak-scanner/leak-finding.ts'
-export {
-  type CreatedJoinToken,
-  type JoinTokenOptions,
-  type JoinTokens,
-  type JoinTokensOptions,
-  type OpenJoinTokensOptions,
-  openJoinTokens,
-} from './open-join-tokens.ts'
+export type {
+  CreatedJoinToken,
+  JoinTokenOptions,
+  JoinTokens,
+  JoinTokensOptions,
+  OpenJoinTokensOptions,
+} from './join-token-types.ts'
+export { openJoinTokens } from './open-join-tokens.ts'

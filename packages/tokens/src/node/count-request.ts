@@ -1,0 +1,47 @@
+// Each key that gets a grant costs a use of the token. A request usually counts by its text. But a host with one route
+// for joins and renewals also redeems the renewals of an expired machine, which writes many requests for one key. They
+// count by that key, so they cost one use together with the machine's later join.
+import { createHash } from 'node:crypto'
+import { decodeText, formatHex, RENEWAL_ID_PREFIX, RETURN_CLAIM } from '@leastwise/base'
+import { systemDigest, systemRandom } from '@leastwise/base/node'
+import { readRequest } from './read-request.ts'
+
+const HASH_BYTES = 32
+const LONE_SURROGATE = /\p{Cs}/u
+
+interface CountedRequest {
+  /** Whether the request claims to be the renewal of an expired machine. Anybody can claim that. */
+  readonly isRenewal: boolean
+  /** Returns the hash under which the use is recorded. `isRecorded` says which hashes have cost a use already. */
+  readonly hashFor: (isRecorded: (hash: string) => boolean) => string
+}
+
+function decodeFirstBlock(csr: string | Uint8Array): Buffer {
+  const text = typeof csr === 'string' ? csr : decodeText(csr)
+  const [, body = text] = text.split(/-----(?:BEGIN|END) [A-Z ]{1,40}-----/, 2)
+  return Buffer.from(body, 'base64')
+}
+
+/** Decides how a request counts. Without a request, each call is a new join. */
+export function countRequest(csr: string | Uint8Array | undefined): CountedRequest {
+  // UTF-8 has the same bytes for all lone surrogates, so different texts would have one hash.
+  if (csr === undefined || (typeof csr === 'string' && LONE_SURROGATE.test(csr))) {
+    const hash = formatHex(systemRandom.bytes(HASH_BYTES))
+    return { isRenewal: false, hashFor: () => hash }
+  }
+  const [request, ofText] = [readRequest(csr), formatHex(systemDigest.sha256(Buffer.from(csr)))]
+  const isRenewal = RETURN_CLAIM.test((request?.subject ?? decodeFirstBlock(csr)).toString('latin1'))
+  if (request === null) return { isRenewal, hashFor: () => ofText }
+  // The digest is another one, so that no text has the hash of a key.
+  const ofKey = formatHex(createHash('sha512').update(request.key).digest(), 0, HASH_BYTES)
+  return { isRenewal, hashFor: (isRecorded) => [ofText, ofKey].find(isRecorded) ?? (isRenewal ? ofKey : ofText) }
+}
+
+/**
+ * A running machine would not use a certificate for a new id, so `ca.sign` refuses this one. That is no access control,
+ * because another CA signs any id.
+ */
+export const withUnusableId = <Grant extends { readonly nodeId: string }>(grant: Grant): Grant => ({
+  ...grant,
+  nodeId: RENEWAL_ID_PREFIX + grant.nodeId.slice(RENEWAL_ID_PREFIX.length),
+})

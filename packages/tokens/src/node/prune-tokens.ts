@@ -1,0 +1,23 @@
+import { remove, values } from '../persistent-map.ts'
+import { tokenRegistry } from '../registry/registry.ts'
+import type { TokenEvent } from '../registry/registry-messages.ts'
+import type { TokenRegistry } from '../registry/registry-state.ts'
+
+/** During an incident, `list` and each refusal must still name a revoked token. */
+const REVOKED_KEPT_MS = 7 * 86_400_000
+
+/**
+ * Drops the tokens that have ended, except for those that were revoked in the last week. It drops them all, because a
+ * rotation dates its revocations before the oldest expired token.
+ */
+export function decidePrune(registry: TokenRegistry, now: number): readonly TokenEvent[] {
+  const kept = [...values(registry.tokens)].filter(({ revokedAt }) => (revokedAt ?? -Infinity) > now - REVOKED_KEPT_MS)
+  let left = { ...registry, tokens: kept.reduce((tokens, { id }) => remove(tokens, id), registry.tokens) }
+  const events: TokenEvent[] = []
+  for (;;) {
+    const [batch] = tokenRegistry.decide(left, { type: 'prune', now })
+    if (batch === undefined) return events
+    events.push(batch)
+    left = tokenRegistry.evolve(left, batch)
+  }
+}
