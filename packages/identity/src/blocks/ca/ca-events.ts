@@ -56,7 +56,14 @@ export interface CertificateIssued {
   /** The hash of the public key, and the wanted lifetime. */
   readonly request?: string
   readonly chain?: string
+  /** These two count only in the first event of a node. Release 0.8 ignores them, and its snapshot drops them. */
+  readonly tokenId?: string
+  readonly admittedAt?: number
 }
+
+/** Returns how a node has joined, if that is known. Without a token's id, `admittedAt` may be the time of a renewal. */
+export const originOf = ({ tokenId, admittedAt }: NodeRecord): Pick<CertificateIssued, 'admittedAt' | 'tokenId'> =>
+  tokenId === undefined ? {} : { tokenId, admittedAt }
 
 export type CaEvent =
   | (StoredRoot & {
@@ -132,11 +139,12 @@ function withMembership(state: CaState, event: MembershipEvent, at: number): CaS
 function withCertificate(state: CaState, event: CertificateIssued): CaState {
   const { nodeId, role, serial, notAfter, at, request: csr = '', chain: certificate = '' } = event
   const request = { nodeId, csr, publicKeyHash: '' }
+  const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
   // A node that was forgotten may return with another role.
   const received: MembershipEvent =
     nodeOf(state.members, nodeId)?.role === role
       ? { type: 'renewal-received', ...request }
-      : { type: 'node-admitted', ...request, role, availability: 'active', at }
+      : { type: 'node-admitted', ...request, role, availability: 'active', ...origin }
   const recorded = { type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, at } as const
   return withMembership({ ...state, members: membership.evolve(state.members, received) }, recorded, at)
 }
@@ -208,8 +216,9 @@ function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
   )
   if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < past) return []
   if (node.roleEpoch > 0) return [{ type: 'node-restored', node }]
-  return certificates.map(({ serial, notAfter, at = admittedAt }) => ({
+  return certificates.map(({ serial, notAfter, at = admittedAt }, place) => ({
     ...({ type: 'certificate-issued', nodeId, role, serial, notAfter, at } as const),
+    ...(place === 0 ? originOf(node) : {}),
     ...(serial === node.serial ? { request: node.csr, chain: node.certificate ?? '' } : {}),
   }))
 }

@@ -14,7 +14,7 @@ import { MAX_LIVE_CERTIFICATES, type NodeRecord } from '../../membership/node-re
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import type { Zone } from '../../zone.ts'
 import { certifiedZone } from '../certified-zone.ts'
-import type { CaEvent, CaState, CaTimes } from './ca-events.ts'
+import { type CaEvent, type CaState, type CaTimes, originOf } from './ca-events.ts'
 import { delaysRotation, hasCurrentIssuer } from './ca-rotation.ts'
 import type { CaNode } from './ca-types.ts'
 import { decideWithdrawal } from './withdrawn-certificates.ts'
@@ -41,7 +41,7 @@ const mayHaveZone = (chain: string, nodeId: string): boolean =>
   Buffer.from(chain.slice(chain.indexOf('\n'), chain.indexOf('-----END')), 'base64').includes(`${nodeId}.`)
 
 /** Reads the zone from the node's last certificate. A field of an event would be lost in a snapshot of release 0.6. */
-function zoneOf(node: NodeRecord): Zone | undefined {
+export function zoneOf(node: NodeRecord): Zone | undefined {
   if (!zones.has(node)) {
     const chain = node.certificate ?? ''
     const [leaf] = mayHaveZone(chain, node.nodeId) ? parseCertificateChain(chain) : []
@@ -127,6 +127,7 @@ export function describeNode(state: CaState, node: NodeRecord | null, times: CaT
     nodeId: node.nodeId,
     role: node.role,
     ...(zone === undefined ? {} : { zone }),
+    ...originOf(node),
     expiresAt: node.latestNotAfter ?? 0,
     awaitsRole: node.status === 'rotate',
     delaysRotation: delaysRotation(state, node, times),

@@ -1,8 +1,9 @@
 import { checkObject, checkWholeNumber, formatHex, RENEWAL_ID_PREFIX } from '@leastwise/base'
-import { systemDigest } from '@leastwise/base/node'
+import { type Emit, systemDigest } from '@leastwise/base/node'
 import { checkNodeId, checkRole, checkZone } from '../../argument-checks.ts'
 import { IdentityError } from '../../errors.ts'
 import { type Csr, verifyCsr } from '../../issuing/csr.ts'
+import { nodeOf } from '../../membership/membership-state.ts'
 import type { NodeId } from '../../membership/node-identity.ts'
 import { systemVerifier } from '../../node/keys/signer.ts'
 import type { Zone } from '../../zone.ts'
@@ -19,6 +20,7 @@ import { decideConfirmation, targetOf } from './ca-rotation.ts'
 import { decideEarlierTime } from './ca-time.ts'
 import type { CaGrant, CaOptions } from './ca-types.ts'
 import { readRequest } from './read-request.ts'
+import { tokenIdIn } from './token-id.ts'
 import { decideRoom } from './withdrawn-certificates.ts'
 
 export function checkLifetime(lifetimeMs: number): void {
@@ -67,19 +69,35 @@ const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate 
 
 /** A signed certificate that is not stored yet. */
 interface Draft {
-  readonly event: CertificateIssued
+  readonly event: CertificateIssued & { readonly chain: string }
   readonly zone: Zone | undefined
 }
 
 /** `ca.sign`, with a further check that must pass until the certificate is stored. */
 export type Sign = (csr: X509Input | Csr, grant: CaGrant, check?: WantedCertificate['check']) => Promise<string>
 
-export function createSign(
-  log: CaLog,
-  issuers: Issuers,
-  restored: RestoreWarning,
-  options: Pick<CaOptions, 'rsa'>,
-): Sign {
+/** The zones of temporary nodes, and the longest lifetime of a worker's certificate in them. */
+export interface TemporaryZones {
+  readonly zones: ReadonlySet<string | undefined>
+  readonly lifetimeMs: number
+}
+
+interface SignOptions extends Pick<CaOptions, 'rsa'> {
+  readonly temporary: TemporaryZones
+  readonly emit: Emit | undefined
+}
+
+/** The certificate that answers a request. */
+type Answer = Pick<CertificateIssued, 'notAfter' | 'role' | 'serial'> & Pick<Draft, 'zone'> & { readonly chain: string }
+
+function repeatLast({ members }: CaState, nodeId: NodeId, chain: string): Omit<Answer, 'role' | 'zone'> {
+  const node = nodeOf(members, nodeId)
+  const { serial = '', notAfter = 0 } = node?.certificates.find((each) => each.serial === node.serial) ?? {}
+  return { chain, serial, notAfter }
+}
+
+export function createSign(log: CaLog, issuers: Issuers, restored: RestoreWarning, options: SignOptions): Sign {
+  const { temporary, emit } = options
   const { clusterId } = authorityOf(log.state())
   const signerId = listSignerId(clusterId)
 
@@ -88,13 +106,16 @@ export function createSign(
     state: CaState,
     csr: Csr,
     wanted: WantedCertificate,
-    lifetimeMs: number,
+    grantedMs: number,
   ): Promise<Draft | null> => {
     const times = log.times()
     const { role, zone, repeated } = planCertificate(state, wanted, times)
     if (repeated !== null) return null
     const { nodeId, request } = wanted
     const issuer = await issuers.of(state, issuingRootOf(state))
+    // A manager cannot return after its expiry, so a promoted node keeps the ordinary lifetime.
+    const isTemporary = role === 'worker' && temporary.zones.has(zone)
+    const lifetimeMs = isTemporary ? Math.min(grantedMs, temporary.lifetimeMs) : grantedMs
     const grant = { nodeId, role, clusterId, lifetimeMs, ...(zone === undefined ? {} : { zone }) }
     const { leaf, chain } = await issuer.issue(csr, grant, times.now)
     const facts = { nodeId, role, serial: leaf.serial, notAfter: leaf.notAfter, at: times.now }
@@ -112,6 +133,8 @@ export function createSign(
     const nodeId = grant.nodeId as NodeId
     const request = `${formatHex(systemDigest.sha256(csr.publicKey), 0, 16)} ${lifetimeMs}`
     const wanted = { nodeId, role, zone: grant.zone as Zone | undefined, request, check }
+    const tokenId = tokenIdIn(grant)
+    const origin = tokenId === undefined ? {} : { tokenId }
     if (isPeer(grant)) await restored.notice(grant)
     // Another manager may have changed the role, so a refusal needs the newest state.
     let before = log.state()
@@ -122,20 +145,25 @@ export function createSign(
     }
     for (;;) {
       const [root, issued] = [issuingRootOf(before), await draft(before, csr, wanted, lifetimeMs)]
-      const answer: { chain: string | null } = { chain: null }
+      const decided: { answer?: Answer | undefined } = {}
       // An eviction, a change of role or a rotation may have happened during the signing. The certificate then never
       // leaves this function.
       before = await log.commit((state, times): readonly CaEvent[] => {
         const plan = planCertificate(state, wanted, times)
         const fits = issued?.event.role === plan.role && issued.zone === plan.zone && issuingRootOf(state) === root
-        const fresh = plan.repeated === null && fits ? [issued.event] : []
-        answer.chain = plan.repeated ?? fresh[0]?.chain ?? null
+        const fresh = plan.repeated === null && fits ? [{ ...issued.event, ...origin }] : []
+        const certificate = plan.repeated === null ? fresh[0] : repeatLast(state, nodeId, plan.repeated)
+        decided.answer = certificate && { ...certificate, role: plan.role, zone: plan.zone }
         const target = targetOf(state)
-        const isConfirmed = answer.chain !== null && target !== null && confirmsRoot(csr, target.rootId)
+        const isConfirmed = certificate !== undefined && target !== null && confirmsRoot(csr, target.rootId)
         const room = fresh.flatMap(() => [...decideEarlierTime(state, times), ...decideRoom(state, nodeId, times)])
         return [...room, ...fresh, ...(isConfirmed ? decideConfirmation(state, nodeId, times.now) : [])]
       })
-      if (answer.chain !== null) return answer.chain
+      if (decided.answer === undefined) continue
+      const { chain, zone, serial, notAfter } = decided.answer
+      // A retry has an event too, because the process that stored the certificate may have died before its own.
+      emit?.({ event: 'certificate-issued', nodeId, role: decided.answer.role, zone, serial, notAfter, tokenId })
+      return chain
     }
   }
 }
