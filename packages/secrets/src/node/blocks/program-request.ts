@@ -9,7 +9,7 @@ import { systemCode, unavailable } from '../system-error.ts'
 import { type IsolationRequest, isWithin } from '../task-isolation.ts'
 import type { StartOptions } from './task-types.ts'
 
-type ProgramRequest = Required<Pick<IsolationRequest, 'args' | 'command' | 'cwd' | 'env' | 'hide' | 'share'>>
+export type ProgramRequest = Required<Pick<IsolationRequest, 'args' | 'command' | 'cwd' | 'env' | 'hide' | 'share'>>
 
 const CALL = 'task.start'
 const DEFAULT_ENV = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/' }

@@ -1,8 +1,10 @@
 import { ChildProcess } from 'node:child_process'
 import { awaitUnlessAborted, type Clock } from '@leastwise/base'
-import type { PlacedSecrets, SecretsByName } from '../place-secrets.ts'
+import type { PlacedSecrets } from '../place-secrets.ts'
 import type { Reporter } from './reporter.ts'
-import { createPrograms, type WithValues } from './task-programs.ts'
+import { createTaskFiles, type TaskFiles, type WithValues } from './task-files.ts'
+import { createOutcomeRecord, type Outcome } from './task-outcome.ts'
+import { createPrograms } from './task-programs.ts'
 import type { StartingTask } from './task-types.ts'
 import type { WorkerIsolation } from './worker-isolation.ts'
 
@@ -21,7 +23,7 @@ export interface TaskRules {
 
 interface TaskParts {
   readonly taskId: string
-  readonly files: PlacedSecrets
+  readonly placed: PlacedSecrets
   /** The ends of the task's former runs. `run` is called only after them. */
   readonly formers: readonly Promise<unknown>[]
   readonly withValues: WithValues
@@ -30,11 +32,10 @@ interface TaskParts {
 }
 
 /** One run of a task, from the placing of its files until they are wiped. */
-export interface TaskLife {
+export interface TaskLife extends Pick<TaskFiles, 'isEmptied' | 'update'> {
   readonly taskId: string
   /** The signal that `run` gets. */
   readonly signal: AbortSignal
-  readonly update: (values: SecretsByName) => Promise<void>
   /** Begins the grace, without waiting for it. If the task has no grace left, this is `end` with a report. */
   readonly stop: () => Promise<void>
   /** Kills the programs, and wipes the files. After a rejection, a further call tries again. */
@@ -43,8 +44,8 @@ export interface TaskLife {
   readonly gone: Promise<unknown>
   /** Resolves when no file is left either. */
   readonly cleared: Promise<unknown>
-  /** Whether the task has ended or failed by itself. */
-  readonly hasFinished: () => boolean
+  /** Only a task that has ended or failed by itself has one. */
+  readonly outcome: () => Outcome | undefined
 }
 
 /** Returns a promise, and the function that resolves it. Only its first call counts. */
@@ -53,20 +54,21 @@ function createLatch(): readonly [Promise<unknown>, (result: unknown) => void] {
   return [new Promise((resolve) => (open = resolve)), open]
 }
 
-export function beginTask(rules: TaskRules, { taskId, files, formers, withValues, onEnd }: TaskParts): TaskLife {
+export function beginTask(rules: TaskRules, { taskId, placed, formers, withValues, onEnd }: TaskParts): TaskLife {
   const { run, isolation, clock, stopGraceMs, signalsChildren, stopped } = rules
   const report = (error: unknown): void => rules.report(error, taskId)
   const [stopping, over] = [new AbortController(), new AbortController()]
   const { signal } = stopping
-  const programs = createPrograms({ isolation, files, withValues, signal, report })
+  const [files, outcome] = [createTaskFiles({ placed, withValues, clock, signal, report }), createOutcomeRecord()]
+  const programs = createPrograms({ isolation, files, outcome, signal, report })
   const [[gone, setGone], [cleared, setCleared]] = [createLatch(), createLatch()]
   let hasFinished = false
 
   const end = async (): Promise<void> => {
     stopping.abort()
     over.abort()
-    // `close` sends SIGKILL at once, so no program reads a file that is being overwritten.
-    const wiped = Promise.all([programs.close(), files.close()])
+    // SIGKILL comes first, so no program reads a file that is being overwritten.
+    const wiped = Promise.all([programs.kill(), files.close()])
     setGone(Promise.allSettled([wiped, programs.ended()]))
     await wiped
     setCleared(gone)
@@ -75,7 +77,7 @@ export function beginTask(rules: TaskRules, { taskId, files, formers, withValues
     if (formers.length > 0) await awaitUnlessAborted(Promise.all(formers), signal)
     // A stopping worker starts nothing.
     if (stopped.aborted) return
-    const { directory, swappable } = files
+    const { directory, swappable } = placed
     const result = await run({ taskId, directory, swappable, signal, start: programs.start })
     if (result instanceof ChildProcess) await programs.adopt(result, signalsChildren)
     await programs.ended()
@@ -84,6 +86,7 @@ export function beginTask(rules: TaskRules, { taskId, files, formers, withValues
     try {
       await perform()
     } catch (error) {
+      outcome.runFailed(error)
       // A `run` that rejects because of its signal must not cut the grace of its programs short.
       if (signal.aborted) await programs.ended()
       else report(error)
@@ -95,11 +98,9 @@ export function beginTask(rules: TaskRules, { taskId, files, formers, withValues
   live().catch(report)
   return {
     ...{ taskId, signal, end, gone, cleared },
-    hasFinished: () => hasFinished,
-    update: async (values) => {
-      await files.update(values)
-      await programs.update(values)
-    },
+    outcome: () => (hasFinished ? outcome.read() : undefined),
+    isEmptied: files.isEmptied,
+    update: files.update,
     stop: async () => {
       if (stopGraceMs === 0 || over.signal.aborted) await end().catch(report)
       else if (!signal.aborted) {

@@ -1,22 +1,19 @@
 import type { ChildProcess } from 'node:child_process'
 import { basename, dirname } from 'node:path'
-import { awaitUnlessAborted, createSerialQueue, onAbort } from '@leastwise/base'
-import { type PlacedSecrets, placeInRoot, type SecretsByName } from '../place-secrets.ts'
+import { awaitUnlessAborted, createSerialQueue, errorCodeOf, onAbort } from '@leastwise/base'
 import { type RunningTask, startTask } from '../processes/start-task.ts'
-import { drawTaskUser } from '../processes/task-user.ts'
-import { planIsolation } from '../task-isolation.ts'
-import { locateRequest, readRequest } from './program-request.ts'
+import { type IsolationPlan, planIsolation } from '../task-isolation.ts'
+import { locateRequest, type ProgramRequest, readRequest } from './program-request.ts'
 import { routeSignals } from './program-signals.ts'
+import type { TaskFiles } from './task-files.ts'
+import type { OutcomeRecord } from './task-outcome.ts'
 import type { StartingTask } from './task-types.ts'
 import type { WorkerIsolation } from './worker-isolation.ts'
 
-/** Calls `use` with the current values of a task, and wipes those copies afterwards. */
-export type WithValues = <Result>(use: (values: SecretsByName) => Promise<Result>) => Promise<Result>
-
 interface ProgramParts {
   readonly isolation: WorkerIsolation
-  readonly files: PlacedSecrets
-  readonly withValues: WithValues
+  readonly files: TaskFiles
+  readonly outcome: OutcomeRecord
   /** The programs get SIGTERM when it aborts, and no further one starts. */
   readonly signal: AbortSignal
   readonly report: (error: unknown) => void
@@ -27,29 +24,55 @@ export interface Programs {
   readonly start: StartingTask['start']
   /** Resolves when a process of the host has ended. If `isSignalled`, it counts as one of the programs. */
   readonly adopt: (child: ChildProcess, isSignalled: boolean) => Promise<void>
-  readonly update: (values: SecretsByName) => Promise<void>
   /** Resolves when no program runs or starts. It never rejects. */
   readonly ended: () => Promise<void>
-  /** Kills the programs at once, and wipes their copy of the files. Call it after `signal` has aborted. */
-  readonly close: () => Promise<void>
+  /** Sends SIGKILL. Call it after `signal` has aborted. */
+  readonly kill: () => Promise<void>
 }
 
 /** A shell ends with these if it cannot execute its command. */
 const NOT_EXECUTED: readonly unknown[] = [126, 127]
+/** A higher exit code may be that of a wrapper that a signal has ended. `exited` then has the code of its program. */
+const HIGHEST_OWN_CODE = 128
 
 const notExecuted = (code: unknown): Error =>
   new Error(
     `a program has ended with ${String(code)}, so a command was not found or not executable; under root each user must be able to run it, and otherwise give its directory in share`,
   )
 
-export function createPrograms({ isolation, files, withValues, signal, report }: ProgramParts): Programs {
+/** Tests the machine, checks the request, and waits until the program's files are there. */
+async function prepare(
+  { isolation, files, outcome, signal }: ProgramParts,
+  given: ProgramRequest,
+): Promise<IsolationPlan> {
+  const probe: WorkerIsolation['probe'] = async () =>
+    await awaitUnlessAborted(isolation.probe(), signal).catch((error: unknown) => {
+      if (errorCodeOf(error) !== 'MOUNT_FULL') outcome.probeFailed(error)
+      throw error
+    })
+  signal.throwIfAborted()
+  try {
+    const { capabilities, root } = await files.retryWhileFull(probe)
+    const request = locateRequest(given, capabilities.levels[0] ?? 'directory', isolation.home)
+    const { directory, user } = await files.provide(capabilities.root ? root : undefined)
+    const [deliveryRoot, taskId] = [dirname(dirname(directory)), basename(dirname(directory))]
+    return planIsolation(capabilities, {
+      ...{ ...request, deliveryRoot, taskId, exchangeable: true },
+      ...(user && { user, sharesUser: true }),
+    })
+  } finally {
+    // After a failure, `run` may fall back to a program that reads `task.directory`.
+    if (files.isEmptied()) await files.provide()
+  }
+}
+
+export function createPrograms(parts: ProgramParts): Programs {
+  const { outcome, signal, report } = parts
   const inTurn = createSerialQueue()
   const [busy, senders] = [new Set<Promise<unknown>>(), new Set<RunningTask['signal']>()]
   /** The processes of `start`. One that `run` returns must not get each signal twice. */
   const children = new WeakSet<ChildProcess>()
   let lastSignal: NodeJS.Signals | undefined
-  /** Under root, the programs have a user of their own, and a copy of the files that belongs to it. */
-  let own: { readonly user: { readonly uid: number; readonly gid: number }; readonly copy: PlacedSecrets } | undefined
 
   const signalAll = (name: NodeJS.Signals): void => {
     lastSignal = name
@@ -66,28 +89,19 @@ export function createPrograms({ isolation, files, withValues, signal, report }:
   }
   const start: Programs['start'] = async (command, args = [], options = {}) => {
     const given = readRequest(command, args, options)
+    const plan = await inTurn(async () => await prepare(parts, given))
     signal.throwIfAborted()
-    const { capabilities, root } = await awaitUnlessAborted(isolation.probe(), signal)
-    const request = locateRequest(given, capabilities.levels[0] ?? 'directory', isolation.home)
-    await inTurn(async () => {
-      signal.throwIfAborted()
-      if (!capabilities.root || own !== undefined) return
-      const uid = drawTaskUser()
-      const user = { uid, gid: uid }
-      own = { user, copy: await withValues(async (values) => await placeInRoot(values, user, root)) }
-    })
-    signal.throwIfAborted()
-    const directory = dirname((own?.copy ?? files).directory)
-    const plan = planIsolation(capabilities, {
-      ...request,
-      ...{ deliveryRoot: dirname(directory), taskId: basename(directory), exchangeable: true },
-      ...(own && { user: own.user, sharesUser: true }),
-    })
     const running = await startTask(plan, { stdio: options.stdio ?? 'ignore' })
     const { child, exited } = running
     const send = routeSignals(running, plan.level)
     children.add(child)
-    const explained = exited.then(({ code }) => NOT_EXECUTED.includes(code) && report(notExecuted(code)))
+    outcome.started()
+    // `run` may reject at this event, which is earlier than `exited`.
+    child.once('exit', (code) => code !== null && code <= HIGHEST_OWN_CODE && outcome.exited(code))
+    const explained = exited.then(({ code }) => {
+      outcome.exited(code)
+      return NOT_EXECUTED.includes(code) && report(notExecuted(code))
+    })
     supervise(send, explained)
     return { child, exited, signal: send }
   }
@@ -95,30 +109,34 @@ export function createPrograms({ isolation, files, withValues, signal, report }:
   return {
     start: async (...given) => {
       const started = start(...given)
-      waitFor(started)
+      waitFor(started.catch(outcome.startFailed))
       return await started
     },
     adopt: async (child, isSignalled) => {
       // Without a listener, a failed `spawn` or the abort of its `signal` would end the worker.
       if (child.listenerCount('error') === 0) child.on('error', (error) => signal.aborted || report(error))
-      if ((child.exitCode ?? child.signalCode) !== null) return
-      const exited = new Promise((resolve) => child.once(child.pid === undefined ? 'error' : 'exit', resolve))
+      if (children.has(child)) return
       const send = (name: NodeJS.Signals): void => {
         // A child with the task's `signal` gets SIGTERM from Node. Many programs give up their work at a second one.
         if (name === 'SIGTERM') queueMicrotask(() => child.killed || child.kill(name))
         else child.kill(name)
       }
-      if (isSignalled && !children.has(child)) supervise(send, exited)
-      await exited
+      if ((child.exitCode ?? child.signalCode) === null) {
+        const exited = new Promise((resolve) => child.once(child.pid === undefined ? 'error' : 'exit', resolve))
+        if (isSignalled) supervise(send, exited)
+        await exited
+      }
+      outcome.adopted()
+      // The `exitCode` of a failed `spawn` is the number of a system error.
+      outcome.exited(child.pid === undefined ? null : child.exitCode)
     },
-    update: async (values) => await inTurn(async () => await own?.copy.update(values)),
     ended: async () => {
       // The end of one program may start the next one.
       while (busy.size > 0) await Promise.all(busy)
     },
-    close: async () => {
+    kill: async () => {
       signalAll('SIGKILL')
-      await inTurn(async () => await own?.copy.close())
+      await Promise.resolve()
     },
   }
 }

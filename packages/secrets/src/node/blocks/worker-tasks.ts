@@ -3,6 +3,7 @@ import type { IdentityLink } from '@leastwise/base/node'
 import { SecretsError } from '../../errors.ts'
 import { holdRootFor, type PlaceSecretsOptions, placeInRoot } from '../place-secrets.ts'
 import type { ProcessRoot } from '../process-root.ts'
+import { unavailable } from '../system-error.ts'
 import { createEndReports } from './ended-tasks.ts'
 import type { Reporter } from './reporter.ts'
 import { createTaskRuns, type TaskRuns } from './task-runs.ts'
@@ -37,6 +38,8 @@ interface WorkerParts {
 export interface WorkerTasks extends Pick<TaskRuns, 'apply' | 'repair'> {
   /** Call it before each request for the tasks. */
   readonly repeatReports: () => void
+  /** The optional fields of that request. A server of release 0.8 ignores them. */
+  readonly nextStatus: () => { readonly applied: boolean; readonly blocked?: readonly string[] }
   /** Ends all tasks, with their grace unless the node is evicted. Rejects if a file could not be wiped. */
   readonly close: () => Promise<void>
 }
@@ -53,6 +56,11 @@ export async function holdWorkerRoot({ owner, tmpfs }: PlaceSecretsOptions): Pro
   })
 }
 
+const stillBlocked = (count: number): Error =>
+  unavailable(
+    `${count} ${count === 1 ? 'task' : 'tasks'} could not start, and each keeps its grant; repair this machine and restart the worker, or release each on the server`,
+  )
+
 export function createWorkerTasks(options: WorkerOptions, parts: WorkerParts): WorkerTasks {
   const { signal, clock, send, root, report, isEvicted } = parts
   const { run, tmpfs, owner = null, stopGraceMs = send ? STOP_GRACE_MS : 0 } = options
@@ -67,7 +75,7 @@ export function createWorkerTasks(options: WorkerOptions, parts: WorkerParts): W
     // A host of release 0.7 may rely on a child that outlives its task.
     signalsChildren: !mayBeOlderHost,
     place: async (values) => await placeInRoot(values, owner, root ?? holdRoot),
-    onFinished: (id) => ends?.add(id),
+    onFinished: (id, outcome) => ends?.add(id, outcome),
   })
   const stopUnlessEvicted = async (): Promise<void> => {
     const stopped = new AbortController()
@@ -80,7 +88,16 @@ export function createWorkerTasks(options: WorkerOptions, parts: WorkerParts): W
       await runs.apply(set)
     },
     repair: runs.repair,
-    repeatReports: () => ends?.repeat(),
+    repeatReports: () => {
+      ends?.repeat()
+      const count = ends?.countBlocked() ?? 0
+      // It names no task, because a host may retry the task of each error.
+      if (count > 0) report(stillBlocked(count))
+    },
+    nextStatus: () => {
+      const blocked = ends?.nextBlocked() ?? []
+      return { applied: runs.isApplied(), ...(blocked.length > 0 && { blocked }) }
+    },
     close: async () => {
       try {
         if (stopGraceMs > 0 && !isEvicted()) await stopUnlessEvicted()
