@@ -1,4 +1,5 @@
 import { asError } from '@leastwise/base'
+import { emitWarning } from '@leastwise/base/node'
 
 /** Brings the errors of a worker to its host. */
 export interface Reporter {
@@ -12,7 +13,7 @@ export function createReporter(onError: ((error: Error, taskId?: string) => void
   let [former, current] = [new Set<string>(), new Set<string>()]
   const warn = (error: unknown, taskId: string | undefined): void => {
     const text = `receiveSecrets: ${taskId === undefined ? '' : `task ${taskId}: `}${asError(error).message}`
-    if (!former.has(text) && !current.has(text)) process.emitWarning(text)
+    if (!former.has(text) && !current.has(text)) emitWarning(text)
     current.add(text)
   }
   return {
