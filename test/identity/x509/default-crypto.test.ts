@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import { defaultCrypto } from '@leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
 
@@ -8,6 +9,32 @@ describe('defaultCrypto', () => {
     const [algorithm, data] = [{ name: 'ECDSA', hash: 'SHA-256' }, new Uint8Array(1)]
     const signature = await subtle.sign(algorithm, keys.privateKey, data)
     expect(await subtle.verify(algorithm, keys.publicKey, signature, data)).toBe(true)
+  })
+
+  it.each([
+    ['a Buffer', () => Buffer.alloc(20, 7).subarray(4)],
+    ['an ArrayBuffer of another realm', () => runInNewContext('new Uint8Array(16).fill(7).buffer') as ArrayBuffer],
+  ])('reads a key, a nonce and data in %s before the caller can wipe them', async (_kind, create) => {
+    async function thenWipe<Result>(call: (bytes: ReturnType<typeof create>) => Promise<Result>): Promise<Result> {
+      const bytes = create()
+      const result = call(bytes)
+      ;(ArrayBuffer.isView(bytes) ? bytes : new Uint8Array(bytes)).fill(0)
+      return await result
+    }
+    const { subtle } = defaultCrypto
+    const key = await thenWipe(async (raw) => await subtle.importKey('raw', raw, 'AES-GCM', false, ['encrypt']))
+    const algorithm = runInNewContext('({ name: "AES-GCM" })') as { name: string }
+    const box = await thenWipe(async (iv) => await subtle.encrypt(Object.assign(algorithm, { iv }), key, iv))
+    const iv = new Uint8Array(16).fill(7)
+    const sameKey = await crypto.subtle.importKey('raw', iv, 'AES-GCM', false, ['decrypt'])
+    expect(new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv }, sameKey, box))).toEqual(iv)
+  })
+
+  it('takes a key inside an algorithm', async () => {
+    const { subtle } = defaultCrypto
+    const keys = await subtle.generateKey({ name: 'ECDH', namedCurve: 'P-256' }, false, ['deriveBits'])
+    const bits = await subtle.deriveBits({ name: 'ECDH', public: keys.publicKey }, keys.privateKey, 128)
+    expect(bits.byteLength).toBe(16)
   })
 
   it('fills exactly the given view with random bytes, also a large one', () => {
