@@ -6,11 +6,26 @@ const MAX_CAUSES = 8
 const QUERY =
   /^\s*(failed query:|(select|with|update|create)\s[^]*\b(from|set|table)\b|(insert|delete)\s+(into|from)\b)/i
 
+/** The codes of PostgreSQL, MariaDB, MongoDB and the system for a lack of room. */
+const FULL_CODES = /^(?:53100|ER_RECORD_FILE_FULL|ER_DISK_FULL|14031|ENOSPC|EDQUOT)$/
+/** Redis and `node:sqlite` have no such code. */
+const FULL_PHRASES = /OOM command not allowed|database or disk is full/
+/** PostgreSQL may translate its messages, so its codes for "read-only" and "denied" are listed too. */
+const REFUSED = /\b(?:is full|no space|ENOSPC|EDQUOT|OOM|read.?only|denied|not authorized|NOPERM|25006|42501)\b/i
+const UNANSWERED = /timed?.?out|connection|socket|ECONN|EPIPE/i
+
 type Failure = Readonly<Partial<Record<'cause' | 'code' | 'errors' | 'message' | 'original', unknown>>>
 
 /** Sequelize has the driver's error in `original`. Node has one error for each address of a host in `errors`. */
 function causeOf({ cause, original, errors }: Failure): unknown {
   return cause ?? original ?? (Array.isArray(errors) ? errors[0] : undefined)
+}
+
+function chainOf(error: unknown): unknown[] {
+  const chain: unknown[] = []
+  for (let each = error; each !== undefined && each !== null && chain.length < MAX_CAUSES; each = causeOf(each))
+    chain.push(each)
+  return chain
 }
 
 /** Returns the message of one error with its code, but without a query or a password. */
@@ -31,10 +46,18 @@ function wordsOf(error: unknown): string {
 
 /** Says in one line why a call of the host's store has failed: with the host's own words, and those of the last cause. */
 export function reasonOfStoreFailure(error: unknown): string {
-  const said: string[] = []
-  for (let each = error; each !== undefined && each !== null && said.length < MAX_CAUSES; each = causeOf(each))
-    said.push(wordsOf(each))
+  const said = chainOf(error).map(wordsOf)
   const [first = '', last = 'no reason given'] = [said[0], said.findLast((words) => words !== '')]
   if (last.includes(first)) return last
   return first.includes(last) ? first : `${first}: ${last}`
+}
+
+/** Whether the database says that it has no room. The match is exact, because a read-only copy must not pass as full. */
+export const isStoreFull = (error: unknown): boolean =>
+  chainOf(error).some((each) => FULL_CODES.test(String((each as Failure).code)) || FULL_PHRASES.test(wordsOf(each)))
+
+/** Whether the database has refused a write as full, read-only or denied. The record then cannot arrive later. */
+export function isRefusedWrite(error: unknown): boolean {
+  const words = wordsOf(chainOf(error).at(-1))
+  return isStoreFull(error) || (REFUSED.test(words) && !UNANSWERED.test(words))
 }
