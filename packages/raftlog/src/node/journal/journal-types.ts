@@ -1,4 +1,4 @@
-import type { AppStateRecord, StateHistory, Store, Versioned } from '@leastwise/base/node'
+import type { AppStateRecord, BlockEvent, StateHistory, Store, Versioned } from '@leastwise/base/node'
 import type { Clock } from '../../ports.ts'
 
 /** The options of {@link openJournal} that do not depend on its storage. */
@@ -21,6 +21,8 @@ interface JournalRules<State, Event, Command> extends Versioned<NoInfer<State>, 
   readonly unlockKey?: string | readonly string[]
   /** A clock for tests, as the other blocks take it. The default is the system's clock. */
   readonly clock?: Clock
+  /** The listener that the other blocks take. A journal reports only `lock`, and never your own events. */
+  readonly onEvent?: ((event: BlockEvent) => unknown) | undefined
 }
 
 /** Options of {@link openJournal}. */
@@ -87,7 +89,8 @@ export interface Journal<State, Event> extends AsyncDisposable {
   readonly unlock: () => Promise<void>
   /**
    * Resolves when `state` shows every event that any process had stored before the call. Without this call, the events
-   * of other processes arrive within a second.
+   * of other processes arrive within a second. It also settles a failed change of this journal: if `state` lacks that
+   * change afterwards, it is never stored.
    */
   readonly sync: () => Promise<void>
   readonly close: () => Promise<void>
