@@ -2,11 +2,12 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 
-it.skipIf(process.platform !== 'linux')('a release changes only the versions in the manifests', () => {
+it('a release changes only the versions in the manifests', requires('Linux'), () => {
   const [clone, bin] = [tempDir(), tempDir()]
   const packages = readdirSync(join(ROOT, 'packages')).filter((name) => !name.includes('.'))
   const folders = ['.', 'bench', 'examples', 'test', ...packages.map((name) => `packages/${name}`)]

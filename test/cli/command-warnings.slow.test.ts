@@ -4,7 +4,7 @@ import { openManager } from '@leastwise/cluster'
 import { describe, expect, it } from 'vitest'
 import { runCommandLine } from '../../packages/cli/src/command-line.ts'
 import { NAME, startCluster } from '../manager/services/container-bed.ts'
-import { tmpfsMissing } from '../secrets/tmpfs-root.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 it('warns a terminal of a line break behind a value of one line, and stores the value unchanged', async () => {
@@ -24,7 +24,7 @@ it('warns a terminal of a line break behind a value of one line, and stores the 
   expect(await warningOf('update', 'script\n', false)).toBe('')
 })
 
-describe.skipIf(tmpfsMissing() !== null)('service update --image', () => {
+describe('service update --image', requires('tmpfs'), () => {
   it('names service restart if the service has that tag already', async () => {
     const { addWorker, apply, settled, push, cli } = await startCluster()
     await addWorker()

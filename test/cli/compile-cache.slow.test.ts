@@ -1,10 +1,11 @@
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, symlinkSync } from 'node:fs'
 import Module from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { openManager } from '@leastwise/cluster'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const CLUSTER = join(import.meta.dirname, '../../packages/cluster')
@@ -51,8 +52,9 @@ describe.skipIf(!('enableCompileCache' in Module))("the command's compile cache"
     await expectNoCache(home)
   })
 
-  it.skipIf(process.geteuid?.() !== 0).each(['.cache/leastwise', '.cache', '.'])(
+  it.each(['.cache/leastwise', '.cache', '.'])(
     'is not used if another user owns %s in the home directory',
+    requires('root'),
     async (path) => {
       const home = createHome()
       chownSync(join(home, path), OTHER_USER, OTHER_USER)
@@ -74,7 +76,7 @@ describe.skipIf(!('enableCompileCache' in Module))("the command's compile cache"
     await expectNoCache(parent, { HOME: join(parent, 'none') })
   })
 
-  it.skipIf(spawnSync('unshare', ['--mount', 'true']).status !== 0)('leaves no files on a full disk', async () => {
+  it('leaves no files on a full disk', requires('mount'), async () => {
     const script = `mount -t tmpfs -o size=4k,mode=700 none "$HOME" && echo > "$HOME/all" && "$@" && find "$HOME/.cache" -type f`
     const args = ['--mount', 'sh', '-c', script, 'sh', process.execPath, COMMAND, 'version']
     const { stdout } = await promisify(execFile)('unshare', args, {

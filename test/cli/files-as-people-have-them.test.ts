@@ -8,9 +8,9 @@ import { readHsmFlags } from '../../packages/cli/src/flags/hsm-flags.ts'
 import { readJoinToken } from '../../packages/cli/src/flags/token-flags.ts'
 import { readUnlockKey } from '../../packages/cli/src/flags/unlock-key.ts'
 import { prepareDataDirectory } from '../../packages/contract/src/system/data-directory.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
-const isRoot = process.getuid?.() === 0
 const NOBODY = 65_534
 const TOKEN = `SWMTKN-1-${'1'.repeat(50)}-${'2'.repeat(25)}`
 const given = (options: ParsedArguments['options']): ParsedArguments => ({ options, positionals: [], rest: [] })
@@ -86,7 +86,7 @@ describe('a data directory that is a symbolic link', () => {
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_MISSING')
   })
 
-  it.skipIf(!isRoot)('refuses a symbolic link that another user owns (needs root)', () => {
+  it('refuses a symbolic link that another user owns (needs root)', requires('root'), () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     lchownSync(link, NOBODY, NOBODY)

@@ -6,6 +6,7 @@ import { openAgent } from '@leastwise/cluster/agent'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { decrypt, decryptIdentity } from '../../packages/trust/src/node/sealed/age.ts'
 import { operate, refusalCode } from '../cluster/support/operator-command.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 async function succeed(line: string, input = ''): Promise<string> {
@@ -111,7 +112,7 @@ describe('the first use of sealed secrets', () => {
       await succeed(`trust ${line}`)
   })
 
-  it.skipIf(spawnSync('git', ['--version']).status !== 0)('lets two operators share the directory in Git', async () => {
+  it('lets two operators share the directory in Git', requires('git'), async () => {
     const [{ trust, openReader, manager }, second] = [await begin(), join(tempDir(), 'second')]
     const git = (cwd: string, line: string): string => {
       const settings = ['user.name=a', 'user.email=a@example.test', 'core.autocrlf=true'].flatMap((one) => ['-c', one])

@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process'
-import { closeSync, constants, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { closeSync, constants, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -10,6 +10,7 @@ import { operatorSocketPath } from '../../packages/contract/src/system/socket-pa
 import { callManager } from '../../packages/operator/src/client.ts'
 import { run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, type Outcome } from '../cluster/support/operator-command.ts'
+import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
 const COMMAND = resolve(import.meta.dirname, '../../packages/cluster/src/leastwise.js')
@@ -32,7 +33,7 @@ function unheard(sandbox: Sandbox, args: readonly string[]) {
   return { ended, child }
 }
 
-describe.skipIf(!existsSync(FULL)).concurrent('standard output redirected to a full disk', () => {
+describe.concurrent('standard output redirected to a full disk', requires('Linux'), () => {
   it('"autolock on" prints the unlock key to stderr if stdout cannot be written', async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()

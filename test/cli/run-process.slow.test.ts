@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { NOBODY, noOrdinaryUser } from '../cluster/support/cluster-processes.ts'
 import { isAlive, memoryDir, openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
@@ -144,7 +145,7 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
     expect(await ended).toMatchObject({ code: 127, stderr: expect.stringContaining('CRLF') as string })
   })
 
-  it.skipIf(spawnSync('unshare', [...NEW_PIDS, 'true']).status !== 0)('runs below process 1', async () => {
+  it('runs below process 1', requires('mount'), async () => {
     const { commandOf } = await openRunCluster()
     const reaped = 'pid=$(sleep 0.1 >/dev/null & echo $!); while [ -e /proc/$pid ]; do sleep 0.1; done;'
     const variable = 'tr "\\0" "\\n" </proc/$$/environ | grep -e ^node.name -e ^LEASTWISE_CARRIED'

@@ -12,10 +12,10 @@ import { scanDirectories } from '../../examples/demo/byte-scan.ts'
 import { memoryHolds } from '../../examples/demo/process-memory.ts'
 import { operatorSocketPath } from '../../packages/contract/src/index.ts'
 import { createAgeKey } from '../../packages/trust/src/node/sealed/age.ts'
-import { isRoot, run, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
-import { tmpfsMissing } from '../secrets/tmpfs-root.ts'
 import { MockEngine, mockDigestOf } from '../support/mock-engine.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { createSealingZone } from '../trust/sealing-support.ts'
@@ -52,10 +52,11 @@ async function openCluster() {
   return { ...zone, data, manager, flags, secret, refusal, joining, read }
 }
 
-describe.skipIf(tmpfsMissing() !== null)('the commands for sealed secrets', () => {
+describe('the commands for sealed secrets', requires('tmpfs'), () => {
   // Without root, a machine may allow no isolation, and the worker then starts no program.
-  it.skipIf(!isRoot)(
+  it(
     "a program gets the value, and the manager's files, memory and answers do not have it",
+    requires('root'),
     async () => {
       await using box = new Sandbox()
       const [trust, keyFile, template] = [box.path('trust'), box.path('pay.key'), box.path('app.yaml')]

@@ -26,6 +26,7 @@ import {
   Sandbox,
 } from '../cluster/support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../cluster/support/operator-command.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const managerAt = (data: string, listen = '127.0.0.1:0'): readonly string[] => [
@@ -112,19 +113,23 @@ describe.concurrent('an unusable data directory', () => {
     },
   )
 
-  it.skipIf(!isRoot).each([
+  it.each([
     ['manager', managerAt],
     ['worker', workerAt],
-  ] as const)('a %s refuses a data directory that another user owns (needs root)', async (_name, at) => {
-    await using sandbox = new Sandbox()
-    const data = sandbox.path('data')
-    mkdirSync(data, { mode: 0o700 })
-    chownSync(data, NOBODY, NOBODY)
-    const outcome = await run(at(data))
-    expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_FOREIGN')
-    expect(outcome.stderr).toContain(`belongs to user ${NOBODY}`)
-    expect(readdirSync(data)).toEqual([])
-  })
+  ] as const)(
+    'a %s refuses a data directory that another user owns (needs root)',
+    requires('root'),
+    async (_name, at) => {
+      await using sandbox = new Sandbox()
+      const data = sandbox.path('data')
+      mkdirSync(data, { mode: 0o700 })
+      chownSync(data, NOBODY, NOBODY)
+      const outcome = await run(at(data))
+      expect(refusalCode(outcome)).toBe('DATA_DIRECTORY_FOREIGN')
+      expect(outcome.stderr).toContain(`belongs to user ${NOBODY}`)
+      expect(readdirSync(data)).toEqual([])
+    },
+  )
 
   // An ordinary user meets this without help; root can write everywhere and lets somebody else try.
   it.skipIf(isRoot && ordinary !== null).each([
@@ -218,20 +223,17 @@ function smallDisk(sandbox: Sandbox, sizeKib: number): string | null {
   return path
 }
 
-it.skipIf(!existsSync('/proc/self/fd'))(
-  'the DISK_FULL error names the real directory instead of its /proc/self/fd path',
-  () => {
-    const directory = realpathSync(tempDir())
-    const held = openSync(directory, 'r')
-    onTestFinished(() => {
-      closeSync(held)
-    })
-    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-    expect(translateFileSystemError(full, `/proc/self/fd/${held}`)).toMatchObject({
-      ...{ code: 'DISK_FULL', message: `the disk that holds ${directory} is full; make room and start again` },
-    })
-  },
-)
+it('the DISK_FULL error names the real directory instead of its /proc/self/fd path', requires('Linux'), () => {
+  const directory = realpathSync(tempDir())
+  const held = openSync(directory, 'r')
+  onTestFinished(() => {
+    closeSync(held)
+  })
+  const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+  expect(translateFileSystemError(full, `/proc/self/fd/${held}`)).toMatchObject({
+    ...{ code: 'DISK_FULL', message: `the disk that holds ${directory} is full; make room and start again` },
+  })
+})
 
 describe.concurrent('a full disk', () => {
   it('a first start on a full disk fails with an error, and leaves no partial cluster', async ({ skip }) => {

@@ -5,12 +5,10 @@ import { type Manager, type Node, openManager, openNode, type TaskLine } from '@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { TaskAnswer, TaskDetails } from '../../packages/contract/src/answers/tasks.ts'
 import { answerOf, operate, operateFormer, refusalCode, withOptions } from '../cluster/support/operator-command.ts'
-import { tmpfsMissing } from '../secrets/tmpfs-root.ts'
+import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
-const missing = tmpfsMissing()
-
-describe.skipIf(missing !== null)(`an operator${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe('an operator', requires('tmpfs'), () => {
   let directory: string
   let manager: Manager<Record<string, never>>
   let node: Node

@@ -20,13 +20,11 @@ import { readTaskLines } from '../../packages/manager/src/tasks/task-lines.ts'
 import { followTaskUntilEnd } from '../../packages/manager/src/tasks/task-to-its-end.ts'
 import { openNodeWithDependencies } from '../../packages/runner/src/open-node.ts'
 import { type Outcome, operate, withOptions } from '../cluster/support/operator-command.ts'
-import { tmpfsMissing } from '../secrets/tmpfs-root.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
-const missing = tmpfsMissing()
-
-describe.skipIf(missing !== null)(`task run --wait${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe('task run --wait', requires('tmpfs'), () => {
   let directory: string
   let manager: Manager
   let node: Node

@@ -1,8 +1,8 @@
-import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const binOf = (path: string): string[] => [process.execPath, resolve(import.meta.dirname, '../../packages', path)]
@@ -64,7 +64,7 @@ prototype.listen = function (...args) {
 
 const AS_PROCESS_ONE = ['unshare', '--pid', '--kill-child', '--mount-proc']
 
-describe.skipIf(spawnSync('env', [...AS_PROCESS_ONE, 'true']).status !== 0)('a command that is process 1', () => {
+describe('a command that is process 1', requires('mount'), () => {
   /** Runs `prelude` in the process before the command, and returns the exit code. */
   async function exitCodeAfter(prelude: string, args: readonly string[]): Promise<number | null> {
     const entry = join(tempDir(), 'entry.mjs')

@@ -5,8 +5,8 @@ import { openManager, openNode } from '@leastwise/cluster'
 import { directorySource, type ListedWork, systemTrust } from '@leastwise/trust/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
-import { tmpfsMissing } from '../secrets/tmpfs-root.ts'
 import { manifestOf, sha256Of, startRegistry } from '../support/image-registry.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
@@ -95,8 +95,9 @@ describe('trust sign and trust ls', () => {
   })
 })
 
-it.skipIf(tmpfsMissing() !== null)(
+it(
   'a refused task runs after the suggested "trust sign" command, and gets no new secret values after "trust revoke"',
+  requires('tmpfs'),
   async () => {
     const [directory, home] = [await initTrust(), tempDir()]
     const manager = await openManager({ directory: join(home, 'manager'), listen: '127.0.0.1:0' })

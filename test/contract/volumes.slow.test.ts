@@ -8,7 +8,8 @@ import { ClusterError } from '../../packages/contract/src/errors.ts'
 import { prepareDataDirectory } from '../../packages/contract/src/system/data-directory.ts'
 import { readPrivateFile } from '../../packages/contract/src/system/own-file.ts'
 import { readSecretFile } from '../../packages/contract/src/system/read-file.ts'
-import { isRoot, NOBODY } from '../cluster/support/cluster-processes.ts'
+import { NOBODY } from '../cluster/support/cluster-processes.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const modeOf = (path: string): number => statSync(path).mode & 0o7777
@@ -73,8 +74,9 @@ describe('a data directory', () => {
     expect(modeOf(path)).toBe(0o777)
   })
 
-  it.skipIf(!isRoot)(
+  it(
     'refuses a directory that contains a file owned by another user of the same group (needs root)',
+    requires('root'),
     () => {
       const path = directoryWith(0o2770, 'managers.json')
       chownSync(join(path, 'managers.json'), NOBODY, NOBODY)

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -6,6 +6,7 @@ import { createUnlockKey, type ManagerEvent, type NodeEvent, openManager, openNo
 import { callManager } from '@leastwise/cluster/operator'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type End, type Line, openLines } from '../cluster/support/service-stacks.ts'
+import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
 /** A manager, a node of the zone `api` and one of the zone `web`. */
@@ -93,7 +94,7 @@ async function expectDrained(lines: readonly Line[], change: () => Promise<void>
 }
 
 // A node needs an in-memory file system.
-describe.skipIf(!existsSync('/dev/shm'))('connections between services', () => {
+describe('connections between services', requires('tmpfs'), () => {
   it('no request fails when the server, the client or a manager renews its certificate', async () => {
     const { api, web, hub, manager, order, count, troubles } = await openCluster()
     const renew = (zone: string, node: string) => async () => {

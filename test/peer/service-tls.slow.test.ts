@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, get, type Server } from 'node:https'
 import { type AddressInfo, createConnection, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -10,13 +10,14 @@ import { type Node, openManager, openNode, type Peer, type Refusal } from '@leas
 import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLines } from '../cluster/support/service-stacks.ts'
+import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
 /** Unlike `once`, it does not reject if the server resets the connection. */
 const closed = async (socket: Socket): Promise<unknown> => await new Promise((resolve) => socket.once('close', resolve))
 
 // A node needs an in-memory file system.
-describe.skipIf(!existsSync('/dev/shm'))('services between the nodes of a cluster', () => {
+describe('services between the nodes of a cluster', requires('tmpfs'), () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   let manager: Awaited<ReturnType<typeof openManager>>
   let [api, web, cron] = [] as unknown as [Node, Node, Node]

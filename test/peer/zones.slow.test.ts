@@ -6,14 +6,13 @@ import { systemClock, systemRandom } from '@leastwise/identity/node'
 import type { AssignmentSet } from '@leastwise/swarm'
 import { joinCluster, runAgent } from '@leastwise/swarm/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { tmpfsMissing } from '../secrets/tmpfs-root.ts'
+import { requires } from '../support/probes.ts'
 import { DESCRIPTION, probeAgent } from '../support/swarm-probe.ts'
 import { until } from '../support/until.ts'
 
-const missing = tmpfsMissing()
 const MARK = 'marked secret of the inner zone'
 
-describe.skipIf(missing !== null)(`zones${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe('zones', requires('tmpfs'), () => {
   let directory: string
   let manager: Manager<Record<string, never>>
   beforeAll(async () => {

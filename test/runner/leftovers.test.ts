@@ -4,9 +4,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { wipeFilesOfDeadWorkers } from '../../packages/runner/src/mounts/dead-worker-files.ts'
-import { isRoot, tmpfsMissing } from '../secrets/tmpfs-root.ts'
-
-const missing = tmpfsMissing()
+import { requires } from '../support/probes.ts'
 
 /** Creates a worker's delivery root. `sign` is the state of its liveness socket. */
 async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead' | null } = {}): Promise<string> {
@@ -28,47 +26,45 @@ async function deliveryRoot({ sign = null }: { readonly sign?: 'answers' | 'dead
   return root
 }
 
-describe.skipIf(missing !== null)(
-  `a worker that starts on a machine${missing === null ? '' : ` (skipped: ${missing})`}`,
-  () => {
-    it('a worker wipes the tmpfs files of dead workers, but not of workers that may still be running', async () => {
-      const [dead, living, older, own] = await Promise.all([
-        deliveryRoot({ sign: 'dead' }),
-        deliveryRoot({ sign: 'answers' }),
-        // Release 0.1.0 had no liveness socket.
-        deliveryRoot(),
-        deliveryRoot({ sign: 'dead' }),
-      ])
-      const alone = await deliveryRoot({ sign: 'dead' })
-      rmSync(alone, { recursive: true })
-      const told: unknown[] = []
-      const leave = await wipeFilesOfDeadWorkers(own, (fact) => told.push('root' in fact ? fact.root : fact))
-      expect([dead, living, older, own].map((root) => existsSync(join(root, 'task', 'password')))).toEqual([
-        false,
-        true,
-        true,
-        true,
-      ])
-      expect(existsSync(dead)).toBe(false)
-      expect(told).toContain(dead)
-      expect(existsSync(`${alone}.alive`)).toBe(false)
-      // Now this worker counts as alive itself.
-      const next = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
-      expect(existsSync(own)).toBe(true)
-      next()
-      leave()
-      expect(existsSync(`${own}.alive`)).toBe(false)
-    })
+describe('a worker that starts on a machine', requires('tmpfs'), () => {
+  it('a worker wipes the tmpfs files of dead workers, but not of workers that may still be running', async () => {
+    const [dead, living, older, own] = await Promise.all([
+      deliveryRoot({ sign: 'dead' }),
+      deliveryRoot({ sign: 'answers' }),
+      // Release 0.1.0 had no liveness socket.
+      deliveryRoot(),
+      deliveryRoot({ sign: 'dead' }),
+    ])
+    const alone = await deliveryRoot({ sign: 'dead' })
+    rmSync(alone, { recursive: true })
+    const told: unknown[] = []
+    const leave = await wipeFilesOfDeadWorkers(own, (fact) => told.push('root' in fact ? fact.root : fact))
+    expect([dead, living, older, own].map((root) => existsSync(join(root, 'task', 'password')))).toEqual([
+      false,
+      true,
+      true,
+      true,
+    ])
+    expect(existsSync(dead)).toBe(false)
+    expect(told).toContain(dead)
+    expect(existsSync(`${alone}.alive`)).toBe(false)
+    // Now this worker counts as alive itself.
+    const next = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
+    expect(existsSync(own)).toBe(true)
+    next()
+    leave()
+    expect(existsSync(`${own}.alive`)).toBe(false)
+  })
 
-    it.runIf(isRoot)(
-      'a worker that runs as root wipes the leftover files of dead workers that ran as other users',
-      async () => {
-        const theirs = await deliveryRoot({ sign: 'dead' })
-        chownSync(theirs, 65_534, 65_534)
-        const leave = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
-        expect(existsSync(theirs)).toBe(false)
-        leave()
-      },
-    )
-  },
-)
+  it(
+    'a worker that runs as root wipes the leftover files of dead workers that ran as other users',
+    requires('root'),
+    async () => {
+      const theirs = await deliveryRoot({ sign: 'dead' })
+      chownSync(theirs, 65_534, 65_534)
+      const leave = await wipeFilesOfDeadWorkers('/dev/shm/chosen-by-the-operator', () => undefined)
+      expect(existsSync(theirs)).toBe(false)
+      leave()
+    },
+  )
+})

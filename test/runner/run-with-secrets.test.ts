@@ -3,29 +3,25 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runWithSecrets } from '@leastwise/cluster'
 import { expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
-const hasMemoryDirectory = existsSync('/dev/shm')
+it('a program reads its secrets from files, which are removed when the program exits', requires('tmpfs'), async () => {
+  const home = mkdtempSync(join(tmpdir(), 'leastwise-run-'))
+  const script =
+    'cat "$LEASTWISE_SECRETS_DIR/password" "$LEASTWISE_SECRETS_DIR/key" >seen; echo "$LEASTWISE_SECRETS_DIR" >place'
+  const secrets = { password: 'correct horse', key: new Uint8Array([0, 10]) }
+  expect(await runWithSecrets(secrets, ['/bin/sh', '-c', script], { cwd: home })).toEqual({ code: 0, signal: null })
+  expect(readFileSync(join(home, 'seen'))).toEqual(Buffer.from('correct horse\0\n'))
+  const place = readFileSync(join(home, 'place'), 'utf8').trim()
+  expect(place).toMatch(/^\//)
+  expect(existsSync(place)).toBe(false)
+  expect([...secrets.key]).toEqual([0, 10])
+  rmSync(home, { recursive: true })
+})
 
-it.skipIf(!hasMemoryDirectory)(
-  'a program reads its secrets from files, which are removed when the program exits',
-  async () => {
-    const home = mkdtempSync(join(tmpdir(), 'leastwise-run-'))
-    const script =
-      'cat "$LEASTWISE_SECRETS_DIR/password" "$LEASTWISE_SECRETS_DIR/key" >seen; echo "$LEASTWISE_SECRETS_DIR" >place'
-    const secrets = { password: 'correct horse', key: new Uint8Array([0, 10]) }
-    expect(await runWithSecrets(secrets, ['/bin/sh', '-c', script], { cwd: home })).toEqual({ code: 0, signal: null })
-    expect(readFileSync(join(home, 'seen'))).toEqual(Buffer.from('correct horse\0\n'))
-    const place = readFileSync(join(home, 'place'), 'utf8').trim()
-    expect(place).toMatch(/^\//)
-    expect(existsSync(place)).toBe(false)
-    expect([...secrets.key]).toEqual([0, 10])
-    rmSync(home, { recursive: true })
-  },
-)
-
-it.skipIf(!hasMemoryDirectory)('runWithSecrets returns the exit code or the signal of the program', async () => {
+it('runWithSecrets returns the exit code or the signal of the program', requires('tmpfs'), async () => {
   expect(await runWithSecrets({}, ['/bin/sh', '-c', 'exit 3'])).toEqual({ code: 3, signal: null })
   expect(await runWithSecrets({}, ['/bin/sh', '-c', 'kill -TERM $$'])).toEqual({ code: null, signal: 'SIGTERM' })
   await expect(runWithSecrets({}, ['/no/such/program'])).rejects.toMatchObject({ code: 'ENOENT' })
@@ -33,8 +29,9 @@ it.skipIf(!hasMemoryDirectory)('runWithSecrets returns the exit code or the sign
   await expect(runWithSecrets({}, ['/bin/sleep', '60'], { signal })).rejects.toMatchObject({ name: 'AbortError' })
 })
 
-it.skipIf(!hasMemoryDirectory)(
+it(
   'runWithSecrets refuses a secret whose name is not a valid file name, before the program starts',
+  requires('tmpfs'),
   async () => {
     await expect(runWithSecrets({ '../x': 'a' }, ['/bin/true'])).rejects.toMatchObject({ code: 'REFERENCE_INVALID' })
   },
@@ -51,8 +48,9 @@ it('rejects a command that is a shell string instead of an array', async () => {
     await expect(runWithSecrets({}, command as never)).rejects.toThrow(/^runWithSecrets: command has to be a list/)
 })
 
-it.skipIf(!hasMemoryDirectory)(
+it(
   'a program that is asked to stop keeps its secrets during the grace period, and is killed when that period ends',
+  requires('tmpfs'),
   async () => {
     const cwd = tempDir()
     const stopped = async (onTerm: string, stopGraceMs: number): Promise<void> => {

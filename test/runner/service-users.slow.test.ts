@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import type { ServiceDetails, TaskAnswer } from '@leastwise/cluster/operator'
 import { describe, expect, it } from 'vitest'
 import { chooseTaskUser, createTaskUidAllocator } from '../../packages/runner/src/programs/service-users.ts'
-import { isRoot, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { Sandbox } from '../cluster/support/cluster-processes.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 import { openSignedWork, wireTask } from '../cluster/support/signed-work-support.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
@@ -52,8 +53,9 @@ describe('the Unix user of a service', () => {
     expect(new Set([db, plain, await userOf('other'), await userOf('other', 'db/plain')]).size).toBe(4)
   })
 
-  it.runIf(isRoot)(
+  it(
     'all copies of a service run as the same user, even after a worker restart, and a standalone task runs as a different user',
+    requires('root'),
     async () => {
       await using sandbox = new Sandbox()
       const manager = await sandbox.manager()

@@ -12,13 +12,13 @@ import {
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
 import {
-  isRoot,
   type Manager,
   NOBODY,
   noOrdinaryUser,
   Sandbox,
   type WorkerProcess,
 } from '../cluster/support/cluster-processes.ts'
+import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
 /** An ordinary user. It is not {@link NOBODY}, because all users of the machine appear as that in a user namespace. */
@@ -74,7 +74,7 @@ const processesOf = (uid: number): readonly string[] =>
     }
   })
 
-describe.runIf(isRoot)('task isolation on a worker that runs as root', () => {
+describe('task isolation on a worker that runs as root', requires('root'), () => {
   let sandbox: Sandbox
   let manager: Manager
   beforeAll(async () => {

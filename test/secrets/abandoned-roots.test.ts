@@ -2,10 +2,11 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { wipeAbandonedRoots, wipeOtherRoots } from '../../packages/secrets/src/node/abandoned-roots.ts'
+import { requires } from '../support/probes.ts'
 import { hideOtherRoots, mockFs } from './mock-fs.ts'
-import { freshRoot, tmpfsMissing } from './tmpfs-root.ts'
+import { freshRoot } from './tmpfs-root.ts'
 
-describe.skipIf(tmpfsMissing() !== null)('the sweep for the secrets of dead workers', () => {
+describe('the sweep for the secrets of dead workers', requires('tmpfs'), () => {
   let [parent, root] = ['', '']
   beforeEach(() => {
     hideOtherRoots()

@@ -5,15 +5,15 @@ import { join } from 'node:path'
 import { openTmpfsMount } from '@leastwise/secrets/node/parts'
 import { Secret, type SecretFile } from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { compiled } from './as-ordinary-user.ts'
 import { bytesOf } from './catalogue-driver.ts'
-import { freshRoot, tmpfsMissing } from './tmpfs-root.ts'
+import { freshRoot } from './tmpfs-root.ts'
 
 const { signal } = new AbortController()
 const OWNER = { uid: null, gid: null, mode: 0o500 }
-const missing = tmpfsMissing()
 const real = { ...fs }
 
 type Values = Readonly<Record<string, string>>
@@ -96,7 +96,7 @@ const OLD = { both: 'old', open: 'old', gone: 'old' }
 const NEW = { both: 'new!', open: 'new!', added: 'new!' }
 const LAST = { both: 'last', open: 'last' }
 
-describe.skipIf(missing !== null)(`exchanged files${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe('exchanged files', requires('tmpfs'), () => {
   it('are all old or all new at every step, whichever call fails', async () => {
     let steps = 0
     for (let failed: string | null = ''; steps < 2 || failed !== null; steps += 1) {

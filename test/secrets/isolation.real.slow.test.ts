@@ -22,17 +22,17 @@ import {
   withdraw,
 } from '@leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { asOrdinaryUser, canDropUser } from './as-ordinary-user.ts'
 import { bytesOf } from './catalogue-driver.ts'
-import { freshRootUntil, isRoot, tmpfsMissing } from './tmpfs-root.ts'
+import { freshRootUntil, isRoot } from './tmpfs-root.ts'
 
 const { signal } = new AbortController()
-const missing = tmpfsMissing()
 const reader: SecretReader = { read: async (id) => Secret.copyOf(bytesOf(`value of ${id}`)) }
 const PATH = { PATH: '/usr/bin:/bin:/usr/sbin:/sbin' }
 const reference: GrantReference = { secretId: 's1', target: 'file', uid: null, gid: null, mode: 0o400 }
 
-describe.skipIf(missing !== null)(`isolation of real tasks${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe('isolation of real tasks', requires('tmpfs'), () => {
   let mount: TmpfsMount
   let capabilities: IsolationCapabilities
   let remove: () => void
@@ -286,15 +286,19 @@ describe.skipIf(missing !== null)(`isolation of real tasks${missing === null ? '
       expect((await run({ ...request, command: '/not/there', args: [], env: {} })).code).toBe(127)
     })
 
-    it.runIf(isRoot)('lets a task read a file with a named owner only if it runs as that owner', async (context) => {
-      check(context)
-      const request = await prepared('owners', [{ ...reference, uid: 1234, gid: 1234 }])
-      const read = shell('cat "$LEASTWISE_SECRETS_DIR/file" 2>/dev/null; id -u; id -G')
-      expect((await run({ ...request, ...read, user: { uid: 1234, gid: 1234 } })).out).toBe('value of s11234\n1234\n')
-      expect((await run({ ...request, ...read, user: { uid: 1235, gid: 1235 } })).out).toBe('1235\n1235\n')
-    })
+    it(
+      'lets a task read a file with a named owner only if it runs as that owner',
+      requires('root'),
+      async (context) => {
+        check(context)
+        const request = await prepared('owners', [{ ...reference, uid: 1234, gid: 1234 }])
+        const read = shell('cat "$LEASTWISE_SECRETS_DIR/file" 2>/dev/null; id -u; id -G')
+        expect((await run({ ...request, ...read, user: { uid: 1234, gid: 1234 } })).out).toBe('value of s11234\n1234\n')
+        expect((await run({ ...request, ...read, user: { uid: 1235, gid: 1235 } })).out).toBe('1235\n1235\n')
+      },
+    )
 
-    it.runIf(isRoot)('leaves a task that is uid 0 without the rights of root', async (context) => {
+    it('leaves a task that is uid 0 without the rights of root', requires('root'), async (context) => {
       check(context)
       await prepared('beside-root', [{ ...reference, uid: 0, gid: 0 }])
       const request = await prepared('as-root', [{ ...reference, uid: 0, gid: 0 }])
@@ -337,13 +341,16 @@ describe.skipIf(missing !== null)(`isolation of real tasks${missing === null ? '
   })
 })
 
-describe.runIf(missing === null && canDropUser())('isolation of real tasks for a worker that is not root', () => {
-  it('delivers files, isolates tasks as far as the machine allows, and refuses other owners', () => {
-    const name = `ordinary-${randomUUID()}`
-    onTestFinished(() => {
-      rmSync(`/dev/shm/leastwise-65534-${name}`, { recursive: true, force: true })
-    })
-    const result = asOrdinaryUser(`
+describe.runIf(canDropUser())(
+  'isolation of real tasks for a worker that is not root',
+  requires('tmpfs', 'root'),
+  () => {
+    it('delivers files, isolates tasks as far as the machine allows, and refuses other owners', () => {
+      const name = `ordinary-${randomUUID()}`
+      onTestFinished(() => {
+        rmSync(`/dev/shm/leastwise-65534-${name}`, { recursive: true, force: true })
+      })
+      const result = asOrdinaryUser(`
       import { text } from 'node:stream/consumers'
       const { signal } = new AbortController()
       const mount = edge.chooseTmpfs({ name: '${name}' })
@@ -367,16 +374,17 @@ describe.runIf(missing === null && canDropUser())('isolation of real tasks for a
       rmdirSync(mount.root)
       console.log(JSON.stringify({ uid: process.getuid(), root: mount.root, refused, tasks, left, level: plan.level, out, levels: capabilities.levels }))
     `) as { readonly level: IsolationLevel; readonly levels: readonly IsolationLevel[] }
-    const apart = result.level === 'namespace'
-    expect(result).toEqual({
-      uid: 65534,
-      root: `/dev/shm/leastwise-65534-${name}`,
-      refused: 'OWNER_REFUSED',
-      tasks: ['t1', 't2'],
-      left: [],
-      level: result.levels[0],
-      levels: apart ? ['namespace', 'directory'] : ['directory'],
-      out: apart ? 'value of s165534\n' : 'value of s1value of s165534\n',
+      const apart = result.level === 'namespace'
+      expect(result).toEqual({
+        uid: 65534,
+        root: `/dev/shm/leastwise-65534-${name}`,
+        refused: 'OWNER_REFUSED',
+        tasks: ['t1', 't2'],
+        left: [],
+        level: result.levels[0],
+        levels: apart ? ['namespace', 'directory'] : ['directory'],
+        out: apart ? 'value of s165534\n' : 'value of s1value of s165534\n',
+      })
     })
-  })
-})
+  },
+)

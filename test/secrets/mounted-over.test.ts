@@ -2,11 +2,11 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { compiled } from './as-ordinary-user.ts'
 
 const UNSHARE = ['--mount', '--propagation', 'private']
-const mayMount = spawnSync('unshare', [...UNSHARE, 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0
 
 /**
  * This script runs in its own mount namespace. It delivers secrets, and mounts something else over one of their paths.
@@ -58,8 +58,9 @@ for (const [name, change] of Object.entries({
 console.log(JSON.stringify(outcomes))
 `
 
-it.runIf(mayMount)(
+it(
   'a mount writes and wipes nothing outside its verified tmpfs, whatever is mounted over it later',
+  requires('mount'),
   () => {
     const directory = compiled()
     writeFileSync(join(directory, 'main.js'), SCRIPT)

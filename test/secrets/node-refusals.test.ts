@@ -1,4 +1,5 @@
 // The checks of the code that uses the system. A mock gives the answers that need root, a race or another system.
+
 import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createManualClock } from '@leastwise/secrets/node'
@@ -18,9 +19,10 @@ import { proveTmpfs } from '../../packages/secrets/src/node/prove-tmpfs.ts'
 import { swapActive } from '../../packages/secrets/src/node/swap.ts'
 import { overwrite, wiping } from '../../packages/secrets/src/node/wipe-directory.ts'
 import { MAX_REFERENCES } from '../../packages/secrets/src/reference.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { failWith, hideOtherRoots, mockFs } from './mock-fs.ts'
-import { freshRoot, tmpfsMissing } from './tmpfs-root.ts'
+import { freshRoot } from './tmpfs-root.ts'
 
 const value = Secret.copyOf(Uint8Array.of(1, 2))
 const owner = { uid: null, gid: null, mode: 0o400 }
@@ -33,7 +35,7 @@ function freshDirectory(): string {
   return path
 }
 
-describe.skipIf(tmpfsMissing() !== null)('a directory for secrets', () => {
+describe('a directory for secrets', requires('tmpfs'), () => {
   beforeEach(hideOtherRoots)
 
   it.each<[string, (parent: string, root: string) => void]>([
@@ -185,13 +187,13 @@ describe('the start of a task', () => {
     expect(plan(['/home/app']).level).toBe('namespace')
   })
 
-  it.skipIf(process.platform !== 'linux').each(['setpriv', 'sh'])('as another user is refused without %s', (name) => {
+  it.each(['setpriv', 'sh'])('as another user is refused without %s', requires('Linux'), (name) => {
     mockFs('accessSync', /./, (_found, path) => (path.endsWith(`/${name}`) ? failWith('ENOENT')() : undefined))
     const plan = { level: 'user', command: 'task', args: [], env: {}, cwd: '/', secretsDirectory: '/a' } as const
     expect(() => withoutInheritedRights(plan as never)).toThrow('setpriv is missing')
   })
 
-  it.skipIf(process.platform !== 'linux')('keeps its standard streams, although they are open to children', () => {
+  it('keeps its standard streams, although they are open to children', requires('Linux'), () => {
     mockFs('readdirSync', '/proc/self/fd', () => ['2'] as never)
     mockFs('readFileSync', '/proc/self/fdinfo/2', () => 'flags:\t02\n')
     expect(withoutInheritedFiles('ignore', (stdio) => stdio)).toBe('ignore')

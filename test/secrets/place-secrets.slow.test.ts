@@ -19,8 +19,9 @@ import { pathToFileURL } from 'node:url'
 import { Secret } from '@leastwise/secrets'
 import { placeSecrets } from '@leastwise/secrets/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
-import { freshRoot, isRoot, tmpfsMissing } from './tmpfs-root.ts'
+import { freshRoot } from './tmpfs-root.ts'
 
 const TMPFS_MAGIC = 0x01021994
 const BUILT = pathToFileURL(`${import.meta.dirname}/../../packages/secrets/dist/node/index.js`).href
@@ -47,7 +48,7 @@ async function placeInProcess(tmpfs: string, rest: string): Promise<{ child: Chi
   return { child, directory }
 }
 
-describe.skipIf(tmpfsMissing() !== null)('placeSecrets', () => {
+describe('placeSecrets', requires('tmpfs'), () => {
   it('writes strings, bytes and Secrets as files in memory that only their owner can read', async () => {
     const bytes = Buffer.from('bytes')
     await using files = await placeSecrets({ pin: '1234', '.env': bytes, 'tls key': Secret.copyOf(Buffer.from('é')) })
@@ -153,7 +154,7 @@ describe.skipIf(tmpfsMissing() !== null)('placeSecrets', () => {
     expect(readdirSync(tmpfs)).toEqual([])
   })
 
-  it.runIf(isRoot)('gives the files to their owner, and to no other user', async () => {
+  it('gives the files to their owner, and to no other user', requires('root'), async () => {
     await using files = await placeSecrets({ a: 'first' }, { owner: { uid: 65_534, gid: 65_534 } })
     await files.update({ a: 'second' })
     const readAs = async (uid: number): Promise<unknown> =>

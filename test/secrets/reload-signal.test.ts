@@ -1,11 +1,12 @@
 import { spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { flatten, programsOf, type TaskProcess } from '../../packages/secrets/src/node/processes/process-tree.ts'
 import { createReload, tellPrograms } from '../../packages/secrets/src/node/processes/reload-signal.ts'
 import { systemProcesses } from '../../packages/secrets/src/node/processes/task-processes.ts'
+import { requires } from '../support/probes.ts'
 
 it.each(['trap reload HUP', 'trap "save; exit" HUP', 'trap : HUP TERM'])(
   'a reload signal goes to a shell with %j, and not to the subshell that it has just forked',
@@ -33,7 +34,7 @@ it('a reload signal goes to a shell whose trap may end it, and not to a package 
   expect([isTold('shell', 'sh'), isTold('package-manager', 'npx')]).toEqual([true, false])
 })
 
-describe.skipIf(!existsSync('/proc/self/status') || !existsSync('/usr/bin/perl'))('a reload', () => {
+describe('a reload', requires('Linux', 'perl'), () => {
   const PATIENT = { timeout: 30_000, interval: 20 }
   const SERVER = '$| = 1; $SIG{HUP} = sub { print "reload\\n" }; print "up\\n"; sleep 1 while 1'
   /** A program that handles SIGHUP only after it has received SIGUSR1. */

@@ -6,25 +6,30 @@ import { withoutInheritedRights } from '../../packages/secrets/src/node/inherita
 import type { TaskProcess } from '../../packages/secrets/src/node/processes/process-tree.ts'
 import { isInBackground } from '../../packages/secrets/src/node/processes/shell-script.ts'
 import { findProgram } from '../../packages/secrets/src/node/system-programs.ts'
+import { requires } from '../support/probes.ts'
 import { failWith, mockFs } from './mock-fs.ts'
 
 const setpriv = findProgram('setpriv')
 
-it.runIf(setpriv !== null).each<Pick<IsolationPlan, 'args' | 'command' | 'level'>>([
+it.each<Pick<IsolationPlan, 'args' | 'command' | 'level'>>([
   { level: 'namespace', command: setpriv ?? '', args: ['--pdeathsig', 'KILL', '/bin/echo', 'ran'] },
   { level: 'directory', command: '/bin/echo', args: ['ran'] },
-])('a task at the level $level does not start if its worker has died before it asked for the death signal', (plan) => {
-  const { command, args } = withoutInheritedRights({ ...plan, env: {}, cwd: '/', secretsDirectory: '/' })
-  expect(spawnSync(command, args, { encoding: 'utf8' }).stdout).toBe('ran\n')
-  // The shell takes the place of the process that inherits an orphan.
-  const orphan = spawnSync('sh', ['-c', '"$@"; echo $?', 'sh', command, ...args], { encoding: 'utf8' })
-  expect(orphan.stdout).toBe('1\n')
-})
+])(
+  'a task at the level $level does not start if its worker has died before it asked for the death signal',
+  requires('setpriv'),
+  (plan) => {
+    const { command, args } = withoutInheritedRights({ ...plan, env: {}, cwd: '/', secretsDirectory: '/' })
+    expect(spawnSync(command, args, { encoding: 'utf8' }).stdout).toBe('ran\n')
+    // The shell takes the place of the process that inherits an orphan.
+    const orphan = spawnSync('sh', ['-c', '"$@"; echo $?', 'sh', command, ...args], { encoding: 'utf8' })
+    expect(orphan.stdout).toBe('1\n')
+  },
+)
 
-it.runIf(setpriv !== null).each([
+it.each([
   { command: setpriv ?? '', args: ['--pdeathsig', 'KILL', '--no-new-privs', '/bin/echo', 'ran'] },
   { command: '/opt/own-setpriv', args: ['--pdeathsig', 'KILL', '/bin/echo', 'ran'] },
-])("a host's own plan at the level namespace keeps its words: $command $args", (plan) => {
+])("a host's own plan at the level namespace keeps its words: $command $args", requires('setpriv'), (plan) => {
   const launch = withoutInheritedRights({ ...plan, level: 'namespace', env: {}, cwd: '/', secretsDirectory: '/' })
   expect([launch.command, ...launch.args].slice(-1 - plan.args.length)).toEqual([plan.command, ...plan.args])
 })

@@ -13,7 +13,8 @@ import {
 } from '@leastwise/secrets/node/parts'
 import { planDelivery } from '@leastwise/secrets/parts'
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest'
-import { freshRootUntil, isRoot, tmpfsMissing } from './tmpfs-root.ts'
+import { requires } from '../support/probes.ts'
+import { freshRootUntil, isRoot } from './tmpfs-root.ts'
 
 const { signal } = new AbortController()
 const PATIENT = { timeout: 30_000, interval: 20 }
@@ -38,7 +39,7 @@ const WRAPPERS: Readonly<Record<string, readonly string[]>> = {
   'two shells and flock': ['sh', '-c', '"$@"; :', 'sh', 'flock', '-s', '/usr', 'bash', '-c', '"$@"; :', 'bash'],
 }
 
-describe.skipIf(tmpfsMissing() !== null || !existsSync('/usr/bin/perl'))('signals of a task', () => {
+describe('signals of a task', requires('tmpfs', 'perl'), () => {
   let mount: TmpfsMount
   let capabilities: IsolationCapabilities
   let remove: () => void

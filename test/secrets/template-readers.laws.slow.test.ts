@@ -7,6 +7,7 @@ import dotenv from 'dotenv'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parse as parseYaml } from 'yaml'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const AWKWARD = [
@@ -210,7 +211,7 @@ describe('a .env template', () => {
   )
 })
 
-describe.skipIf(!canRun('python3', '-V'))("Python's configparser", () => {
+describe("Python's configparser", requires('python3'), () => {
   it.each<readonly [TemplateFormat, string, (p: string) => string]>(
     (['ini', 'configparser'] as const).flatMap((format) => [
       [format, 'v = {{ p }}', (p: string) => p] as const,

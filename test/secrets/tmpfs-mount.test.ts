@@ -40,9 +40,10 @@ import {
 } from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { fullMountContract, secretMountContract } from '../ports/secret-mount.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { bytesOf } from './catalogue-driver.ts'
-import { freshRoot, isRoot, lookAt, tmpfsMissing } from './tmpfs-root.ts'
+import { freshRoot, isRoot, lookAt } from './tmpfs-root.ts'
 
 const { signal } = new AbortController()
 const OWN: FileOwner = { uid: null, gid: null, mode: 0o500 }
@@ -67,9 +68,8 @@ const underTest = (root: string) => ({
   count: () => readdirSync(root).length,
 })
 const onDisk = statfsSync('/').type === statfsSync('/tmp').type && statfsSync('/tmp').type !== 0x01021994
-const missing = tmpfsMissing()
 
-describe.skipIf(missing !== null)(`a mount on a real tmpfs${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe('a mount on a real tmpfs', requires('tmpfs'), () => {
   secretMountContract('openTmpfsMount', () => underTest(freshRoot()))
 
   describe('opening', () => {
@@ -129,7 +129,7 @@ describe.skipIf(missing !== null)(`a mount on a real tmpfs${missing === null ? '
       expect(readdirSync(join(root, 'open'))).toEqual([])
     })
 
-    it.runIf(isRoot)('refuses a root or a parent that belongs to another user', () => {
+    it('refuses a root or a parent that belongs to another user', requires('root'), () => {
       const root = freshRoot()
       mkdirSync(root, 0o700)
       mkdirSync(join(root, 'theirs'), 0o700)
@@ -259,8 +259,9 @@ describe.skipIf(missing !== null)(`a mount on a real tmpfs${missing === null ? '
       ])
     })
 
-    it.skipIf(spawnSync('perl', ['-e', '1']).status !== 0)(
+    it(
       'wipes the other files if one file is held by a lease, and wipes that file once it is free',
+      requires('perl'),
       async () => {
         const root = freshRoot()
         const mount = open(root)
@@ -340,7 +341,7 @@ describe.skipIf(missing !== null)(`a mount on a real tmpfs${missing === null ? '
       expect(existsSync(root)).toBe(false)
     })
 
-    it.runIf(isRoot)('gives the files and the directory to the requested owners', async () => {
+    it('gives the files and the directory to the requested owners', requires('root'), async () => {
       const root = freshRoot()
       await open(root).place(
         't1',
@@ -427,9 +428,8 @@ const mounted = (options: string, kind = 'tmpfs'): string => {
   })
   return join(dir, 'root')
 }
-const mayMount = isRoot && spawnSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0
 
-describe.runIf(mayMount)('a mount on file systems that the test has mounted', () => {
+describe('a mount on file systems that the test has mounted', requires('mount'), () => {
   fullMountContract('openTmpfsMount', () => underTest(mounted('mode=0755,size=64k')))
 
   it('reports MOUNT_FULL if the file system has no inodes left', async () => {

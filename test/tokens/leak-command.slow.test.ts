@@ -7,12 +7,12 @@ import { describe, expect, it } from 'vitest'
 import { type LeakExitCode, runLeakCommand } from '../../packages/tokens/src/node/extras/leak-scanner/leak-command.ts'
 import { scanObjects } from '../../packages/tokens/src/node/extras/leak-scanner/leak-git.ts'
 import { listStaged } from '../../packages/tokens/src/node/extras/leak-scanner/leak-staged.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { MARKED_KEY, MARKED_TOKEN, MARKS } from './leak-support.ts'
 
 const BIN = resolve(import.meta.dirname, '../../packages/tokens/bin/scan-leaks.js')
 const BUILT = new URL('../../packages/tokens/dist/node/extras/leak-scanner/leak-command.js', import.meta.url).href
-const hasGit = spawnSync('git', ['--version']).status === 0
 const isRoot = process.getuid?.() === 0
 const HINT = '(trust digest 5891b5b5…)'
 const signal = new AbortController().signal
@@ -194,7 +194,7 @@ describe('leastwise-scan-leaks', () => {
   })
 })
 
-describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
+describe('leastwise-scan-leaks --staged', requires('git'), () => {
   it('scans the staged content, and not the work tree', () => {
     const dir = repository()
     writeFileSync(join(dir, 'staged'), `\n ${MARKED_TOKEN}`)
@@ -361,7 +361,7 @@ describe.skipIf(!hasGit)('leastwise-scan-leaks --staged', () => {
   })
 })
 
-describe.skipIf(!hasGit)('leastwise-scan-leaks --history', () => {
+describe('leastwise-scan-leaks --history', requires('git'), () => {
   it('names the commit that introduced a leak in a file, a name or a message, even if it was removed later', () => {
     const dir = repository()
     const commit = (message: string): string => {

@@ -14,10 +14,10 @@ import { describe, expect, it } from 'vitest'
 import { byteReader } from '../../packages/tokens/src/node/extras/leak-scanner/leak-byte-reader.ts'
 import { createByteScanner } from '../../packages/tokens/src/node/extras/leak-scanner/leak-bytes.ts'
 import { codePoint } from '../support/code-point.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { DIGEST, KEYS, MARKED_KEY, MARKED_TOKEN, MARKS, TOKENS } from './leak-support.ts'
 
-const onLinux = process.platform === 'linux'
 const TOKEN = TOKENS[0]!
 const KEY = KEYS[0]!
 
@@ -166,7 +166,7 @@ describe('scanFiles', () => {
     expect(found).toEqual(paths.map((_path, at) => Math.floor(((1 << 18) - 7 * at) / 2)))
   })
 
-  it.skipIf(!onLinux)('reads files and directories whose names are not UTF-8', async () => {
+  it('reads files and directories whose names are not UTF-8', requires('Linux'), async () => {
     const dir = tempDir()
     const named = (...parts: readonly (string | number)[]): Buffer =>
       Buffer.concat([dir, ...parts].map((part) => (typeof part === 'number' ? Buffer.of(part) : Buffer.from(part))))
@@ -214,11 +214,11 @@ describe('scanFiles', () => {
     ])
   })
 
-  it.skipIf(!onLinux)('reports a file that fails while it is read', async () => {
+  it('reports a file that fails while it is read', requires('Linux'), async () => {
     expect(await scan(['/proc/self/mem'])).toEqual([{ type: 'unread', path: '/proc/self/mem', reason: 'failed' }])
   })
 
-  it.skipIf(!onLinux)('finishes quickly for an endless file that reports a size of zero', async () => {
+  it('finishes quickly for an endless file that reports a size of zero', requires('Linux'), async () => {
     const [found, ...more] = brief(await scan(['/proc/self/pagemap']), '')
     expect(found).toMatch(/^proc\/self\/pagemap (?:too-large|denied)$/)
     expect(more).toEqual([])
@@ -256,7 +256,7 @@ describe('scanFiles', () => {
     }
   })
 
-  it.skipIf(!onLinux)('applies the limit to a file that does not report its size', async () => {
+  it('applies the limit to a file that does not report its size', requires('Linux'), async () => {
     expect(await scan(['/proc/self/maps'], { maxFileBytes: 100 })).toEqual([
       { type: 'unread', path: '/proc/self/maps', reason: 'too-large' },
     ])
@@ -308,7 +308,7 @@ describe('scanFiles', () => {
     ).rejects.toBe(reason)
   })
 
-  it.skipIf(!onLinux)('closes the file when the caller stops iterating', async () => {
+  it('closes the file when the caller stops iterating', requires('Linux'), async () => {
     const file = join(tempDir(), 'file')
     writeFileSync(file, KEY)
     const isOpen = () =>

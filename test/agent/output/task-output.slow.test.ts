@@ -3,12 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, openManager, openNode, type TaskLine } from '@leastwise/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 
-const missing = tmpfsMissing()
 const MIB = 1024 * 1024
 
-describe.skipIf(missing !== null)(`a task's output${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
+describe("a task's output", requires('tmpfs'), () => {
   let directory: string
   let manager: Manager<Record<string, never>>
   const joined = async (name: string) => {

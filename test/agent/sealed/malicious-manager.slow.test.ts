@@ -10,8 +10,8 @@ import { openAgentWithDependencies } from '../../../packages/agent/src/api/open-
 import { SEALED_LABEL } from '../../../packages/contract/src/labels.ts'
 import { decodeAssignmentSet, encodeAssignmentSet } from '../../../packages/swarm/src/wire/assignments.ts'
 import { encrypt } from '../../../packages/trust/src/node/sealed/age.ts'
-import { isRoot } from '../../cluster/support/cluster-processes.ts'
 import { operate, refusalCode } from '../../cluster/support/operator-command.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
@@ -292,7 +292,7 @@ describe('a malicious manager and a sealed secret', () => {
   })
 
   // Without root, a machine may allow no isolation, and the node then starts no program.
-  it.skipIf(!isRoot)('gets no output of task.spawn from a node that holds a granted sealed value', async () => {
+  it('gets no output of task.spawn from a node that holds a granted sealed value', requires('root'), async () => {
     const { manager, publisher, serve, readerKey, value } = await takeOverManager()
     await publisher.sign({ pay: { handler: 'pay' } })
     serve()

@@ -9,10 +9,10 @@ import { connectContainerEngine } from '../../../packages/runner/src/containers/
 import { prepareContainer } from '../../../packages/runner/src/containers/prepare-container.ts'
 import { openSecretsTmpfs } from '../../../packages/runner/src/mounts/mount.ts'
 import { secretFile, wireTask } from '../../cluster/support/signed-work-support.ts'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { manifestOf, sha256Of, startRegistry } from '../../support/image-registry.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { MockEngine } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
 
@@ -73,7 +73,7 @@ async function openWorker() {
   return { host, copyOf, sign, prepare, outcome, record: join(directory, 'sealed-volumes/store.json') }
 }
 
-describe.skipIf(tmpfsMissing() !== null)('a malicious manager and the volume of an image with sealed secrets', () => {
+describe('a malicious manager and the volume of an image with sealed secrets', requires('tmpfs'), () => {
   it('cannot give that volume to another signed image', async () => {
     const { copyOf, sign, prepare, outcome } = await openWorker()
     const waiting = await prepare(copyOf('tool:1'))

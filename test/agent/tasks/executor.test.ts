@@ -4,7 +4,8 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { createExecutor } from '../../../packages/agent/src/tasks/assignment-executor.ts'
 import { openTaskHistory } from '../../../packages/agent/src/tasks/task-history.ts'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
-import { freshRoot, tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { freshRoot } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -27,36 +28,31 @@ it("a restarted worker runs a task if the previous process stopped while recordi
   expect(await next.endOf('t1')).toMatchObject({ state: 'complete' })
 })
 
-const missing = tmpfsMissing()
-
-describe.skipIf(missing !== null)(
-  `the assignments of a worker${missing === null ? '' : ` (skipped: ${missing})`}`,
-  () => {
-    it('a worker zeroes the secret bytes in an assignment message after applying the message', async () => {
-      const mount = openTmpfsMount(freshRoot())
-      const history = await openTaskHistory(tempDir())
-      const executor = createExecutor({
-        mount,
-        programs: null,
-        dataDirectory: '/nowhere',
-        history,
-        echo: null,
-        announce: () => undefined,
-        clock: systemClock,
-      })
-      onTestFinished(async () => {
-        await executor.wipe()
-        await history.close()
-        mount[Symbol.dispose]()
-      })
-      const value = new TextEncoder().encode('marked secret')
-      const item = { kind: 'secret', secret: { id: 's1', name: 'db', labels: {}, value } } as const
-      const set = { kind: 'complete', appliesTo: '', resultsIn: '1', changes: [{ action: 'update', item }] } as const
-      await executor.worker.applyAssignments(set, { signal: new AbortController().signal })
-      expect(value.every((byte) => byte === 0)).toBe(true)
+describe('the assignments of a worker', requires('tmpfs'), () => {
+  it('a worker zeroes the secret bytes in an assignment message after applying the message', async () => {
+    const mount = openTmpfsMount(freshRoot())
+    const history = await openTaskHistory(tempDir())
+    const executor = createExecutor({
+      mount,
+      programs: null,
+      dataDirectory: '/nowhere',
+      history,
+      echo: null,
+      announce: () => undefined,
+      clock: systemClock,
     })
-  },
-)
+    onTestFinished(async () => {
+      await executor.wipe()
+      await history.close()
+      mount[Symbol.dispose]()
+    })
+    const value = new TextEncoder().encode('marked secret')
+    const item = { kind: 'secret', secret: { id: 's1', name: 'db', labels: {}, value } } as const
+    const set = { kind: 'complete', appliesTo: '', resultsIn: '1', changes: [{ action: 'update', item }] } as const
+    await executor.worker.applyAssignments(set, { signal: new AbortController().signal })
+    expect(value.every((byte) => byte === 0)).toBe(true)
+  })
+})
 
 it('a worker that dies between reporting and storing a result does not run the task again', async () => {
   const data = tempDir()

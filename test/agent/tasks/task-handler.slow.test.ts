@@ -13,6 +13,7 @@ import {
 } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { requires } from '../../support/probes.ts'
 
 const LISTEN = '127.0.0.1:0'
 const secrets = { password: 'db-password', 'api-key': 'api-key' }
@@ -201,7 +202,7 @@ describe('task handlers', () => {
     expectTypeOf<Parameters<TaskHandler>[0]['spec']>().toBeUnknown()
   })
 
-  it.skipIf(!existsSync('/dev/shm'))('spawn starts a program in the requested working directory', async () => {
+  it('spawn starts a program in the requested working directory', requires('tmpfs'), async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lw-'))
     onTestFinished(() => {
       rmSync(directory, { recursive: true, force: true })

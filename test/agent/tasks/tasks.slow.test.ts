@@ -12,6 +12,7 @@ import {
   type WorkerProcess,
 } from '../../cluster/support/cluster-processes.ts'
 import { answerOf } from '../../cluster/support/operator-command.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
 let sandbox: Sandbox
@@ -135,7 +136,7 @@ describe.concurrent('a task', () => {
     if (isRoot) expect(uid).not.toBe(0)
   })
 
-  it.skipIf(!isRoot)('a secret file gets the requested owner, group and mode (needs root)', async () => {
+  it('a secret file gets the requested owner, group and mode (needs root)', requires('root'), async () => {
     await create('given', 'x')
     const { files } = await look(
       'given',

@@ -11,131 +11,127 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createMetadataPort } from '../../../packages/manager/src/server/public-metadata.ts'
 import { openTrustPolicy } from '../../../packages/peer/src/trust/node-trust.ts'
 import { openMetadataVerifiedMarker } from '../../../packages/peer/src/trust/trust-mark.ts'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
-const missing = tmpfsMissing()
 const DAY_MS = 24 * 60 * 60 * 1000
 const HELLO = ['/bin/echo', 'hello']
 
-describe.skipIf(missing !== null)(
-  `a node that gets the signed metadata from its managers${missing === null ? '' : ` (skipped: ${missing})`}`,
-  () => {
-    let directory: string
-    let manager: Manager<Record<string, never>>
-    let publisher: Publisher
-    let node: Node
-    let later = 0
-    const place = (name: string): string => join(directory, name)
-    const optionsFor = (name: string): NodeOptions => ({
-      directory: place(name),
-      managers: [manager.address],
-      trust: {
-        root: readFileSync(place('trust/public/root.json')),
-        ...systemTrust({ file: place(`${name}-seen`) }),
-        now: () => Date.now() + later,
+describe('a node that gets the signed metadata from its managers', requires('tmpfs'), () => {
+  let directory: string
+  let manager: Manager<Record<string, never>>
+  let publisher: Publisher
+  let node: Node
+  let later = 0
+  const place = (name: string): string => join(directory, name)
+  const optionsFor = (name: string): NodeOptions => ({
+    directory: place(name),
+    managers: [manager.address],
+    trust: {
+      root: readFileSync(place('trust/public/root.json')),
+      ...systemTrust({ file: place(`${name}-seen`) }),
+      now: () => Date.now() + later,
+    },
+  })
+  /** Copies the published metadata, or an earlier copy of it, to the manager's directory. */
+  const bring = (from = 'trust/public'): void => {
+    rmSync(place('given'), { recursive: true, force: true })
+    cpSync(place(from), place('given'), { recursive: true })
+  }
+  const outcome = async (command: readonly string[]): Promise<string> => {
+    const { id } = await manager.tasks.create({ nodeId: node.id, command })
+    const { state, message } = await manager.tasks.ended(id)
+    return `${state}: ${message}`
+  }
+  const isReady = (): boolean => manager.nodes.list().some(({ id, state }) => id === node.id && state === 'ready')
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'lw-'))
+    publisher = await createPublisher({ directory: place('trust'), wrapper: clearWrapper })
+    await publisher.sign({ greet: { command: HELLO } })
+    bring()
+    manager = await openManager({ directory: place('manager'), listen: '127.0.0.1:0', trustPublic: place('given') })
+    await publisher.setPolicy({ ...(await publisher.policy()), managers: [await manager.pinKey()] })
+    bring()
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    node = await openNode({ ...optionsFor('node'), token })
+  })
+  afterAll(async () => {
+    await node.close()
+    await manager.close()
+    rmSync(directory, { recursive: true, force: true })
+  })
+
+  it('a node that gets signed metadata from its managers runs only signed programs', async () => {
+    expect(await outcome(HELLO)).toBe('complete: complete')
+    expect(await outcome(['/bin/echo', 'bye'])).toContain('rejected: TASK_UNTRUSTED: NOT_SIGNED')
+  })
+
+  it('a node that gets signed metadata from its managers needs only the SHA-256 digest of the trust root to start', async () => {
+    await node.close()
+    const { trust, ...options } = optionsFor('node')
+    const { root } = await publisher.status()
+    node = await openNode({ ...options, trust: { ...trust!, root } })
+    expect(await outcome(HELLO)).toBe('complete: complete')
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    await (
+      await openNode({ ...optionsFor('by-digest'), trust: { ...optionsFor('by-digest').trust!, root }, token })
+    ).close()
+  })
+
+  it('a node refuses signed metadata that is older than the metadata it already has', async () => {
+    cpSync(place('given'), place('older'), { recursive: true })
+    await publisher.sign({ greet: null })
+    bring()
+    expect(await outcome(HELLO)).toContain('NOT_SIGNED')
+    bring('older')
+    expect(await outcome(HELLO)).toMatch(/NOT_SIGNED: .*METADATA_ROLLED_BACK/)
+    await publisher.sign({ greet: { command: HELLO } })
+    bring()
+    expect(await outcome(HELLO)).toBe('complete: complete')
+  })
+
+  it('a node disconnects from all managers if they withhold metadata updates for too long, and reconnects when an update arrives', async () => {
+    later = 15 * DAY_MS
+    const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
+    await until('it is away', () => !isReady())
+    later = 0
+    await publisher.renew()
+    bring()
+    await until('it is back', isReady)
+    await manager.tasks.remove(id)
+  })
+
+  it('a node fails to start while no signed metadata is available, and keeps its identity for a later start', async () => {
+    rmSync(place('given'), { recursive: true })
+    const { token, id } = await manager.tokens.create({ role: 'worker' })
+    await expect(openNode({ ...optionsFor('early'), token })).rejects.toMatchObject({
+      code: 'MANAGER_UNSIGNED',
+      message: expect.stringContaining('METADATA_MISSING') as string,
+    })
+    bring()
+    await (await openNode(optionsFor('early'))).close()
+    expect(manager.tokens.list().find((one) => one.id === id)).toMatchObject({ uses: 1 })
+  })
+
+  it('a node does not start with a manager that the signed policy does not list, even if that manager serves the metadata', async () => {
+    const other = await openManager({ directory: place('other'), listen: '127.0.0.1:0', trustPublic: place('given') })
+    const { token } = await other.tokens.create({ role: 'worker' })
+    const refusals: string[] = []
+    const stop = new AbortController()
+    const opening = openNode({
+      ...{ ...optionsFor('victim'), managers: [other.address], token, signal: stop.signal },
+      onEvent: (event) => {
+        if (event.event === 'disconnected') refusals.push(event.code)
       },
     })
-    /** Copies the published metadata, or an earlier copy of it, to the manager's directory. */
-    const bring = (from = 'trust/public'): void => {
-      rmSync(place('given'), { recursive: true, force: true })
-      cpSync(place(from), place('given'), { recursive: true })
-    }
-    const outcome = async (command: readonly string[]): Promise<string> => {
-      const { id } = await manager.tasks.create({ nodeId: node.id, command })
-      const { state, message } = await manager.tasks.ended(id)
-      return `${state}: ${message}`
-    }
-    const isReady = (): boolean => manager.nodes.list().some(({ id, state }) => id === node.id && state === 'ready')
-
-    beforeAll(async () => {
-      directory = mkdtempSync(join(tmpdir(), 'lw-'))
-      publisher = await createPublisher({ directory: place('trust'), wrapper: clearWrapper })
-      await publisher.sign({ greet: { command: HELLO } })
-      bring()
-      manager = await openManager({ directory: place('manager'), listen: '127.0.0.1:0', trustPublic: place('given') })
-      await publisher.setPolicy({ ...(await publisher.policy()), managers: [await manager.pinKey()] })
-      bring()
-      const { token } = await manager.tokens.create({ role: 'worker' })
-      node = await openNode({ ...optionsFor('node'), token })
-    })
-    afterAll(async () => {
-      await node.close()
-      await manager.close()
-      rmSync(directory, { recursive: true, force: true })
-    })
-
-    it('a node that gets signed metadata from its managers runs only signed programs', async () => {
-      expect(await outcome(HELLO)).toBe('complete: complete')
-      expect(await outcome(['/bin/echo', 'bye'])).toContain('rejected: TASK_UNTRUSTED: NOT_SIGNED')
-    })
-
-    it('a node that gets signed metadata from its managers needs only the SHA-256 digest of the trust root to start', async () => {
-      await node.close()
-      const { trust, ...options } = optionsFor('node')
-      const { root } = await publisher.status()
-      node = await openNode({ ...options, trust: { ...trust!, root } })
-      expect(await outcome(HELLO)).toBe('complete: complete')
-      const { token } = await manager.tokens.create({ role: 'worker' })
-      await (
-        await openNode({ ...optionsFor('by-digest'), trust: { ...optionsFor('by-digest').trust!, root }, token })
-      ).close()
-    })
-
-    it('a node refuses signed metadata that is older than the metadata it already has', async () => {
-      cpSync(place('given'), place('older'), { recursive: true })
-      await publisher.sign({ greet: null })
-      bring()
-      expect(await outcome(HELLO)).toContain('NOT_SIGNED')
-      bring('older')
-      expect(await outcome(HELLO)).toMatch(/NOT_SIGNED: .*METADATA_ROLLED_BACK/)
-      await publisher.sign({ greet: { command: HELLO } })
-      bring()
-      expect(await outcome(HELLO)).toBe('complete: complete')
-    })
-
-    it('a node disconnects from all managers if they withhold metadata updates for too long, and reconnects when an update arrives', async () => {
-      later = 15 * DAY_MS
-      const { id } = await manager.tasks.create({ nodeId: node.id, command: HELLO })
-      await until('it is away', () => !isReady())
-      later = 0
-      await publisher.renew()
-      bring()
-      await until('it is back', isReady)
-      await manager.tasks.remove(id)
-    })
-
-    it('a node fails to start while no signed metadata is available, and keeps its identity for a later start', async () => {
-      rmSync(place('given'), { recursive: true })
-      const { token, id } = await manager.tokens.create({ role: 'worker' })
-      await expect(openNode({ ...optionsFor('early'), token })).rejects.toMatchObject({
-        code: 'MANAGER_UNSIGNED',
-        message: expect.stringContaining('METADATA_MISSING') as string,
-      })
-      bring()
-      await (await openNode(optionsFor('early'))).close()
-      expect(manager.tokens.list().find((one) => one.id === id)).toMatchObject({ uses: 1 })
-    })
-
-    it('a node does not start with a manager that the signed policy does not list, even if that manager serves the metadata', async () => {
-      const other = await openManager({ directory: place('other'), listen: '127.0.0.1:0', trustPublic: place('given') })
-      const { token } = await other.tokens.create({ role: 'worker' })
-      const refusals: string[] = []
-      const stop = new AbortController()
-      const opening = openNode({
-        ...{ ...optionsFor('victim'), managers: [other.address], token, signal: stop.signal },
-        onEvent: (event) => {
-          if (event.event === 'disconnected') refusals.push(event.code)
-        },
-      })
-      await until('it refuses him', () => refusals.includes('MANAGER_UNSIGNED'))
-      expect(other.nodes.list().filter(({ role, state }) => role === 'worker' && state === 'ready')).toEqual([])
-      stop.abort()
-      await expect(opening).rejects.toThrow()
-      await other.close()
-    })
-  },
-)
+    await until('it refuses him', () => refusals.includes('MANAGER_UNSIGNED'))
+    expect(other.nodes.list().filter(({ role, state }) => role === 'worker' && state === 'ready')).toEqual([])
+    stop.abort()
+    await expect(opening).rejects.toThrow()
+    await other.close()
+  })
+})
 
 it('in a testbed, a node starts as soon as a manager has all the signed metadata', async () => {
   const home = mkdtempSync(join(tmpdir(), 'lw-'))

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -150,21 +151,25 @@ describe('the snapshot of a block', () => {
     expect(turns).toBeGreaterThan(25)
   })
 
-  it('fails no change on a disk that has room only for the change, also after the disk was full', async ({ skip }) => {
-    const disk = mountSmallDisk() ?? skip('only root can mount a small disk')
-    const warnings = catchWarnings()
-    const table = await openTable({ directory: disk.directory })
-    await table.set('large', 'x'.repeat(150_000))
-    await table.set('large', 'y'.repeat(150_000))
-    const spare = `${disk.path}/spare`
-    writeFileSync(spare, Buffer.alloc(128 * 1024))
-    disk.fill()
-    await expect(table.set('lost', 'z'.repeat(70_000))).rejects.toThrowCode('DISK_FULL')
-    rmSync(spare)
-    await table.set('due', 'z'.repeat(70_000))
-    await table.set('evicted')
-    expect(warnings()).toEqual(['LEASTWISE_SNAPSHOT_FAILED'])
-    await table.close()
-    expect((await openTable({ directory: disk.directory })).keys()).toEqual(['large', 'due', 'evicted'])
-  })
+  it(
+    'fails no change on a disk that has room only for the change, also after the disk was full',
+    requires('mount'),
+    async () => {
+      const disk = mountSmallDisk()
+      const warnings = catchWarnings()
+      const table = await openTable({ directory: disk.directory })
+      await table.set('large', 'x'.repeat(150_000))
+      await table.set('large', 'y'.repeat(150_000))
+      const spare = `${disk.path}/spare`
+      writeFileSync(spare, Buffer.alloc(128 * 1024))
+      disk.fill()
+      await expect(table.set('lost', 'z'.repeat(70_000))).rejects.toThrowCode('DISK_FULL')
+      rmSync(spare)
+      await table.set('due', 'z'.repeat(70_000))
+      await table.set('evicted')
+      expect(warnings()).toEqual(['LEASTWISE_SNAPSHOT_FAILED'])
+      await table.close()
+      expect((await openTable({ directory: disk.directory })).keys()).toEqual(['large', 'due', 'evicted'])
+    },
+  )
 })

@@ -15,6 +15,7 @@ import {
 } from '@leastwise/cluster'
 import { callManager } from '@leastwise/cluster/operator'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { requires } from '../../support/probes.ts'
 
 let directory: string
 beforeAll(() => {
@@ -133,7 +134,7 @@ describe('an embedded manager', () => {
   })
 })
 
-describe.skipIf(!existsSync('/dev/shm'))('an embedded node', () => {
+describe('an embedded node', requires('tmpfs'), () => {
   let manager: Awaited<ReturnType<typeof found>>
   beforeAll(async () => {
     manager = await found('manager')

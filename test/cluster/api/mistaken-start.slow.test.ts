@@ -7,6 +7,7 @@ import { callManager } from '@leastwise/cluster/operator'
 import { createRoot } from '@leastwise/identity/x509'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { readJoinToken } from '../../../packages/cli/src/flags/token-flags.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
 let directory: string
@@ -69,7 +70,7 @@ it('if the clock was two days ahead when the cluster was created, nodes can join
 describe('an unusable key file in a cluster with one manager', () => {
   const refusal = async (): Promise<string> => await open('manager').then(() => 'it opened', String)
 
-  it.runIf(process.getuid?.() === 0)('the error advises chown if another user owns the key file', async () => {
+  it('the error advises chown if another user owns the key file', requires('root'), async () => {
     await (await open('manager')).close()
     chownSync(at('manager/state/node.key'), 12_345, 0)
     expect(await refusal()).toMatch(/another user \(12345\); run as that user, or give it to user 0 \(chown\)/)

@@ -1,8 +1,9 @@
-import { execSync, spawnSync } from 'node:child_process'
+import { execSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createManualClock, memoryStore, openCa } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { memoryCa, newCsr, newGrant, wrong } from './support.ts'
 
@@ -60,7 +61,7 @@ describe('a root of another tool', () => {
   })
 })
 
-describe.skipIf(spawnSync('openssl', ['version']).status !== 0)('the remedy in the refusal [needs openssl]', () => {
+describe('the remedy in the refusal [needs openssl]', requires('openssl'), () => {
   it.each(MENDABLE)('gives a root that is taken: %s', async (name) => {
     const [cwd, { root, key }] = [tempDir(), ROOTS[name]!]
     const [, command = '', lines = ''] = /(openssl .*), where FILE has the three lines (.*)/.exec(

@@ -26,6 +26,7 @@ import {
   encodeSequence,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
+import { requires } from '../../support/probes.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testClusterId, testNodeId } from '../../support/test-authority.ts'
@@ -41,7 +42,6 @@ const worker: Grant = {
   lifetimeMs: DEFAULT_LIFETIME_MS,
 }
 const second = (instant: number): number => Math.floor(instant / 1000) * 1000
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0
 
 const deps = (seed = 1): Parameters<typeof issueCertificate>[3] => ({
   random: seededRandom(seed),
@@ -278,7 +278,7 @@ const parseForged = async (signer: Signer): Promise<Certificate> => {
   )
 }
 
-describe.skipIf(!hasOpenssl)('OpenSSL (skipped when it is not on the path)', () => {
+describe('OpenSSL', requires('openssl'), () => {
   it('accepts issued certificates in strict mode, for servers and for clients', async () => {
     const dir = tempDir()
     const now = Date.now()

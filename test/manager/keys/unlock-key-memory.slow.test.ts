@@ -4,6 +4,7 @@ import type { StatusAnswer } from '../../../packages/contract/src/answers/health
 import type { AutolockAnswer } from '../../../packages/contract/src/answers/keys.ts'
 import { Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
+import { requires } from '../../support/probes.ts'
 
 const PIECE_BYTES = 4 * 1024 * 1024
 
@@ -31,7 +32,7 @@ function memoryHolds(pid: number, needle: Buffer): boolean {
   }
 }
 
-describe.skipIf(process.platform !== 'linux')('the memory of an unlocked manager', () => {
+describe('the memory of an unlocked manager', requires('Linux'), () => {
   it("the manager's memory does not contain the unlock key after autolock is turned on, or after a restart", async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()

@@ -3,11 +3,13 @@ import type { ApprovedAnswer, NodeAnswer, WaitingNodeAnswer } from '../../../pac
 import type { TaskAnswer } from '../../../packages/contract/src/answers/tasks.ts'
 import { copyData, type Running, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { answerOf } from '../../cluster/support/operator-command.ts'
-import { freshRoot, tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { freshRoot } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
-it.skipIf(tmpfsMissing() !== null)(
+it(
   'two machines that were cloned from one disk are detected, and get no task until an operator approves one of the machines',
+  requires('tmpfs'),
   async () => {
     await using sandbox = new Sandbox()
     const manager = await sandbox.manager()

@@ -1,8 +1,8 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
 import { describe, expect, it } from 'vitest'
 import { createEventStream } from '../../../packages/contract/src/events/event-stream.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -32,7 +32,7 @@ function samplesIn(text: string): ReadonlyMap<string, number> {
 }
 
 describe('the metrics of a manager', () => {
-  it.skipIf(!existsSync('/dev/shm'))('the metrics cover nodes, tasks, certificates, storage and events', async () => {
+  it('the metrics cover nodes, tasks, certificates, storage and events', requires('tmpfs'), async () => {
     const directory = tempDir()
     const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
     const { token } = await manager.tokens.create({ role: 'worker' })

@@ -2,12 +2,12 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { formatServiceProgress } from '../../../packages/cli/src/output/service-table.ts'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { type MockContainer, mockDigestOf } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 
-describe.skipIf(tmpfsMissing() !== null)('updates of services with an image', () => {
+describe('updates of services with an image', requires('tmpfs'), () => {
   it('an update to a missing image stops without a signal to the only copy, and leaves no task behind', async () => {
     const { manager, addWorker, apply, settled, running, cli } = await startCluster()
     await addWorker()
@@ -208,7 +208,7 @@ describe.skipIf(tmpfsMissing() !== null)('updates of services with an image', ()
   })
 })
 
-describe.skipIf(tmpfsMissing() !== null)('placement of services with an image', () => {
+describe('placement of services with an image', requires('tmpfs'), () => {
   it('a drain keeps the copy while the other node cannot pull its image, and moves it to a node that can', async () => {
     const { manager, addWorker, apply, settled, reason, running } = await startCluster()
     const first = await addWorker()
@@ -279,7 +279,7 @@ describe.skipIf(tmpfsMissing() !== null)('placement of services with an image', 
   })
 })
 
-describe.skipIf(tmpfsMissing() !== null)('services with a volume', () => {
+describe('services with a volume', requires('tmpfs'), () => {
   const volumes = ['db=/var/lib/db']
   const mount = { Type: 'volume', Source: 'leastwise-db', Target: '/var/lib/db' }
 
@@ -323,7 +323,7 @@ describe.skipIf(tmpfsMissing() !== null)('services with a volume', () => {
   })
 })
 
-describe.skipIf(tmpfsMissing() !== null)('the names and the checks of a copy', () => {
+describe('the names and the checks of a copy', requires('tmpfs'), () => {
   async function startNamedCluster() {
     const cluster = await startCluster()
     const { engine } = await cluster.addWorker({ network: 'inner' })

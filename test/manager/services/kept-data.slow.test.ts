@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 
 const volumes = ['db=/var/lib/db']
 const declaring = (...paths: readonly string[]) => ({ Volumes: Object.fromEntries(paths.map((path) => [path, {}])) })
 
-describe.skipIf(tmpfsMissing() !== null)('the VOLUMEs of an image', () => {
+describe('the VOLUMEs of an image', requires('tmpfs'), () => {
   it('a VOLUME below a kept path is a subdirectory of the kept volume', async () => {
     const { addWorker, apply, settled, running } = await startCluster()
     const { engine } = await addWorker({ volumes })
@@ -78,7 +78,7 @@ describe.skipIf(tmpfsMissing() !== null)('the VOLUMEs of an image', () => {
   )
 })
 
-describe.skipIf(tmpfsMissing() !== null)('the identity of a volume', () => {
+describe('the identity of a volume', requires('tmpfs'), () => {
   it('a service waits while its volume is missing or another one, until the volume is back or forgotten', async () => {
     const { manager, addWorker, apply, settled, reason, running } = await startCluster()
     const { engine, id, close, open } = await addWorker({ volumes })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 import { openServiceBed } from './service-bed.ts'
@@ -48,7 +48,7 @@ describe('an update that waits', () => {
   })
 })
 
-describe.skipIf(tmpfsMissing() !== null)('an update of an image that waits', () => {
+describe('an update of an image that waits', requires('tmpfs'), () => {
   it('a copy restarts with its own image while the pull of the new one hangs, and the pull goes on', async () => {
     const { addWorker, apply, settled, running, next } = await startCluster()
     const { engine } = await addWorker()

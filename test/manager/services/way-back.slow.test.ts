@@ -2,14 +2,14 @@ import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { createVerdictMemory } from '../../../packages/agent/src/trust/verdict-memory.ts'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { mockDigestOf } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 
 type Worker = Awaited<ReturnType<Awaited<ReturnType<typeof startCluster>>['addWorker']>>
 
-describe.skipIf(tmpfsMissing() !== null)('the checks before an old copy stops', () => {
+describe('the checks before an old copy stops', requires('tmpfs'), () => {
   it.each<[string, (worker: Worker) => unknown, string]>([
     [
       "the worker's disk is full",
@@ -38,7 +38,7 @@ describe.skipIf(tmpfsMissing() !== null)('the checks before an old copy stops', 
   })
 })
 
-describe.skipIf(tmpfsMissing() !== null)('a restart whose pull fails', () => {
+describe('a restart whose pull fails', requires('tmpfs'), () => {
   it('the restart stops, although the engine still has an image of the tag', async () => {
     const { manager, addWorker, apply, settled, running } = await startCluster()
     const { engine } = await addWorker()

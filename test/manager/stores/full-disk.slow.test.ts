@@ -4,6 +4,7 @@ import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { memoryAnchor, RaftLogError, type RollbackAnchor } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -17,8 +18,8 @@ const conditionsOf = async (manager: Manager): Promise<readonly string[]> =>
 const namesOf = (manager: Manager): readonly string[] => manager.secrets.list().map(({ name }) => name)
 
 describe('a manager on a full disk', { timeout: 90_000 }, () => {
-  it('reports log-unwritable, and takes the first change after the disk has room', async ({ skip }) => {
-    const disk = mountSmallDisk() ?? skip('only root can mount a small disk')
+  it('reports log-unwritable, and takes the first change after the disk has room', requires('mount'), async () => {
+    const disk = mountSmallDisk()
     const events: string[] = []
     const options = { directory: disk.directory, listen, unlockKey: createUnlockKey() }
     const manager = await openManager({ ...options, onEvent: ({ event }) => events.push(event) })
@@ -47,38 +48,42 @@ describe('a manager on a full disk', { timeout: 90_000 }, () => {
   it.for([
     ['not locked', () => ({})],
     ['locked, with an anchor', () => ({ unlockKey: createUnlockKey(), log: { anchor: memoryAnchor() } })],
-  ] as const)('starts when it is %s, and sends a secret only after the disk has room', async ([, more], { skip }) => {
-    const disk = mountSmallDisk() ?? skip('only root can mount a small disk')
-    const options = { directory: disk.directory, ...more() }
-    const first = await openManager({ ...options, listen })
-    const { token } = await first.tokens.create({ role: 'worker' })
-    await using agent = await openAgent({ directory: join(tempDir(), 'agent'), managers: [first.address], token })
-    await first.secrets.create({ name: 'db', value: 'heron' })
-    await first.secrets.grant('db', { nodeId: agent.id })
-    await first.close()
+  ] as const)(
+    'starts when it is %s, and sends a secret only after the disk has room',
+    requires('mount'),
+    async ([, more]) => {
+      const disk = mountSmallDisk()
+      const options = { directory: disk.directory, ...more() }
+      const first = await openManager({ ...options, listen })
+      const { token } = await first.tokens.create({ role: 'worker' })
+      await using agent = await openAgent({ directory: join(tempDir(), 'agent'), managers: [first.address], token })
+      await first.secrets.create({ name: 'db', value: 'heron' })
+      await first.secrets.grant('db', { nodeId: agent.id })
+      await first.close()
 
-    disk.fill()
-    const same = { ...options, listen: first.address }
-    const manager = await openManager({ ...same, trustDomain: 'example.org' })
-    expect(await conditionsOf(manager)).toEqual(['log-unwritable DISK_FULL'])
-    await until('the session', () => manager.nodes.inspect(agent.id).state === 'ready')
-    let isRead = false
-    const reading = agent.secrets.get('db').finally(() => (isRead = true))
-    await expect(manager.tokens.create({ role: 'worker' })).rejects.toThrowCode('DISK_FULL')
-    // The manager answers later requests of this node, so it has handled the first one.
-    for (const name of ['second', 'third'])
-      await expect(agent.secrets.get(name)).rejects.toThrowCode('SECRET_NOT_GRANTED')
-    expect(isRead).toBe(false)
+      disk.fill()
+      const same = { ...options, listen: first.address }
+      const manager = await openManager({ ...same, trustDomain: 'example.org' })
+      expect(await conditionsOf(manager)).toEqual(['log-unwritable DISK_FULL'])
+      await until('the session', () => manager.nodes.inspect(agent.id).state === 'ready')
+      let isRead = false
+      const reading = agent.secrets.get('db').finally(() => (isRead = true))
+      await expect(manager.tokens.create({ role: 'worker' })).rejects.toThrowCode('DISK_FULL')
+      // The manager answers later requests of this node, so it has handled the first one.
+      for (const name of ['second', 'third'])
+        await expect(agent.secrets.get(name)).rejects.toThrowCode('SECRET_NOT_GRANTED')
+      expect(isRead).toBe(false)
 
-    disk.free()
-    expect(String(await reading)).toBe('heron')
-    await until('the change of the start', async () => (await manager.signedAudit()).includes('example.org'))
-    await manager.nodes.evict(agent.id)
-    agent.closed.catch(() => undefined)
-    await manager.close()
-    await using again = await openManager(same)
-    expect(again.nodes.list().map(({ id }) => id)).toEqual([again.id])
-  })
+      disk.free()
+      expect(String(await reading)).toBe('heron')
+      await until('the change of the start', async () => (await manager.signedAudit()).includes('example.org'))
+      await manager.nodes.evict(agent.id)
+      agent.closed.catch(() => undefined)
+      await manager.close()
+      await using again = await openManager(same)
+      expect(again.nodes.list().map(({ id }) => id)).toEqual([again.id])
+    },
+  )
 })
 
 describe('a manager after one failed write', { timeout: 60_000 }, () => {

@@ -1,8 +1,9 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=30 npx vitest run test/model/kept-data
 // A testbed has no container engine. So this model has a real manager and real workers, with mock engines.
+
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
+import { requires } from '../../support/probes.ts'
 import { startDatabase } from './database.ts'
 import { FAULTS } from './faults.ts'
 
@@ -20,7 +21,7 @@ const runs = Array.from({ length: RUNS }, (_, run) => ({
   faults: order.slice(run * FAULTS_PER_RUN, (run + 1) * FAULTS_PER_RUN),
 }))
 
-describe.skipIf(tmpfsMissing() !== null)('a database under failed updates, lost volumes and restores', () => {
+describe('a database under failed updates, lost volumes and restores', requires('tmpfs'), () => {
   it.each(runs)(
     'keeps its rows and its version with a volume at $keptPath (run %#)',
     { timeout: 240_000 },

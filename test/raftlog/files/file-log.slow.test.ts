@@ -14,6 +14,7 @@ import { join } from 'node:path'
 import { clearWrapper, unlockKeyWrapper } from '@leastwise/raftlog'
 import { createLog, fileKeyStore, type LogOptions, openLog, systemRandom } from '@leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { contains, readAll, utf8 } from '../support/log-support.ts'
 
@@ -182,7 +183,7 @@ describe('a log in a directory', () => {
     expect(existsSync(options.keyFile)).toBe(false)
   })
 
-  it.runIf(isRoot)('refuses a directory of another user', async () => {
+  it('refuses a directory of another user', requires('root'), async () => {
     const options = place()
     mkdirSync(options.directory, { mode: 0o700 })
     chownSync(options.directory, 65534, 65534)
@@ -205,7 +206,7 @@ describe('a log in a directory', () => {
     )
   })
 
-  it.runIf(existsSync('/dev/full'))('reports a full disk, and then stops', async () => {
+  it('reports a full disk, and then stops', requires('Linux'), async () => {
     const options = place()
     const log = await createLog(options)
     const { nodeFiles } = await import('@leastwise/raftlog/node/parts')

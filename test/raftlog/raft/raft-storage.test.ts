@@ -10,6 +10,7 @@ import {
   type RaftUpdate,
 } from '@leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { type CrashDisk, stopsIn } from '../support/crash-disk.ts'
@@ -152,8 +153,8 @@ describe('a Raft storage', () => {
     expect(again.hardState).toEqual(hard(7, 1))
   })
 
-  it('does not open on a full disk, and opens whole when the disk has room', async ({ skip }) => {
-    const { directory, fill, free } = mountSmallDisk() ?? skip('only root can mount a small disk')
+  it('does not open on a full disk, and opens whole when the disk has room', requires('mount'), async () => {
+    const { directory, fill, free } = mountSmallDisk()
     const storage = await openRaftStorage({ directory })
     await storage.save(FOLLOWER[1]!)
     await storage.close()

@@ -10,9 +10,9 @@ import { containerTemplateAccess } from '../../../packages/contract/src/tasks/co
 import { connectContainerEngine } from '../../../packages/runner/src/containers/container-runtime.ts'
 import { openSecretsTmpfs } from '../../../packages/runner/src/mounts/mount.ts'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -65,7 +65,7 @@ async function startWorker(options: Partial<ContainerOptions> = {}, more: Parame
   return { ...worker, engine, clock, warnings, run, refusalOf, tickUntil }
 }
 
-describe.skipIf(tmpfsMissing() !== null)('container tasks', () => {
+describe('container tasks', requires('tmpfs'), () => {
   it('a container starts from the image digest, with its secrets mounted read-only from a directory that other users cannot access', async () => {
     const { run, engine, endOf } = await startWorker()
     const container = await run(imageTask('t', { command: ['serve'], args: ['--fast'], env: ['A=b'] }))

@@ -7,8 +7,8 @@ import { createTestbed } from '@leastwise/cluster/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { splitStdoutAndStderr } from '../../../packages/runner/src/containers/container-output.ts'
 import { Sandbox } from '../../cluster/support/cluster-processes.ts'
-import { tmpfsMissing } from '../../secrets/tmpfs-root.ts'
 import { MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -53,7 +53,7 @@ function addContainer(engine: MockEngine, name: string, node: string, task = 'ta
   return container
 }
 
-describe.skipIf(tmpfsMissing() !== null)('nodes with a container engine', () => {
+describe('nodes with a container engine', requires('tmpfs'), () => {
   it('the manager assigns a container task only to a node with a container engine, and refuses secrets in environment variables', async () => {
     const { manager, open, engine } = await startCluster()
     await open('plain', {})

@@ -5,6 +5,7 @@ import { createManualClock, memoryStore, openSecrets, type Store } from '@leastw
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testStore } from '../../support/test-store.ts'
@@ -267,8 +268,8 @@ describe('the storage of openSecrets', () => {
     expect(await secrets.list()).toMatchObject([{ name: 'large', sizeBytes: 511_999 }])
   })
 
-  it('opens and delivers on a full disk, and takes changes when the disk has room', async ({ skip }) => {
-    const disk = mountSmallDisk() ?? skip('only root can mount a small disk')
+  it('opens and delivers on a full disk, and takes changes when the disk has room', requires('mount'), async () => {
+    const disk = mountSmallDisk()
     const options = { directory: disk.directory, unlockKey: generateUnlockKey(), ca: await newCa() }
     const [first, node] = [await openSecrets(options), await addNode(options.ca)]
     for (const name of ['db', 'unused']) await first.put(name, 'one')

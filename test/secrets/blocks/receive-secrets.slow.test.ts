@@ -7,6 +7,7 @@ import { generateUnlockKey } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createReporter } from '../../../packages/secrets/src/node/blocks/reporter.ts'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { testStore } from '../../support/test-store.ts'
 import { until } from '../../support/until.ts'
@@ -174,8 +175,8 @@ describe('receiveSecrets', () => {
     expect(clock.now() - began).toBeGreaterThanOrEqual(2000)
   })
 
-  it('starts a task when its tmpfs has room, and places removed files again', async ({ skip }) => {
-    const disk = mountSmallDisk() ?? skip('only root can mount a small disk')
+  it('starts a task when its tmpfs has room, and places removed files again', requires('mount'), async () => {
+    const disk = mountSmallDisk()
     const clock = createManualClock()
     const { ca, secrets } = await openCluster({ clock })
     const identity = await openWorkerIdentity(() => ca)
@@ -228,7 +229,7 @@ describe('receiveSecrets', () => {
     expect(emit.mock.calls.flat()).toEqual(['a', 'b', 'b'].map((id) => `receiveSecrets: task ${id}: full`))
   })
 
-  it.runIf(process.getuid?.() === 0)('gives the files to owner, and to no other user', async () => {
+  it('gives the files to owner, and to no other user', requires('root'), async () => {
     const { secrets, grant, started } = await setUp({ owner: { uid: 61_001, gid: 61_001 } })
     await grant('a')
     const task = await started(0)

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
@@ -6,13 +5,13 @@ import { text } from 'node:stream/consumers'
 import { createManualClock, type ReceiveOptions, type StartingTask, type StartOptions } from '@leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
 import { locateRequest, readRequest } from '../../../packages/secrets/src/node/blocks/program-request.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { failWith, mockFs } from '../mock-fs.ts'
-import { freshRoot, isRoot } from '../tmpfs-root.ts'
+import { freshRoot } from '../tmpfs-root.ts'
 import { openLinkedPair, startReceiver } from './support.ts'
 
-const hasNamespaces = spawnSync('unshare', [isRoot ? '-m' : '-Urm', 'true']).status === 0
 const PIPES: StartOptions = { stdio: ['pipe', 'pipe', 'ignore'] }
 const OWN = '$(cat "$LEASTWISE_SECRETS_DIR/db")'
 
@@ -41,7 +40,7 @@ async function shell({ start }: StartingTask, script: string, options: StartOpti
   return { ...program, said: async (words: string) => await until(words, () => output.includes(words)) }
 }
 
-describe.runIf(hasNamespaces)('task.start', () => {
+describe('task.start', requires('namespaces'), () => {
   it('gives a program new values, SIGTERM at the release, its file during the grace, and SIGKILL before the next run', async () => {
     const { secrets, grant, begin, started, clock, runs, tmpfs, identity, stop, ended, errors } = await setUp()
     const script = `trap 'echo bye ${OWN}' TERM; while :; do echo has ${OWN}; read -r line; done`

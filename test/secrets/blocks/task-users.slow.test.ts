@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { canDropUser, compiled } from '../as-ordinary-user.ts'
@@ -83,7 +84,7 @@ function startWorker(rights: readonly string[], uid = 0) {
 
 const only = (capabilities: string) => ['--inh-caps=-all', `--bounding-set=-all${capabilities}`]
 
-describe.runIf(canDropUser())('the programs of task.start', () => {
+describe.runIf(canDropUser())('the programs of task.start', requires('root', 'namespaces'), () => {
   it.each<[string, readonly string[], number?]>([
     ['root', []],
     ['a plain user', [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'], NOBODY],

@@ -3,6 +3,7 @@ import { createManualClock } from '@leastwise/cluster/testing'
 import { memoryStore } from '@leastwise/identity/node'
 import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../../../support/probes.ts'
 import { mountSmallDisk } from '../../../support/small-disk.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
@@ -12,11 +13,10 @@ const LIST = {
   evolve: (list: string[], { name }: { name: string }) => (list.push(name), list),
 }
 const large = { name: 'large', text: 'x'.repeat(400_000) }
-const NO_DISK = 'only root can mount a small disk'
 
 describe('a journal on a full disk', () => {
-  it('takes the first event after the disk has room, also after a change of its key', async ({ skip }) => {
-    const disk = mountSmallDisk() ?? skip(NO_DISK)
+  it('takes the first event after the disk has room, also after a change of its key', requires('mount'), async () => {
+    const disk = mountSmallDisk()
     const [first, second] = [generateUnlockKey(), generateUnlockKey()]
     const options = { ...LIST, directory: disk.directory }
     const journal = await openJournal({ ...options, unlockKey: first })
@@ -42,8 +42,9 @@ describe('a journal on a full disk', () => {
 
   it.for([{}, { unlockKey: generateUnlockKey() }])(
     'opens for one caller, and shows its state: %#',
-    async (key, { skip }) => {
-      const disk = mountSmallDisk() ?? skip(NO_DISK)
+    requires('mount'),
+    async (key) => {
+      const disk = mountSmallDisk()
       const options = { ...LIST, ...key, directory: disk.directory }
       const first = await openJournal(options)
       await first.append({ name: 'a' })
@@ -63,8 +64,8 @@ describe('a journal on a full disk', () => {
     },
   )
 
-  it('is neither created nor given a new key', async ({ skip }) => {
-    const disk = mountSmallDisk() ?? skip(NO_DISK)
+  it('is neither created nor given a new key', requires('mount'), async () => {
+    const disk = mountSmallDisk()
     const [former, next] = [generateUnlockKey(), generateUnlockKey()]
     const options = { ...LIST, directory: disk.directory }
     await (await openJournal({ ...options, unlockKey: former })).close()

@@ -1,5 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../../../support/probes.ts'
 import { probeAgent } from '../../../support/swarm-probe.ts'
 import { startManager } from '../../../support/swarm-server.ts'
 
@@ -18,7 +19,7 @@ function timersAt(port: number): readonly string[] {
 }
 
 // What the system does about a silent connection can be seen on Linux alone.
-describe.runIf(existsSync(CONNECTIONS))("a node's connection to its manager", () => {
+describe("a node's connection to its manager", requires('Linux'), () => {
   it('TCP keep-alive is enabled at both ends, before and after a certificate renewal', async () => {
     const { address, port, member, manager } = await startManager()
     const credentials = await member()
