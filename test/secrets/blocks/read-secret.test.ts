@@ -31,7 +31,7 @@ describe('secrets.read', () => {
       await expect(secrets.read(peer, 'card')).rejects.toThrowCode('SECRET_WRONG_ZONE')
       await expect(secrets.read(peer, 'card')).rejects.not.toThrow(/bank|card/)
       await expect(secrets.read(peer, 'open')).rejects.toThrowCode('SECRET_WRONG_ZONE')
-      await expect(secrets.read(peer, 'open')).rejects.toThrow(/without zones.*remove the secret, put it again with/)
+      await expect(secrets.read(peer, 'open')).rejects.toThrow(/without zones.*call secrets.setZones/)
     }
   })
 

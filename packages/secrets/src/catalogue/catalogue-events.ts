@@ -52,7 +52,7 @@ export interface KeptVersion {
   readonly withdrawn?: true
 }
 
-/** Restores a secret with all its versions. It appears only in snapshots, for a secret whose value has changed. */
+/** Restores a secret with all its versions. Snapshots have it for a changed value, and `setZones` stores it. */
 interface SecretRestored extends Reach {
   readonly type: 'secret-restored'
   readonly id: string

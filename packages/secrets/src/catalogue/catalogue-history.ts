@@ -16,13 +16,19 @@ export function sortedSecrets(parts: CatalogueParts): readonly CataloguedSecret[
 const kept = ({ value, ...facts }: ValueVersion): KeptVersion =>
   value === null ? facts : { ...facts, value: value.expose((bytes) => new Uint8Array(bytes)) }
 
+/** Returns the event that puts this secret into a state. It replaces one with the same id, and keeps its grants. */
+export function restoredEvent(secret: CataloguedSecret): SecretCatalogueEvent {
+  const { id, name, labels, createdAt, updatedAt, version, values } = secret
+  const facts = { id, name, labels, createdAt, updatedAt, version, ...values, versions: values.versions.map(kept) }
+  return { type: 'secret-restored', ...facts, ...reachOf(secret) }
+}
+
 /** Yields the shortest list of events that leads to this state. */
 export function* historyOf(parts: CatalogueParts): Generator<SecretCatalogueEvent, void, void> {
   for (const secret of sortedSecrets(parts)) {
-    const { id, name, labels, createdAt, updatedAt, version, values } = secret
+    const { id, name, labels, createdAt, updatedAt, version } = secret
     if (parts.updated.has(id)) {
-      const facts = { id, name, labels, createdAt, updatedAt, version, ...values, versions: values.versions.map(kept) }
-      yield { type: 'secret-restored', ...facts, ...reachOf(secret) }
+      yield restoredEvent(secret)
       continue
     }
     const value = secret.value.expose((bytes) => new Uint8Array(bytes))

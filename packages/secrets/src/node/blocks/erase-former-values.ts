@@ -1,5 +1,5 @@
 import { asError } from '@leastwise/base'
-import type { BlockState } from '@leastwise/base/node'
+import { type BlockState, emitWarning } from '@leastwise/base/node'
 import type { SecretsState, StoredEvent } from './secrets-state.ts'
 
 /** Erasing writes the whole state. So it waits for further changes, and `put` does not pay for it. */
@@ -19,7 +19,7 @@ export function eraseFormerValues(stored: BlockState<SecretsState, StoredEvent>)
     await stored
       .rewrite(() => [])
       .catch((error: unknown) =>
-        process.emitWarning(`a replaced secret is still stored, and will be erased later: ${asError(error).message}`),
+        emitWarning(`a replaced secret is still stored, and will be erased later: ${asError(error).message}`),
       )
   }
   const plan = (): void => {

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import { secretCatalogue } from '../../catalogue/catalogue.ts'
 import type { SecretCatalogueCommand, SecretCatalogueEvent } from '../../catalogue/catalogue-events.ts'
+import { restoredEvent } from '../../catalogue/catalogue-history.ts'
 import type { SecretCatalogueState } from '../../catalogue/catalogue-parts.ts'
 import { catalogueHistory } from '../../catalogue/catalogue-queries.ts'
 import { partsOf } from '../../catalogue/catalogue-state.ts'
@@ -14,6 +15,7 @@ import { PersistentMap } from '../../persistent-map.ts'
 // - place | the state file `secrets.state`, or the records `secrets` of a store. These are in parts, as for a journal
 // - event | `{ catalogue, grantId }`. `catalogue` is the text of `encodeCatalogueEvent`. Only a grant has `grantId`,
 //   which is random
+// - zones | `setZones` stores the whole secret again, as the event `secret-restored`
 // - version of a value | 1 for the first value, and then at least the time of `put`. So it also rises after a restore
 
 /** The whole state is one string when it is stored, and Node limits the length of a string. */
@@ -94,6 +96,13 @@ export function decideSecrets(
       `all secrets together have at most ${MAX_TOTAL_BYTES} bytes; remove some, or keep only keys as secrets`,
     )
   return events
+}
+
+/** Stores a secret again with other zones. The event is that of a snapshot, so each older release reads it. */
+export function decideZones({ catalogue }: SecretsState, id: string, zones: readonly string[]): readonly StoredEvent[] {
+  const secret = partsOf(catalogue).secrets.get(id)
+  if (secret === undefined || secret.zones?.join() === zones.join()) return []
+  return [{ catalogue: textOfOwnEvent(restoredEvent({ ...secret, zones })) }]
 }
 
 /** Returns the nodes whose tasks or values may differ between two states. The time grows only with the changes. */

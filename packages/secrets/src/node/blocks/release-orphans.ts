@@ -1,0 +1,107 @@
+// An orphan is a task whose node is evicted, or temporary and gone. A node that a restored CA only lacks keeps its tasks.
+
+import { clearTimeout as clearTimer, setTimeout as setTimer } from 'node:timers'
+import { onAbort, readMonotonic } from '@leastwise/base'
+import { partsOf } from '../../catalogue/catalogue-state.ts'
+import { endTasks, orphaned, type TaskEnd } from './end-tasks.ts'
+import type { SecretsState } from './secrets-state.ts'
+import type { ServerParts } from './server-parts.ts'
+
+/** More releases in one commit would stall the event loop. */
+// Limit (Secrets and tasks): grants of evicted nodes that one write releases | $ | more writes follow. A permanent node that merely expires keeps its grants
+const TASKS_PER_COMMIT = 512
+/** A search reads all nodes with tasks. So among many nodes, the evictions of some time share one search. */
+const NODES_PER_MS_OF_PAUSE = 16
+/** After an outage, each temporary node has expired, and needs time to return. */
+// Limit (Secrets and tasks): time for which an expired temporary node keeps its grants | $ | a restart or a failure of the storage starts it again
+const RETURN_MS = 300_000
+const CHECK_EVERY_MS = 5000
+
+/** Releases the present grants of some nodes. It leaves later ones, or a listener that grants an orphan again would loop. */
+async function releaseTasksOf({ stored, emit }: ServerParts, isGone: (nodeId: string) => boolean): Promise<void> {
+  const present = stored.state().grantIds
+  const orphansIn = ({ catalogue, grantIds }: SecretsState): readonly TaskEnd[] => {
+    const ends: TaskEnd[] = []
+    for (const [nodeId, tasks] of partsOf(catalogue).tasksByNode.entries())
+      for (const [taskId] of isGone(nodeId) ? tasks.entries() : []) {
+        if (grantIds.get(taskId) === present.get(taskId)) ends.push(orphaned({ taskId, nodeId }))
+        if (ends.length === TASKS_PER_COMMIT) return ends
+      }
+    return ends
+  }
+  while (orphansIn(stored.state()).length > 0) await endTasks(stored, emit, orphansIn)
+}
+
+/**
+ * Returns a check that releases the grants of the temporary nodes that stay expired. It rejects if a store fails.
+ *
+ * @param expiredSince - When this process has first seen each of them as expired.
+ */
+function createExpiryCheck(parts: ServerParts, expiredSince: Map<string, number>): () => Promise<void> {
+  const { ca, watch, stored, clock } = parts
+  let failures = watch?.failures?.()
+  return async () => {
+    if (watch?.isExpired === undefined) return
+    const { isExpired } = watch
+    const nodeIds = Array.from(partsOf(stored.state().catalogue).tasksByNode.entries(), ([nodeId]) => nodeId)
+    const first = nodeIds.find(isExpired)
+    // No node can return while a store is down or full. The read also finds a renewal at another server.
+    if (first !== undefined) await Promise.all([ca.node(first), stored.sync()])
+    if (failures !== watch.failures?.()) expiredSince.clear()
+    failures = watch.failures?.()
+
+    const [now, expired] = [readMonotonic(clock), new Set(first === undefined ? [] : nodeIds.filter(isExpired))]
+    for (const nodeId of expiredSince.keys()) if (!expired.has(nodeId)) expiredSince.delete(nodeId)
+    const gone = new Set<string>()
+    for (const nodeId of expired) {
+      const since = expiredSince.get(nodeId) ?? now
+      if (now - since >= RETURN_MS) gone.add(nodeId)
+      expiredSince.set(nodeId, gone.has(nodeId) ? now : since)
+    }
+    if (gone.size > 0) await releaseTasksOf(parts, (nodeId) => gone.has(nodeId) && isExpired(nodeId))
+  }
+}
+
+/**
+ * Releases orphans now, after each new list of evictions, and every few seconds.
+ *
+ * @returns A function that releases the tasks of evicted nodes at once. It never rejects.
+ */
+export function releaseOrphans(parts: ServerParts): () => Promise<void> {
+  const { watch, stored, closing } = parts
+  const expiredSince = new Map<string, number>()
+  const restartWaits = (): void => expiredSince.clear()
+  const releaseEvicted = async (): Promise<void> =>
+    await releaseTasksOf(parts, (nodeId) => watch?.isEvicted?.(nodeId) === true).catch(restartWaits)
+  if (watch === undefined) return releaseEvicted
+
+  let [isRunning, isWanted] = [false, false]
+  const run = async (): Promise<void> => {
+    while (isWanted && !closing.aborted) {
+      isWanted = false
+      await releaseEvicted()
+      const pauseMs = Math.floor(partsOf(stored.state().catalogue).tasksByNode.size / NODES_PER_MS_OF_PAUSE)
+      if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs).unref())
+    }
+    isRunning = false
+  }
+  const want = (): void => {
+    isWanted = true
+    if (isRunning) return
+    isRunning = true
+    void run()
+  }
+  const checkExpiries = createExpiryCheck(parts, expiredSince)
+  const check = async (): Promise<void> => {
+    // A release may have failed, and a grant may have raced with an eviction. No evicted node gets a value meanwhile.
+    want()
+    await checkExpiries().catch(restartWaits)
+    if (!closing.aborted) timer.refresh()
+  }
+  // With the global `setTimeout`, a host's test that runs all its fake timers would never end.
+  const timer = setTimer(() => void check(), CHECK_EVERY_MS).unref()
+  onAbort(closing, () => clearTimer(timer))
+  onAbort(closing, watch.follow(want))
+  want()
+  return releaseEvicted
+}
