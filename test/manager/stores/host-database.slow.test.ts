@@ -125,6 +125,38 @@ describe('a manager in the database of its host', () => {
     expect(`${error.message} ${conditions?.[0]?.reason}`).not.toMatch(/etcd|insert into/i)
   })
 
+  it('removes a secret whose write has timed out, and arrives late', async () => {
+    const { open, store, real } = setUp()
+    const manager = await open()
+    const late: Parameters<Store['append']>[] = []
+    store.append.mockImplementation(async (...call) => {
+      if (call[2].length > 20_000) late.push(call)
+      return await (late.length > 0 ? Promise.reject(new Error('Query read timeout')) : real.append(...call))
+    })
+    hurry()
+    await expect(manager.secrets.create({ name: 'db', value: 'x'.repeat(20_000) })).rejects.toThrowCode(
+      'APPEND_UNKNOWN',
+    )
+    // The late record arrives just before the next one.
+    store.append.mockImplementation(async (...call) => {
+      await real.append(...late[0]!)
+      return await real.append(...call)
+    })
+    await manager.secrets.remove('db')
+    expect(secretNames(await open())).toEqual([])
+  })
+
+  it('keeps its node, and refuses wrong calls, while the database is full', async () => {
+    const { open, store, joinWorker } = setUp()
+    const manager = await open()
+    const node = await joinWorker(manager)
+    store.append.mockRejectedValue(Object.assign(new Error('could not extend file'), { code: '53100' }))
+    hurry()
+    await expect(manager.secrets.create({ name: 'db', value: 'x' })).rejects.toThrow('53100')
+    await expect(manager.secrets.remove('db')).rejects.toThrowCode('NOT_FOUND')
+    expect(manager.nodes.inspect(node.id).state).toBe('ready')
+  })
+
   it('warns of a failing trim, until a trim succeeds', async () => {
     const { open, store, real } = setUp()
     const manager = await open()

@@ -1,3 +1,4 @@
+import { isRefusedWrite } from '@leastwise/base/node'
 import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog/internal'
 import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog, type WriteTurn } from '@leastwise/raftlog-etcd'
 import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
@@ -37,6 +38,9 @@ interface DecidedCommit {
 
 const isConflict = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'LOG_CONFLICT'
 
+const mayLandLate = (error: unknown): boolean =>
+  error instanceof EtcdLogError && error.code === 'APPEND_UNKNOWN' && !isRefusedWrite(error)
+
 /**
  * Rejects the commands of a failed batch. If the store was silent, the commands that wait fail too. Otherwise they would
  * wait through a second series of time limits.
@@ -52,6 +56,40 @@ function rejectAll(batch: readonly Waiting[], queue: Waiting[], error: unknown):
 }
 
 /**
+ * Computes the events for the first commands of the batch, as many as fit into one append. The remaining commands go
+ * back into the queue.
+ */
+function decideAll(
+  before: ClusterState,
+  batch: Waiting[],
+  queue: Waiting[],
+): {
+  readonly decided: readonly DecidedCommit[]
+  readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
+} {
+  let state = before
+  let bytes = 0
+  const decided: DecidedCommit[] = []
+  const refused: { waiting: Waiting; error: unknown }[] = []
+  for (const [at, waiting] of batch.entries()) {
+    try {
+      const events = decideCluster(state, waiting.plan(state))
+      const entry = encodeLogEntry(events, MAX_SHARED_APPEND_BYTES)
+      bytes += entry.length
+      if (bytes > MAX_SHARED_APPEND_BYTES) {
+        queue.unshift(...batch.splice(at))
+        break
+      }
+      state = events.reduce(evolveCluster, state)
+      decided.push({ waiting, events, entry, state })
+    } catch (error) {
+      refused.push({ waiting, error })
+    }
+  }
+  return { decided, refused }
+}
+
+/**
  * Returns the `commit` function of a shared store. That function turns batches of commands into events, and appends the
  * events to the log.
  */
@@ -63,38 +101,8 @@ export function createSharedLogCommitter(
   const { upToDate, reached, beRemembered } = reader
   const queue: Waiting[] = []
   let working = false
-
-  /**
-   * Computes the events for the first commands of the batch, as many as fit into one append. The remaining commands go
-   * back into the queue.
-   */
-  const decideAll = (
-    batch: Waiting[],
-  ): {
-    readonly decided: readonly DecidedCommit[]
-    readonly refused: readonly { readonly waiting: Waiting; readonly error: unknown }[]
-  } => {
-    let state = reader.state()
-    let bytes = 0
-    const decided: DecidedCommit[] = []
-    const refused: { waiting: Waiting; error: unknown }[] = []
-    for (const [at, waiting] of batch.entries()) {
-      try {
-        const events = decideCluster(state, waiting.plan(state))
-        const entry = encodeLogEntry(events, MAX_SHARED_APPEND_BYTES)
-        bytes += entry.length
-        if (bytes > MAX_SHARED_APPEND_BYTES) {
-          queue.unshift(...batch.splice(at))
-          break
-        }
-        state = events.reduce(evolveCluster, state)
-        decided.push({ waiting, events, entry, state })
-      } catch (error) {
-        refused.push({ waiting, error })
-      }
-    }
-    return { decided, refused }
-  }
+  /** The index of the last failed append that may still be stored while that index is free. */
+  let doubtfulIndex = 0n
 
   /** Resolves or rejects every command in the batch. The batch is retried whenever another manager appends first. */
   const settle = async (batch: Waiting[]): Promise<void> => {
@@ -102,8 +110,10 @@ export function createSharedLogCommitter(
     for (let isFresh = false; ; isFresh = true) {
       if (turn !== undefined) await turn.beforeAttempt(signal)
       const decidedOn = reader.index()
-      const { decided, refused } = decideAll(batch)
+      const { decided, refused } = decideAll(reader.state(), batch, queue)
       const entries = decided.filter(({ events }) => events.length > 0).map(({ entry }) => entry)
+      // An empty entry takes that index. Otherwise a grant could land after a revocation that has found nothing to do.
+      if (entries.length === 0 && doubtfulIndex > decidedOn) entries.push(encodeLogEntry([], MAX_SHARED_APPEND_BYTES))
       if (entries.length === 0) {
         // The commands were refused or produced no events, so nothing is appended. Without an append, nothing proves
         // that the commands were decided on the newest state. So the log is read to its end, and the commands are
@@ -117,6 +127,7 @@ export function createSharedLogCommitter(
           void turn?.[Symbol.asyncDispose]()
           await reached(last)
         } catch (error) {
+          if (mayLandLate(error)) doubtfulIndex = decidedOn + 1n
           if (!isConflict(error)) throw error
           await upToDate()
           continue
