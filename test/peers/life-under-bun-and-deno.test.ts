@@ -1,6 +1,6 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { createServer, get } from 'node:https'
 import { tmpdir } from 'node:os'
@@ -182,6 +182,17 @@ describePeer('the life of a node under Bun and Deno', lacksPackage(), () => {
       expect(await worker.call('ended')).toBe('evicted')
       await expect(worker.call('read')).resolves.toContain('PEER_EVICTED')
       for (const one of [worker, server]) await one.call('close')
+    },
+  )
+
+  it.for(['Node', 'Bun', 'Deno'] as const)(
+    'each kind of server under %s admits a client of the next root, and none of another CA',
+    async (runtime) => {
+      copyFileSync(join(import.meta.dirname, 'support/client-chains.mjs'), join(project, 'client-chains.mjs'))
+      const [command, ...flags] = COMMANDS[runtime]
+      const options = { cwd: project, env: environmentIn(project) }
+      const { stdout } = await promisify(execFile)(command, [...flags, 'client-chains.mjs'], options)
+      expect(Object.values(JSON.parse(stdout) as object)).toEqual(Array(5).fill('worker worker refused'))
     },
   )
 

@@ -1,5 +1,4 @@
 import { symlinkSync } from 'node:fs'
-import type { TLSSocket } from 'node:tls'
 import {
   memoryStore,
   openIdentity,
@@ -8,13 +7,11 @@ import {
   systemRandom,
   systemVerifier,
 } from '@leastwise/identity/node'
-import { type ClusterId, issueCertificate, parseCertificate, parseCsr } from '@leastwise/identity/parts'
+import { type ClusterId, issueCertificate, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { verifyHiddenChain } from '../../../packages/identity/src/blocks/hidden-chain.ts'
 import { joinAndSave } from '../../../packages/identity/src/blocks/identity/join.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
-import { CA, forge, twinOf } from '../support/forge.ts'
 import { ask, closedAtEnd, memoryCa, newGrant, serve, wrong } from './support.ts'
 
 const HOUR_MS = 3_600_000
@@ -102,26 +99,5 @@ describe('a connection between two identities', () => {
     }
     const url = await serve(manager, (incoming) => manager.peerOf(incoming, wanted).role)
     expect(await ask(url, worker.clientOptions())).toBe('PEER_EXPIRED')
-  })
-})
-
-describe('a certificate whose issuers TLS has verified and does not show', async () => {
-  const { certificate, nodeId } = await cluster.issue()
-  const verify = (raw: Uint8Array, now: number): string | undefined => {
-    const socket = { authorized: true, getPeerCertificate: () => ({ raw }) } as unknown as TLSSocket
-    return verifyHiddenChain(socket, cluster.clusterId, now)?.peer.nodeId
-  }
-
-  it('counts until it ends', () => {
-    expect(verify(certificate.der, certificate.notAfter)).toBe(nodeId)
-    expect(() => verify(certificate.der, certificate.notAfter + 1000)).toThrowCode('PEER_EXPIRED')
-  })
-
-  it('must not be that of a CA', async () => {
-    const { signer } = cluster.authority
-    const { der } = parseCertificate(
-      await forge({ ...twinOf(certificate), issuer: certificate.issuer.der, signer, extensions: CA }),
-    )
-    expect(() => verify(der, cluster.now)).toThrowCode('PEER_PROFILE_INVALID')
   })
 })

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { createSecureContext, Server, type TlsOptions } from 'node:tls'
+import { createSecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
+import { keepClientChain, keepClientChains } from '../../node/tls/client-chains.ts'
 import type { HotTls } from '../../node/tls/hot-tls-types.ts'
 import { serverOf, sessionIdContextOf } from '../../node/tls/private-fields.ts'
 
@@ -23,7 +24,7 @@ const HIDES_SERVERS = 'bun' in process.versions || 'deno' in process.versions
  * listens, because it gets its connections from another server, is recognized in its first handshake with a server
  * name.
  */
-export function followingServerOptions(hot: HotTls, onServer: (server: Server) => void): FollowingServerOptions {
+export function followingServerOptions(hot: HotTls): FollowingServerOptions {
   // Sessions are never resumed, so this setting has no other effect.
   const sessionIdContext = randomBytes(16).toString('hex')
   const served = new WeakSet<Server>()
@@ -32,7 +33,7 @@ export function followingServerOptions(hot: HotTls, onServer: (server: Server) =
     if (!(server instanceof Server) || served.has(server)) return false
     if (sessionIdContextOf(server) !== sessionIdContext) return false
     served.add(server)
-    onServer(server)
+    keepClientChains(server)
     const leave = hot.serve(server)
     server.once('close', () => {
       served.delete(server)
@@ -47,6 +48,8 @@ export function followingServerOptions(hot: HotTls, onServer: (server: Server) =
       ...hot.serverOptions(['http/1.1']),
       sessionIdContext,
       SNICallback(this: object | undefined, _name, done) {
+        // This handshake may have begun before its server was recognized.
+        if (this instanceof TLSSocket) keepClientChain(this)
         const server = serverOf(this ?? {})
         // Bun and Deno may hide the server. Each handshake then gets the present certificate from here.
         const isHidden = !(server instanceof Server) || sessionIdContextOf(server) === undefined

@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream'
 import { type Clock, checkOption, checkOptions } from '@leastwise/base'
 import { SECRETS_LINK, type SecretsLink } from '@leastwise/base/node'
 import { createStreamServer, type StreamServer } from '../../node/streams/stream-server.ts'
+import { keepClientChains } from '../../node/tls/client-chains.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/tls/hot-tls.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
 import type { Ca } from '../ca/ca-types.ts'
@@ -73,6 +74,8 @@ export const serveHttpsWith =
     const routes = routesFor(options, ca)
     if (listener !== undefined) checkOption(CALL, 'listener', listener, 'a function', TYPES)
     const server = createServer({ ...tls.serverOptions(), handshakeTimeout: HANDSHAKE_TIMEOUT_MS }, listener)
+    // A server that only accepts streams is not recognized by its `listen`.
+    keepClientChains(server)
     const clients = trackUnauthenticated()
     const shown = new WeakMap<Socket, string>()
     let isClosing = false

@@ -1,5 +1,4 @@
 import type { TLSSocket } from 'node:tls'
-import { errorCodeOf } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import { evictionHitting } from '../../eviction/eviction-set.ts'
@@ -85,14 +84,6 @@ export interface GateRules extends Omit<PeerGateOptions, 'evictions'> {
   readonly evictions: GateEvictions
   /** If true, a node with an evicted certificate counts as a worker, so that it can renew after a change of role. */
   readonly demotes?: boolean
-  /** May verify a peer that leads to no root. It returns null to refuse the peer. */
-  readonly verifyUnknown?: (socket: TLSSocket) => Proven | null
-}
-
-/** A verified peer with its certificate. */
-export interface Proven {
-  readonly peer: PeerIdentity
-  readonly leaf: Certificate
 }
 
 export function createGate(options: GateRules): PeerGate {
@@ -100,27 +91,22 @@ export function createGate(options: GateRules): PeerGate {
   const from = { readView: () => evictions.view, now }
   const isRevokedIssuer = listedIssuers(from)
   const isWelcome = notEvicted({ ...from, whenStale })
-  const prove = (socket: TLSSocket, trust: Pick<PeerTrust, 'roots'>): Proven | null => {
-    const { clusterId } = evictions
-    try {
-      const peer = peerOf(socket, { knownIssuers, ...trust, clusterId, now: now(), isRevokedIssuer })
-      const [leaf] = provenChainOf(socket) ?? []
-      return peer === null || leaf === undefined ? null : { peer, leaf }
-    } catch (error) {
-      const proven = errorCodeOf(error) === 'PEER_UNTRUSTED' ? options.verifyUnknown?.(socket) : null
-      if (!proven) throw error
-      return proven
-    }
-  }
   const judged: PeerGate['peerOf'] = (socket, given) => {
     // As a callback of `map` or `forEach`, this function gets an index or the socket in place of the roots.
-    const proven = prove(socket, typeof given === 'object' && 'roots' in given ? given : { roots: roots() })
+    const trust = typeof given === 'object' && 'roots' in given ? given : { roots: roots() }
+    const proven = peerOf(socket, {
+      knownIssuers,
+      ...trust,
+      clusterId: evictions.clusterId,
+      now: now(),
+      isRevokedIssuer,
+    })
     if (proven === null)
       throw new IdentityError('PEER_UNKNOWN', 'the peer shows no certificate; it must come as a node of this cluster')
-    const { leaf } = proven
-    const isDemoted =
-      options.demotes === true && evictionHitting(evictions.view.set, proven.peer, now()) === 'certificate'
-    const peer = isDemoted ? { ...proven.peer, role: 'worker' as const } : proven.peer
+    // A verified chain has a leaf.
+    const [leaf] = provenChainOf(socket) as readonly [Certificate]
+    const isDemoted = options.demotes === true && evictionHitting(evictions.view.set, proven, now()) === 'certificate'
+    const peer = isDemoted ? { ...proven, role: 'worker' as const } : proven
     isWelcome(isDemoted ? { ...peer, serial: '' } : peer)
     const refusal = refusalBy(authorize, peer, leaf)
     if (refusal !== undefined) throw refusal

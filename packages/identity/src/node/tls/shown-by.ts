@@ -4,6 +4,9 @@ type Shown = Partial<DetailedPeerCertificate> | null | undefined
 
 let latest: { readonly socket: TLSSocket; readonly certificate: Shown } | null = null
 
+/** The issuers that each client has sent. They prove nothing until they are verified. */
+const sentIssuers = new WeakMap<TLSSocket, DetailedPeerCertificate>()
+
 const forget = (): void => {
   latest = null
 }
@@ -16,7 +19,15 @@ const forget = (): void => {
 export function shownBy(socket: TLSSocket): Shown {
   if (latest?.socket === socket && !socket.destroyed) return latest.certificate
   const certificate = socket.getPeerCertificate(true) as Shown
+  const issuer = sentIssuers.get(socket)
+  if (issuer !== undefined && certificate?.raw !== undefined) certificate.issuerCertificate = issuer
   if (latest === null) process.nextTick(forget)
   latest = { socket, certificate }
   return certificate
+}
+
+/** Lets {@link shownBy} return the present issuers also after Node has discarded them. A root is not worth its memory. */
+export function keepIssuers(socket: TLSSocket): void {
+  const issuer = shownBy(socket)?.issuerCertificate
+  if (issuer !== undefined && issuer.issuerCertificate !== issuer) sentIssuers.set(socket, issuer)
 }
