@@ -34,7 +34,8 @@ export const blockRequestTargets: Targets = {
     const { pem: withoutLink } = await createReturnRequest(fixedSigner(2), claim)
     const redeem = async (token: string): Promise<typeof MEMBER> =>
       token === TOKEN ? MEMBER : await Promise.reject(new IdentityError('TOKEN_UNKNOWN', 'another token'))
-    const routes = createRoutes(ca, { redeem }, Reflect.get(secrets, SECRETS_LINK) as SecretsLink)
+    const own = { clock: shared.clock, current: () => MEMBER as unknown as PeerIdentity }
+    const routes = createRoutes(ca, own, { redeem }, Reflect.get(secrets, SECRETS_LINK) as SecretsLink)
 
     const format = (name: RouteName, isMember: boolean, ...messages: readonly object[]): Format => ({
       seeds: messages.map((message) => JSON.stringify(message)),
@@ -46,7 +47,7 @@ export const blockRequestTargets: Targets = {
           return MEMBER as unknown as PeerIdentity
         }
         try {
-          await routes.get(ROUTES_PATH + name)?.(message, peerOf, AbortSignal.abort())
+          await routes.get(ROUTES_PATH + name)?.(message, peerOf, AbortSignal.abort(), '')
         } catch (error) {
           ok(isRefusalCode(errorCodeOf(error)), `a request passes for an outage of the server: ${String(error)}`)
           return false

@@ -1,10 +1,14 @@
 // Only types come from `node:http`. An import of its values would load the WebSocket client of Node.
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { asError, type Clock, errorCodeOf } from '@leastwise/base'
+import { type Emit, emitWarning } from '@leastwise/base/node'
 import type { PeerIdentity } from '../../verifying/verify.ts'
-import { isRefusalCode, type Message, malformedRequest, parseMessage, unknownRoute } from './messages.ts'
+import { tokenIdIn } from '../ca/token-id.ts'
+import { describeClient } from '../identity/report-refusals.ts'
+import { isRefusalCode, type Message, malformedRequest, parseMessage, ROUTES_PATH, unknownRoute } from './messages.ts'
 import type { Route } from './server-routes.ts'
 import { MAX_UNAUTHENTICATED, type UnauthenticatedClients } from './unauthenticated-clients.ts'
 
@@ -24,6 +28,7 @@ interface AnswerParts {
   /** Whether the server is closing, or has renewed its certificate since the handshake of this request. */
   readonly isLast: (request: IncomingMessage) => boolean
   readonly isClosing: () => boolean
+  readonly emit?: Emit | undefined
 }
 
 /** The responses that `serveHttps` gives by itself. */
@@ -37,6 +42,8 @@ export interface Answers {
 }
 
 async function readMessage(request: IncomingMessage): Promise<Message> {
+  // Balancers send GET, HEAD or OPTIONS.
+  if (request.url === `${ROUTES_PATH}health`) return {}
   const length = request.headers['content-length']
   if (request.method !== 'POST' || length === undefined || Number(length) > MAX_REQUEST_BYTES) throw malformedRequest()
   const message = parseMessage(await text(request).catch(() => ''))
@@ -55,7 +62,13 @@ function send(to: Duplex | ServerResponse, status: number, body: string, isLast:
   to.on('error', () => undefined).end(`${head}\r\n\r\n${body}`, () => to.destroy())
 }
 
-export function createAnswers({ routes, peerOf, clients, clock, isLast, isClosing }: AnswerParts): Answers {
+function describeRefusal(to: Duplex | ServerResponse, code: string, error: unknown): Parameters<Emit>[0] {
+  const [socket, path] = isResponse(to) ? [to.req.socket, to.req.url] : [to as Socket]
+  const event = path === `${ROUTES_PATH}join` ? 'join-refused' : 'peer-refused'
+  return { event, code, ...describeClient(socket), tokenId: tokenIdIn(error) }
+}
+
+export function createAnswers({ routes, peerOf, clients, clock, isLast, isClosing, emit }: AnswerParts): Answers {
   const waits = new Set<AbortController>()
   /** A client that hangs up leaves its work behind. Without this count, a slow store would collect it without end. */
   let unauthenticatedWork = 0
@@ -66,14 +79,17 @@ export function createAnswers({ routes, peerOf, clients, clock, isLast, isClosin
     const isOutage = !isRefusalCode(code)
     if (isOutage && errorCodeOf(error) !== 'ALREADY_CLOSED' && Math.abs(clock.now() - warnedAt) >= WARN_EVERY_MS) {
       warnedAt = clock.now()
-      process.emitWarning(`serveHttps cannot answer: ${asError(error).message}`)
+      emitWarning(`serveHttps cannot answer: ${asError(error).message}`)
     }
+    if (!isOutage) emit?.(describeRefusal(to, code, error))
     send(to, isOutage ? 503 : 403, JSON.stringify(isOutage ? {} : { code }), true)
   }
   const run = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const [route, number] = [routes?.get(request.url), clients.countRequest(request.socket)]
     if (route === undefined) throw unknownRoute()
     if (number > 1) throw malformedRequest()
+    // A socket that has closed meanwhile has no address.
+    const from = request.socket.remoteAddress ?? ''
     const message = await readMessage(request)
     clients.hasSent(request.socket)
     if (number === 1 && unauthenticatedWork >= MAX_UNAUTHENTICATED)
@@ -84,7 +100,7 @@ export function createAnswers({ routes, peerOf, clients, clock, isLast, isClosin
     waits.add(wait)
     unauthenticatedWork += number
     try {
-      const result = await route(message, () => peerOf(request), wait.signal)
+      const result = await route(message, () => peerOf(request), wait.signal, from)
       send(response, 200, typeof result === 'string' ? result : JSON.stringify(result), number > 0 || isLast(request))
     } finally {
       waits.delete(wait)

@@ -3,12 +3,13 @@ import { createServer, type Server } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { type Clock, checkOption, checkOptions } from '@leastwise/base'
-import { SECRETS_LINK, type SecretsLink } from '@leastwise/base/node'
+import { type Emit, SECRETS_LINK, type SecretsLink } from '@leastwise/base/node'
 import { createStreamServer, type StreamServer } from '../../node/streams/stream-server.ts'
 import { keepClientChains } from '../../node/tls/client-chains.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/tls/hot-tls.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
 import type { Ca } from '../ca/ca-types.ts'
+import type { Credentials } from '../credentials.ts'
 import { TYPES } from '../given-files.ts'
 import type { Identity, IdentityServer, OpenIdentity, ServeHttpsOptions } from '../identity/identity-types.ts'
 import { createAnswers, isResponse } from './answer-requests.ts'
@@ -25,10 +26,14 @@ const STREAM_GRACE_MS = 3000
 interface ServerParts extends Pick<Identity, 'peerOf' | 'serverOptions'> {
   readonly ca: Ca | undefined
   readonly clock: Pick<Clock, 'now'>
-  readonly certificate: () => string
+  readonly current: () => Credentials
+  readonly emit: Emit | undefined
 }
 
-function routesFor(options: ServeHttpsOptions, ca: Ca | undefined): ReturnType<typeof createRoutes> | undefined {
+function routesFor(
+  options: ServeHttpsOptions,
+  { ca, ...own }: ServerParts,
+): ReturnType<typeof createRoutes> | undefined {
   const { tokens, secrets } = checkOptions(CALL, options, { tokens: 'an object?', secrets: 'an object?' }, TYPES)
   if (ca === undefined && (tokens ?? secrets) !== undefined)
     throw new TypeError(`${CALL}: tokens and secrets need an identity that was opened with ca`)
@@ -36,7 +41,7 @@ function routesFor(options: ServeHttpsOptions, ca: Ca | undefined): ReturnType<t
   const link = secrets && (Reflect.get(secrets, SECRETS_LINK) as SecretsLink | undefined)
   if (secrets !== undefined && link?.clusterId !== ca?.clusterId)
     throw new TypeError(`${CALL}: secrets must be a result of openSecrets of 0.8 or later, with the same ca`)
-  return ca && createRoutes(ca, tokens, link)
+  return ca && createRoutes(ca, own, tokens, link)
 }
 
 /** Adds `accept` to a new server, and lets its `close` end the streams too. */
@@ -69,11 +74,12 @@ function withStreams(server: Server, onClose: () => void, onListen: () => void):
 }
 
 export const serveHttpsWith =
-  ({ ca, clock, certificate, ...tls }: ServerParts): OpenIdentity['serveHttps'] =>
+  (parts: ServerParts): OpenIdentity['serveHttps'] =>
   (options = {}, listener?) => {
-    const routes = routesFor(options, ca)
+    const routes = routesFor(options, parts)
+    const certificate = (): string => parts.current().certificateChain
     if (listener !== undefined) checkOption(CALL, 'listener', listener, 'a function', TYPES)
-    const server = createServer({ ...tls.serverOptions(), handshakeTimeout: HANDSHAKE_TIMEOUT_MS }, listener)
+    const server = createServer({ ...parts.serverOptions(), handshakeTimeout: HANDSHAKE_TIMEOUT_MS }, listener)
     // A server that only accepts streams is not recognized by its `listen`.
     keepClientChains(server)
     const clients = trackUnauthenticated()
@@ -81,13 +87,13 @@ export const serveHttpsWith =
     let isClosing = false
     const peerOf = (request: IncomingMessage | Socket): PeerIdentity => {
       try {
-        return tls.peerOf(request)
+        return parts.peerOf(request)
       } catch (error) {
         throw asPeerFault(error)
       }
     }
     const { answer, sendFailure, endWaits } = createAnswers({
-      ...{ routes, peerOf, clients, clock },
+      ...{ routes, peerOf, clients, clock: parts.clock, emit: parts.emit },
       isClosing: () => isClosing,
       isLast: ({ socket }) => isClosing || (shown.get(socket) ?? certificate()) !== certificate(),
     })

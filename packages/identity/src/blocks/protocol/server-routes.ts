@@ -1,22 +1,37 @@
 import { errorCodeOf } from '@leastwise/base'
-import { LIST_WATCH, type ListWatch, type SecretsLink } from '@leastwise/base/node'
+import {
+  type Emit,
+  LIST_WATCH,
+  type ListWatch,
+  type SecretsLink,
+  TOKENS_LINK,
+  type TokensLink,
+} from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import { verifyCsr } from '../../issuing/csr.ts'
 import { systemVerifier } from '../../node/keys/signer.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
 import type { Ca } from '../ca/ca-types.ts'
-import { readRequest } from '../ca/read-request.ts'
+import { parseRequest } from '../ca/read-request.ts'
+import { tokenIdIn } from '../ca/token-id.ts'
 import type { ServeHttpsOptions } from '../identity/identity-types.ts'
 import { createLostReports } from '../identity/lost-evictions.ts'
-import { type Message, malformedRequest, ROUTES_PATH, type RouteName } from './messages.ts'
+import { isRefusalCode, type Message, malformedRequest, ROUTES_PATH, type RouteName } from './messages.ts'
+import { type OwnIdentity, readinessOf } from './readiness.ts'
 
 /**
  * Returns the response, or its JSON.
  *
  * @param peerOf - Returns the verified sender, and throws for any other.
  * @param signal - Ends a wait for a change.
+ * @param from - The address of the client.
  */
-export type Route = (message: Message, peerOf: () => PeerIdentity, signal: AbortSignal) => Promise<Message | string>
+export type Route = (
+  message: Message,
+  peerOf: () => PeerIdentity,
+  signal: AbortSignal,
+  from: string,
+) => Promise<Message | string>
 
 function textOf(value: unknown): string {
   if (typeof value !== 'string') throw malformedRequest()
@@ -24,16 +39,24 @@ function textOf(value: unknown): string {
 }
 
 const joinWith =
-  (ca: Ca, tokens: NonNullable<ServeHttpsOptions['tokens']>): Route =>
-  async (message) => {
+  (ca: Ca, tokens: NonNullable<ServeHttpsOptions['tokens']>, emit: Emit | undefined): Route =>
+  async (message, _peerOf, _signal, from) => {
     const [token, csr] = [textOf(message['token']), textOf(message['csr'])]
     // A request that the CA would refuse costs no use of the token.
-    const request = await readRequest(csr, {})
+    const request = await parseRequest(csr, {})
     await verifyCsr(request, systemVerifier)
     const grant = await tokens.redeem(token, { csr })
-    // A manager can pose as this server to each worker.
-    if (grant.role !== 'worker') throw new IdentityError('TOKEN_WRONG_ROLE', 'only workers join here')
-    return { certificate: await ca.sign(request, grant) }
+    const tokenId = tokenIdIn(grant)
+    try {
+      // A manager can pose as this server to each worker.
+      if (grant.role !== 'worker') throw new IdentityError('TOKEN_WRONG_ROLE', 'only workers join here')
+      const certificate = await ca.sign(request, grant)
+      emit?.({ event: 'node-joined', nodeId: grant.nodeId, zone: grant.zone, tokenId, from })
+      return { certificate }
+    } catch (error) {
+      // The token has been used, so the event of the refusal names it.
+      throw isRefusalCode(errorCodeOf(error)) ? Object.assign(error as Error, { tokenId }) : error
+    }
   }
 
 function evictionsOf(ca: Ca): Route {
@@ -59,15 +82,17 @@ export function asPeerFault(error: unknown): unknown {
 /** Returns the routes of `serveHttps` by their paths. */
 export function createRoutes(
   ca: Ca,
+  own: OwnIdentity & { readonly emit?: Emit | undefined },
   tokens?: ServeHttpsOptions['tokens'],
   secrets?: SecretsLink,
 ): ReadonlyMap<unknown, Route | undefined> {
   const routes: Record<RouteName, Route | undefined> = {
     trust: async () => await Promise.resolve({ trustBundle: ca.trustBundle }),
-    join: tokens && joinWith(ca, tokens),
+    health: readinessOf(ca, own, [tokens && (Reflect.get(tokens, TOKENS_LINK) as TokensLink | undefined), secrets]),
+    join: tokens && joinWith(ca, tokens, own.emit),
     renew: async ({ csr }, peerOf) => ({ certificate: await ca.renew(textOf(csr), peerOf) }),
     evictions: evictionsOf(ca),
-    secrets: secrets && (async (message, peerOf, signal) => await secrets.answer(peerOf().nodeId, message, signal)),
+    secrets: secrets && (async (message, peerOf, ...rest) => await secrets.answer(peerOf().nodeId, message, ...rest)),
   }
   return new Map(Object.entries(routes).map(([name, route]) => [ROUTES_PATH + name, route]))
 }

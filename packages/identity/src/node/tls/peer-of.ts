@@ -133,6 +133,9 @@ export function admitUntilEnd(socket: TLSSocket, notAfter: number, now: number, 
   endWithCertificate(socket, notAfter, clockAt(now))
 }
 
+/** Returns the id of the node that has proven its key on this socket. That node may be evicted. */
+export const provenNodeOf = (socket: object): string | undefined => bound.get(socket as TLSSocket)?.peer.nodeId
+
 /** Returns the chain that {@link peerOf} has verified for this socket, or `null` if it has verified none. */
 export const provenChainOf = (socket: TLSSocket): readonly Certificate[] | null => bound.get(socket)?.chain ?? null
 

@@ -1,0 +1,37 @@
+import { asError, type Clock } from '@leastwise/base'
+import { LIST_WATCH, type ListWatch, type TokensLink } from '@leastwise/base/node'
+import type { Ca } from '../ca/ca-types.ts'
+import type { Credentials } from '../credentials.ts'
+import type { Message } from './messages.ts'
+
+/** The identity of the server itself. */
+export interface OwnIdentity {
+  readonly clock: Pick<Clock, 'now'>
+  readonly current: () => Pick<Credentials, 'nodeId' | 'notAfter' | 'role'>
+}
+
+/**
+ * Returns the route `health`. None of its errors has a code, so each one is an outage. Concurrent calls share their
+ * reads, as all reads of a block do.
+ *
+ * @param links - The other blocks whose stores the server needs.
+ */
+export function readinessOf(
+  ca: Ca,
+  { clock, current }: OwnIdentity,
+  links: readonly (Partial<TokensLink> | undefined)[],
+): () => Promise<Message> {
+  const { isEvicted } = Reflect.get(ca, LIST_WATCH) as Required<ListWatch>
+  return async () => {
+    const reads = Promise.all([ca.node(current().nodeId), ...links.map(async (link) => await link?.sync?.())])
+    const [node] = await reads.catch((cause: unknown) => {
+      throw new Error(asError(cause).message, { cause })
+    })
+    const { nodeId, role, notAfter } = current()
+    if (isEvicted(nodeId)) throw new Error('this server is evicted; remove its stored identity')
+    // A restored CA may lack this server, and workers still accept it. A demotion counts before the renewal.
+    if ([role, node?.role].includes('worker')) throw new Error('this server is demoted; promote it with ca.setRole')
+    if (clock.now() > notAfter) throw new Error('the certificate of this server has ended; look at onRenewalFailed')
+    return {}
+  }
+}
