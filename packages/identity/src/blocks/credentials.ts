@@ -54,8 +54,10 @@ export async function requestCredentials(key: PendingKey, request: CertificateRe
     Promise.resolve(send(Buffer.from(key.csr).toString(), { agent, signal })),
     signal,
   )
-  checkOption('openIdentity', `the result of ${name}`, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
-  const certificateChain = readPem('certificate', answer, `the result of ${name}`)
+  // The compiler does not check this result.
+  const result = `${name} has returned no certificate: the result of ${name}`
+  checkOption('openIdentity', result, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  const certificateChain = readPem('certificate', answer, result)
   const chain = parseCertificateChain(certificateChain)
   if (!equalBytes(leafOf(chain).publicKey, key.publicKey))
     throw new IdentityError('ISSUED_KEY_MISMATCH', `${name} returned a certificate for another key; sign the given csr`)

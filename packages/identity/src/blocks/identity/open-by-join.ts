@@ -4,14 +4,21 @@ import { type Block, emitWarning } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { Credentials } from '../credentials.ts'
 import { isRefusal } from '../protocol/send-message.ts'
+import { isOutage } from '../protocol/server-list.ts'
 import { openReceivedEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import type { JoiningIdentityOptions, OpenIdentity } from './identity-types.ts'
 import { identityOfAnotherCa, type Joining, joinAndSave, namesAnotherCa, saveJoined } from './join.ts'
 import { runIdentity, type ServerAtUrl } from './running-identity.ts'
 
-type Options = Joining &
-  Pick<JoiningIdentityOptions, 'onRenewalFailed' | 'onRenewed'> & { readonly server?: ServerAtUrl }
+/** What the option `url` puts in the place of the host's functions. */
+export interface UrlRoutes extends Joining {
+  readonly server: ServerAtUrl
+  /** Returns the functions for one attempt to join, if `token` is a function. */
+  readonly prepareJoin?: () => Promise<Joining>
+}
+
+type Options = Joining & Partial<UrlRoutes> & Pick<JoiningIdentityOptions, 'onRenewalFailed' | 'onRenewed'>
 
 /** An expired machine with its own transport tries this often to connect, before it uses its token. */
 const CONNECT_ATTEMPTS = 3
@@ -35,8 +42,10 @@ export async function openByJoin(block: Block, file: IdentityFile, options: Opti
     return await runIdentity(first, { ...options, block, file, evictions, onOtherNode })
   }
   const { credentials: stored, formerRoots } = file.record()
-  if (stored === null) return await run(await joinAndSave(options, file, clock))
-  const mayJoin = options.token !== undefined && options.join !== undefined && options.trustBundle !== undefined
+  const prepareJoin = async (): Promise<Joining> => ({ ...options, ...(await options.prepareJoin?.()) })
+  if (stored === null) return await run(await joinAndSave(await prepareJoin(), file, clock))
+  const hasToken = (options.token ?? options.prepareJoin) !== undefined
+  const mayJoin = hasToken && options.join !== undefined && options.trustBundle !== undefined
   const hasOtherRoot = namesAnotherCa(options, stored, formerRoots)
   // An expired machine may have missed a root rotation. The cluster id of its next certificate shows that.
   if (hasOtherRoot && !(mayJoin && clock.now() > stored.notAfter)) throw identityOfAnotherCa()
@@ -50,8 +59,8 @@ export async function openByJoin(block: Block, file: IdentityFile, options: Opti
       await pause(CONNECT_PAUSE_MS)
       return await resume(attempts - 1)
     })
-  const joinAgain = async (expiry: unknown): Promise<Credentials> =>
-    await (asOtherNode ? saveJoined(asOtherNode, file) : joinAndSave(options, file, clock)).catch((cause: unknown) => {
+  const joinAgain = async (expiry: unknown, joining: Joining): Promise<Credentials> =>
+    await (asOtherNode ? saveJoined(asOtherNode, file) : joinAndSave(joining, file, clock)).catch((cause: unknown) => {
       if (errorCodeOf(cause) === 'IDENTITY_OF_ANOTHER_CA') throw cause
       const message = `${asError(expiry).message} (this token has failed: ${asError(cause).message})`
       throw new IdentityError('IDENTITY_EXPIRED', message, { cause })
@@ -60,8 +69,12 @@ export async function openByJoin(block: Block, file: IdentityFile, options: Opti
   return await resume(mayJoin && !hasUrl ? CONNECT_ATTEMPTS : 1).catch(async (error: unknown) => {
     if (!mayJoin || errorCodeOf(error) !== 'IDENTITY_EXPIRED') throw error
     // With `url`, neither an outage nor a man in the middle costs a machine its id.
-    if (hasUrl && !hasOtherRoot && !isRefusal(asError(error).cause)) throw error
-    const joined = await joinAgain(error)
+    const { cause } = asError(error)
+    if (options.prepareJoin !== undefined && isOutage(cause)) throw error
+    // Only a fetched token can tell a man in the middle from a root rotation that the machine has missed.
+    const joining = await prepareJoin()
+    if (hasUrl && !namesAnotherCa(joining, stored, formerRoots) && !isRefusal(cause)) throw error
+    const joined = await joinAgain(error, joining)
     emitWarning(`the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`)
     return await run(joined)
   })

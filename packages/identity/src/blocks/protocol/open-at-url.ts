@@ -11,11 +11,13 @@ import {
 } from '@leastwise/base'
 import { emitWarning, waitAtMost } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
-import type { Identity, IdentityRequestOptions, OpenIdentity, UrlIdentityOptions } from '../identity/identity-types.ts'
+import type { FetchedTokenOptions, Identity, IdentityRequestOptions, OpenIdentity } from '../identity/identity-types.ts'
 import type { Joining } from '../identity/join.ts'
+import type { UrlRoutes } from '../identity/open-by-join.ts'
 import { agentThrough } from '../identity/own-connection.ts'
 import { type ServerAtUrl, tell } from '../identity/running-identity.ts'
 import { obtainTrustBundle } from '../identity/trust-bundle-source.ts'
+import { fetchToken } from './fetch-token.ts'
 import { followEvictions } from './follow-evictions.ts'
 import { type Message, parseMessage, type RouteName } from './messages.ts'
 import { type Server, sendMessage, wrongServer } from './send-message.ts'
@@ -30,7 +32,8 @@ const LONGEST_PAUSE_MS = 30_000
  */
 const joinSlots = createSlots(32)
 
-interface UrlParts extends Pick<UrlIdentityOptions, 'connect' | 'onRenewalFailed' | 'signal' | 'token'> {
+interface UrlParts
+  extends Partial<Pick<FetchedTokenOptions, 'connect' | 'onRenewalFailed' | 'signal' | 'token' | 'trustBundle'>> {
   readonly servers: AskServers
   /** Whether the machine has yet to join. */
   readonly isNew: boolean
@@ -49,16 +52,35 @@ async function askFor(
 }
 
 /** Returns the functions that a host with its own transport would write. `opening` may end each request early. */
-function joiningAt({ servers, token = '', connect }: UrlParts, opening: () => AbortSignal | undefined): Joining {
+function joiningAt(parts: UrlParts, opening: () => AbortSignal | undefined): Omit<UrlRoutes, 'server'> {
+  const { servers, token, trustBundle, connect, clock } = parts
   const certificate = async (route: RouteName, message: Message, given: IdentityRequestOptions): Promise<string> => {
     using either = joinSignals(given.signal, opening())
     const via = { agent: given.agent, signal: either.signal }
     return (await servers(async (server) => await askFor('certificate', server, route, message, via), via.signal)).text
   }
+  if (typeof token === 'function') {
+    const routes = {
+      ...joiningAt({ ...parts, token: undefined }, opening),
+      ...(trustBundle !== undefined && { trustBundle }),
+    }
+    // Without `trustBundle`, only a join token can prove the server. So it is fetched before the first request.
+    const withJoinToken = async (): Promise<Joining> =>
+      joiningAt({ ...parts, token: await fetchToken(token, opening(), clock) }, opening)
+    const join: Joining['join'] = async (csr, given) => {
+      using either = joinSignals(given.signal, opening())
+      return await certificate('join', { csr, token: await fetchToken(token, either.signal, clock) }, given)
+    }
+    return {
+      ...routes,
+      prepareJoin: async () => (trustBundle === undefined ? await withJoinToken() : { ...routes, join }),
+    }
+  }
   /** A retry does not fetch it again. So each attempt at an overloaded server needs only one connection. */
   let verified: string | undefined
   return {
     isOwn: true,
+    token,
     trustBundle: async (given) => {
       using either = joinSignals(given.signal, opening())
       // The token's digest proves the response. A server with another root is skipped.
@@ -71,7 +93,11 @@ function joiningAt({ servers, token = '', connect }: UrlParts, opening: () => Ab
     },
     join: async (csr, given) => {
       // The text around the token, such as the rest of a file, stays on this machine.
-      const found = findCredential('join token', token, (message) => new IdentityError('TOKEN_MALFORMED', message))
+      const found = findCredential(
+        'join token',
+        token ?? '',
+        (message) => new IdentityError('TOKEN_MALFORMED', message),
+      )
       return await certificate('join', { csr, token: found }, given)
     },
     renew: async (csr, given) => await certificate('renew', { csr }, given),
@@ -120,7 +146,7 @@ const mayPass = (error: unknown): boolean =>
 /** Opens an identity with the routes of `serveHttps`. It tries again while the servers are down. */
 export async function openAtUrl(
   parts: UrlParts,
-  open: (routes: Joining & { readonly server: ServerAtUrl }) => Promise<OpenIdentity>,
+  open: (routes: UrlRoutes) => Promise<OpenIdentity>,
 ): Promise<OpenIdentity> {
   const { clock, onRenewalFailed, signal = new AbortController().signal } = parts
   let opening: AbortSignal | undefined = signal

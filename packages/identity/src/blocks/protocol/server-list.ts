@@ -8,15 +8,44 @@ export type AskServers = <Result>(attempt: (server: Server) => Promise<Result>, 
 export const isOutage = (error: unknown): boolean =>
   errorCodeOf(error) === 'MANAGER_UNREACHABLE' || (Object(error) as Partial<Error>).name === 'TimeoutError'
 
-function originOf(given: unknown): string {
-  const text = typeof given === 'string' || given instanceof URL ? String(given).trim() : ''
-  const url = URL.canParse(text) ? new URL(text) : null
+/** Says what is wrong with a URL, or returns null. It quotes nothing, because a URL may have a password. */
+function problemOf(text: string): string | null {
+  if (text === '') return 'is empty; give the address of the server'
   // A comma is valid in a host name. It comes from a list in one environment variable.
-  if (url?.protocol !== 'https:' || url.href !== `${url.origin}/` || url.host.includes(','))
-    throw new TypeError(
-      'openIdentity: url must be an https: origin without a path, also with connect, or an array of such origins',
-    )
-  return url.origin
+  if (text.includes(',')) return 'has a comma; split the list into an array'
+  if (/^["'`]/.test(text)) return 'is in quotes; remove them'
+  const url = URL.canParse(text) ? new URL(text) : null
+  if (url?.protocol !== 'https:') {
+    if (/^https:/i.test(text))
+      return /\s/.test(text)
+        ? 'has a space; remove it, or give an array'
+        : 'has no valid host and port; correct them, and put an IPv6 address in brackets'
+    return text.includes('://')
+      ? 'has another scheme; begin it with https://, also with connect'
+      : 'has no scheme; begin it with https://'
+  }
+  if (url.username + url.password !== '') return 'has a user or a password; remove them'
+  if (url.pathname !== '/') return 'has a path; remove it, also with connect'
+  if (url.host.includes(',')) return problemOf(url.origin)
+  return url.href === `${url.origin}/` ? null : 'has a query or a fragment; remove it'
+}
+
+function originOf(given: unknown, name: string): string {
+  const text = typeof given === 'string' || given instanceof URL ? String(given).trim() : null
+  const noText =
+    given === undefined
+      ? 'is missing; give the address of a server of serveHttps, or ca on that server, or renew for your own transport'
+      : 'is no string and no URL'
+  const problem = text === null ? noText : problemOf(text)
+  if (problem !== null)
+    throw new TypeError(`openIdentity: url must be an https: origin or an array of them, but ${name} ${problem}`)
+  return new URL(String(text)).origin
+}
+
+function originsOf(url: unknown): readonly string[] {
+  if (!Array.isArray(url)) return [originOf(url, 'url')]
+  if (url.length === 0) return [originOf('', 'the array')]
+  return [...new Set(Array.from(url, (one, at) => originOf(one, `item ${at + 1}`)))]
 }
 
 /**
@@ -25,7 +54,7 @@ function originOf(given: unknown): string {
  * @throws TypeError for any other value of that option.
  */
 export function openServerList(url: unknown): AskServers {
-  const origins = [...new Set(Array.from(Array.isArray(url) && url.length > 0 ? url : [url], originOf))]
+  const origins = originsOf(url)
   let current = 0
   return async (attempt, signal) => {
     const [first, errors]: [number, unknown[]] = [current, []]
