@@ -1,6 +1,6 @@
 // Who may import whom. `npm run check:imports` checks it.
 
-const { readdirSync, readFileSync } = require('node:fs')
+const { existsSync, readdirSync, readFileSync } = require('node:fs')
 const { join, posix } = require('node:path')
 
 /** The packages that compose the lower ones. A package imports only from later rows. Type imports count. */
@@ -74,7 +74,7 @@ const SMALL = 'identity|raftlog|secrets|tokens'
 
 /** The files that the manifests offer, as sources and as built files. */
 const ENTRY_POINTS = readdirSync(join(__dirname, 'packages'))
-  .filter((name) => name !== 'README.md')
+  .filter((name) => existsSync(join(__dirname, 'packages', name, 'package.json')))
   .flatMap((name) =>
     Object.values(JSON.parse(readFileSync(join(__dirname, 'packages', name, 'package.json'), 'utf8')).exports)
       .flatMap((target) => (typeof target === 'string' ? [] : Object.values(target)))

@@ -1,12 +1,11 @@
-// Describes the request and the command of each operation, for the page of its method in docs/api.
-import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { membersOf } from './api-model.mjs'
 import { root, table } from './page.mjs'
+import { pathsBelow } from './portable.mjs'
 
 const source = join(root, 'packages')
-const nouns = readdirSync(join(source, 'contract/src/operations')).sort()
+const nouns = pathsBelow(join(source, 'contract/src/operations'))
 
 /** Imports TypeScript on every version of Node. What the sources load on demand is left out. */
 async function importSource(code) {

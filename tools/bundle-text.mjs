@@ -2,18 +2,23 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, posix } from 'node:path'
+import { withSlashes } from './portable.mjs'
 
 const FOREIGN = /\/node_modules\/(?!@leastwise\/)/
 
 /** The notices above foreign sources, each once: their licences want them kept. */
 function noticesIn({ moduleIds }) {
-  const foreign = moduleIds.filter((id) => FOREIGN.test(id))
+  const foreign = moduleIds.map(withSlashes).filter((id) => FOREIGN.test(id))
   return [...new Set(foreign.map((id) => /^(\/\/.*\n)*/.exec(readFileSync(id, 'utf8'))[0]))].join('\n')
 }
 
 /** The folders of the foreign packages in a chunk. */
 export const librariesIn = ({ moduleIds }) => [
-  ...new Set(moduleIds.flatMap((id) => /^.*\/node_modules\/(?!@leastwise\/)(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? [])),
+  ...new Set(
+    moduleIds
+      .map(withSlashes)
+      .flatMap((id) => /^.*\/node_modules\/(?!@leastwise\/)(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []),
+  ),
 ]
 
 /** The licence of each foreign package in a chunk. A package without such a file has a notice above its sources. */

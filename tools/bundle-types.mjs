@@ -1,5 +1,6 @@
 // Writes the types of one entry point as one file, with only the declarations that its exports need.
 import ts from 'typescript'
+import { withSlashes } from './portable.mjs'
 
 const statementOf = (node) => ts.findAncestor(node, (at) => at.parent !== undefined && ts.isSourceFile(at.parent))
 
@@ -43,7 +44,7 @@ export function bundleTypes(entry, folder, values) {
     }
     const target = checker.getExportSymbolOfSymbol(resolved(symbol))
     const own = (target.declarations ?? []).filter(
-      (declaration) => declaration.getSourceFile().fileName.startsWith(folder) && isTopLevel(declaration),
+      (declaration) => declaration.getSourceFile().fileName.startsWith(withSlashes(folder)) && isTopLevel(declaration),
     )
     if (own.length === 0 && symbol.flags & ts.SymbolFlags.Alias)
       throw new Error(`the types of ${entry} need ${symbol.name} of another package`)

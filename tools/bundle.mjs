@@ -3,13 +3,14 @@
 // all), writes what differs, and removes what it does not write, so that nothing in dist is ever stale or left over.
 //
 //   node tools/bundle.mjs
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { allPackagesBut, build, inlineInternal, manifestIn } from './bundle-files.mjs'
 import { licencesIn } from './bundle-text.mjs'
 import { bundleTop } from './bundle-top.mjs'
 import { BASE, CONTAINED, PACKAGES, ROLES, SMALL, TOP } from './packages.mjs'
+import { pathsBelow } from './portable.mjs'
 
 /** Files that are loaded by their name, not by a package's: commands, threads, and code that is loaded on demand. */
 const STARTED = {
@@ -100,8 +101,8 @@ function textOf(path) {
 /** Makes the JavaScript in `dist` what `files` says: nothing else, and untouched where it is so already. */
 function write(dist, files) {
   mkdirSync(dist, { recursive: true })
-  for (const path of readdirSync(dist, { recursive: true }))
-    if (isJavaScript(path) && !files.has(path.replaceAll(sep, '/'))) rmSync(join(dist, path), { force: true })
+  for (const path of pathsBelow(dist))
+    if (isJavaScript(path) && !files.has(path)) rmSync(join(dist, path), { force: true })
   for (const [file, text] of files) {
     const path = join(dist, file)
     if (textOf(path) === text) continue

@@ -1,9 +1,6 @@
-// V8 skims each function when it loads a file, and parses it again at its first call. A function in parentheses is
-// compiled at once instead, which also puts it into Node's compile cache. This puts the functions that a start calls
-// into parentheses. `node tools/profile-starts.mjs` lists their names. An outdated list only makes a start slower.
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
+import { readText } from './portable.mjs'
 
 export const LIST = join(import.meta.dirname, 'start-functions.txt')
 
@@ -12,7 +9,7 @@ export const plainName = (name) => name.replace(/\$\d+$/, '')
 
 /** The list has a paragraph for each build. Its first word is the folder of that build. */
 function namesOf(folder) {
-  const paragraphs = readFileSync(LIST, 'utf8').split('\n\n')
+  const paragraphs = readText(LIST).split('\n\n')
   return new Set(paragraphs.map((text) => text.split(/\s+/)).find(([first]) => first === folder) ?? [])
 }
 

@@ -16,7 +16,7 @@ const packages = PACKAGES.filter((name) => existsSync(join(root, 'packages', nam
 const filesOf = (dir) =>
   existsSync(dir)
     ? readdirSync(dir, { recursive: true, withFileTypes: true })
-        .filter((entry) => entry.isFile())
+        .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
         .map((entry) => relative(dir, join(entry.parentPath, entry.name)))
         .sort()
     : []

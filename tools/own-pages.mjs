@@ -1,6 +1,7 @@
 // The part of the manual that the tarball of one small package carries.
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { readText } from './portable.mjs'
 
 /** Matches a block of code, which stays as it is, or a link to a file of the repository. */
 const CODE_OR_LINK = /^```[\s\S]*?^```|!?\[((?:`[^`\n]*`|[^[\]`\n])*)\]\((?!\w+:|#)([^)#\s]+)(#[^)\s]*)?\)/gm
@@ -17,7 +18,7 @@ const OTHER_PAGES = '\nThe other pages of the manual are in the folder `docs` of
  */
 export function ownPages(root, name) {
   const readme = `packages/${name}/README.md`
-  const read = (page) => readFileSync(join(root, page), 'utf8').replace('../../README.md#install', `../../${INSTALL}`)
+  const read = (page) => readText(root, page).replace('../../README.md#install', `../../${INSTALL}`)
   const targetOf = (page, path) => posix.join(posix.dirname(page), path)
   const linksOf = (page) =>
     [...read(page).matchAll(CODE_OR_LINK)].flatMap(([, , path]) => (path === undefined ? [] : targetOf(page, path)))

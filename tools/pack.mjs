@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { ownPages } from './own-pages.mjs'
 import { PACKAGES, SMALL } from './packages.mjs'
+import { isClutter, npmCommand } from './portable.mjs'
 import { SINGLE_PACKAGES, singlePackage } from './single-package.mjs'
 
 const root = resolve(import.meta.dirname, '..')
@@ -26,7 +27,7 @@ function pack(manifest, texts, destination) {
   try {
     for (const part of ['LICENSE', ...(manifest.files ?? []).flatMap(expand)])
       if (!Object.keys(texts).some((path) => path.startsWith(`${part}/`)))
-        cpSync(join(root, part), join(stage, part), { recursive: true })
+        cpSync(join(root, part), join(stage, part), { recursive: true, filter: (path) => !isClutter(path) })
     for (const [path, text] of Object.entries(texts)) {
       mkdirSync(dirname(join(stage, path)), { recursive: true })
       writeFileSync(join(stage, path), text)
@@ -41,9 +42,11 @@ function pack(manifest, texts, destination) {
       publishConfig: { access: 'public' },
     }
     writeFileSync(join(stage, 'package.json'), `${JSON.stringify(published, null, 2)}\n`)
-    execFileSync('npm', ['pack', stage, '--loglevel=warn'], { cwd: destination, stdio: 'inherit' })
+    const [npm, ...script] = npmCommand()
+    execFileSync(npm, [...script, 'pack', stage, '--loglevel=warn'], { cwd: destination, stdio: 'inherit' })
   } finally {
-    rmSync(stage, { recursive: true })
+    // On Windows, a virus scanner may still have a file open.
+    rmSync(stage, { recursive: true, maxRetries: 5 })
   }
 }
 

@@ -1,8 +1,10 @@
 // The kinds of packages in this repository.
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-export const PACKAGES = readdirSync(join(import.meta.dirname, '..', 'packages')).filter((name) => name !== 'README.md')
+const folder = join(import.meta.dirname, '..', 'packages')
+
+export const PACKAGES = readdirSync(folder).filter((name) => existsSync(join(folder, name, 'package.json')))
 
 /** Has the entry points of `leastwise`. Its JavaScript contains the roles. */
 export const TOP = 'cluster'

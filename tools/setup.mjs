@@ -21,8 +21,9 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { homedir } from 'node:os'
-import { dirname, join, relative, resolve } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { PACKAGES } from './packages.mjs'
+import { npmCommand } from './portable.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const state = join(root, '.leastwise')
@@ -79,7 +80,7 @@ function installed() {
 function nested() {
   const list = (path) =>
     existsSync(join(root, path)) ? readdirSync(join(root, path)).filter((name) => !name.startsWith('.')) : []
-  return list('packages').flatMap((name) => {
+  return PACKAGES.flatMap((name) => {
     const modules = `packages/${name}/node_modules`
     return list(modules).flatMap((module) =>
       (module.startsWith('@') ? list(`${modules}/${module}`).map((inner) => `${module}/${inner}`) : [module]).map(
@@ -87,20 +88,6 @@ function nested() {
       ),
     )
   })
-}
-
-/** npm as it was started, else the one that came with this Node, else whatever the PATH has. */
-function npmCommand() {
-  const own = process.env.npm_execpath
-  const beside = [
-    '../lib/node_modules/npm/bin/npm-cli.js',
-    'node_modules/npm/bin/npm-cli.js',
-    '../share/nodejs/npm/bin/npm-cli.js',
-  ].map((path) => resolve(dirname(process.execPath), path))
-  const script = [own, ...beside].find(
-    (path) => path !== undefined && /npm-cli\.[cm]?js$/.test(path) && existsSync(path),
-  )
-  return script === undefined ? ['npm'] : [process.execPath, script]
 }
 
 /** A user without a writable home still needs somewhere to keep what npm downloads. */
@@ -172,7 +159,7 @@ function outputs() {
 const isOutput = (path) => /(\.js|\.d\.ts|\.map)$/.test(path)
 const isCompiled = (path) => path.endsWith('.ts') && !path.endsWith('.d.ts')
 const isForeign = (name) => name === 'node_modules' || name === 'dist' || name.startsWith('.')
-const isInput = (path) => /\.ts$|(^|\/)(tsconfig[^/]*|package)\.json$/.test(path)
+const isInput = (path) => /\.ts$|[\\/](tsconfig[^\\/]*|package)\.json$/.test(path)
 
 /** One line a file; names, sizes and times together change whenever a build could. */
 function digest(paths) {
@@ -187,7 +174,7 @@ function digest(paths) {
 function* inputFiles() {
   for (const name of ['package-lock.json', 'tsconfig.json', 'tsconfig.base.json']) yield join(root, name)
   yield bundler
-  for (const name of ['bundle-descriptors', 'bundle-files', 'bundle-text', 'bundle-top', 'packages'])
+  for (const name of ['bundle-descriptors', 'bundle-files', 'bundle-text', 'bundle-top', 'packages', 'portable'])
     yield join(root, 'tools', `${name}.mjs`)
   for (const top of ['packages', 'types', 'examples', 'bench', 'test']) {
     for (const path of walk(join(root, top), isForeign)) if (isInput(path)) yield path

@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, posix, resolve } from 'node:path'
 import { PACKAGES, TOP } from './packages.mjs'
+import { pathsBelow } from './portable.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const read = (...path) => readFileSync(join(root, ...path), 'utf8')
@@ -72,7 +73,7 @@ function testsFor(changes) {
   const effects = changes.map(effectOf)
   const folders = new Set(effects.flatMap((effect) => effect.folders))
   const words = [...new Set(effects.flatMap((effect) => effect.words))]
-  const files = readdirSync(join(root, 'test'), { recursive: true })
+  const files = pathsBelow(join(root, 'test'))
     .filter((name) => name.endsWith('.ts') && !/^(node_modules|dist)\//.test(name))
     .map((name) => {
       const [path, text] = [`test/${name}`, read('test', name)]

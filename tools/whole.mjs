@@ -3,12 +3,13 @@
 //
 //   node tools/whole.mjs          write it
 //   node tools/whole.mjs --check  fail if the manifest does not offer every entry point and dependency of the packages
-import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, resolve } from 'node:path'
 import ts from 'typescript'
 import { shareCommonNames } from './common-names.mjs'
 import { withEagerFunctions } from './eager-functions.mjs'
 import { CONTAINED, INTERNAL, PACKAGES, TOP } from './packages.mjs'
+import { pathsBelow, readText } from './portable.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 const readJson = (...path) => JSON.parse(readFileSync(join(root, ...path), 'utf8'))
@@ -79,21 +80,20 @@ function write() {
   }
   for (const name of PACKAGES) {
     const from = join(root, 'packages', name, 'dist')
-    for (const path of readdirSync(from, { recursive: true })) {
+    for (const path of pathsBelow(from)) {
       // The other packages contain the JavaScript of the internal ones, and import only their types.
       if (!path.endsWith('.d.ts') && (INTERNAL.includes(name) || !path.endsWith('.js'))) continue
       const file = posix.join(name, path)
       mkdirSync(dirname(join(dist, file)), { recursive: true })
       // Maps lead to sources, which are not in this package.
-      const text = readFileSync(join(from, path), 'utf8').replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n')
+      const text = readText(from, path).replace(/\n\/\/# sourceMappingURL=.*\s*$/, '\n')
       writeFileSync(join(dist, file), withEagerFunctions(linked(text, file), path))
     }
     const { bin = {} } = readJson('packages', name, 'package.json')
     for (const path of Object.values(bin)) {
       const file = join(dist, name, posix.basename(posix.dirname(path)), posix.basename(path))
       mkdirSync(dirname(file), { recursive: true })
-      cpSync(join(root, 'packages', name, path), file)
-      writeFileSync(file, readFileSync(file, 'utf8').replaceAll('../dist/', '../'))
+      writeFileSync(file, readText(root, 'packages', name, path).replaceAll('../dist/', '../'))
       chmodSync(file, 0o755)
     }
   }
@@ -108,7 +108,7 @@ function dropUnreachedTypes() {
   for (const file of reached)
     for (const { fileName } of ts.preProcessFile(readFileSync(file, 'utf8')).importedFiles)
       if (fileName.startsWith('.')) reached.add(join(dirname(file), fileName.replace(/\.[jt]s$/, '.d.ts')))
-  for (const path of readdirSync(dist, { recursive: true }))
+  for (const path of pathsBelow(dist))
     if (path.endsWith('.d.ts') && !reached.has(join(dist, path))) rmSync(join(dist, path))
 }
 

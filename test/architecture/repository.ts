@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join, posix, resolve } from 'node:path'
 
 export const ROOT: string = resolve(import.meta.dirname, '../..')
 
@@ -24,7 +24,7 @@ export const readManifest = (...path: readonly string[]): Manifest =>
 
 /** The folder names of the published packages. */
 export const PACKAGES: readonly string[] = readdirSync(join(ROOT, 'packages'))
-  .filter((name) => name !== 'README.md')
+  .filter((name) => has('packages', name, 'package.json'))
   .toSorted()
 
 /** The internal packages whose code is in the bundle of `cluster`. */
@@ -46,7 +46,7 @@ export function entryPoints(name: string): readonly EntryPoint[] {
   return Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
     const source = typeof target === 'string' ? undefined : target['@leastwise/source']
     if (source === undefined || subpath.endsWith('/internal')) return []
-    return [{ specifier: join(manifest.name, subpath), source: join('packages', name, source) }]
+    return [{ specifier: posix.join(manifest.name, subpath), source: posix.join('packages', name, source) }]
   })
 }
 

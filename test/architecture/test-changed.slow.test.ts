@@ -12,6 +12,7 @@ const manifest = (...names: readonly string[]): string =>
 const FILES = {
   'tools/test-changed.mjs': readText('tools/test-changed.mjs'),
   'tools/packages.mjs': readText('tools/packages.mjs'),
+  'tools/portable.mjs': readText('tools/portable.mjs'),
   'tools/setup.mjs': `console.log('setup')`,
   'node_modules/vitest/vitest.mjs': `console.log(process.argv.slice(3).join('\\n'))
     process.exitCode = Number(process.env.STATUS)`,

@@ -1,5 +1,5 @@
 // The `ts` programs of a checkout: those in the pages of its manual, and those in its doc comments.
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Block, blocks } from './blocks.ts'
 
@@ -56,7 +56,7 @@ const DECLARED = /^\/\n(?:export (?:async )?(?:function\*?|const) (\w+))?/m
 
 export const examplesInComments = (root: string): readonly Example[] =>
   readdirSync(join(root, 'packages'))
-    .filter((name) => name !== 'README.md')
+    .filter((name) => existsSync(join(root, 'packages', name, 'src')))
     .flatMap((name) =>
       readdirSync(join(root, 'packages', name, 'src'), { recursive: true, encoding: 'utf8' }).map(
         (file) => `packages/${name}/src/${file}`,
