@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { openManager, openNode } from 'leastwise'
 import mysql from 'mysql2/promise'
 
+if (process.platform !== 'linux') throw new Error('this example needs Linux, because it gives a program a secret file')
 const directory = resolve(process.argv[2] ?? 'data')
 const place = join(directory, 'mariadb')
 const socketPath = join(place, 'socket')
@@ -60,12 +61,12 @@ await manager.services.apply({
 })
 
 const connect = async () => {
-  for (;;) {
+  for (const end = Date.now() + 90_000; ; ) {
     try {
       return await mysql.createConnection({ socketPath, user: 'root', password })
     } catch (error) {
       const { reason } = manager.services.inspect('mariadb')
-      if (!['ENOENT', 'ECONNREFUSED'].includes(error.code) || reason?.includes('failing'))
+      if (!['ENOENT', 'ECONNREFUSED'].includes(error.code) || reason?.includes('failing') || Date.now() > end)
         throw new Error(reason, { cause: error })
       await pause(100)
     }

@@ -1,5 +1,5 @@
 // Two servers and two workers over mTLS, in one process.
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { existsSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -20,13 +20,19 @@ for (const { https } of [one, two]) {
 }
 
 // The task starts an isolated program, which can read only the files of this task.
-const reports = new EventTarget()
+const reports = new EventEmitter()
 let files = ''
 async function run({ taskId, directory, start, signal }: StartingTask): Promise<void> {
   files = directory
-  const { child } = await start('/bin/sh', ['-c', 'cat "$LEASTWISE_SECRETS_DIR/card.txt"'], { stdio: 'pipe' })
-  console.log(`with one server left, the task ${taskId} reads ${await text(child.stdout!)}`)
-  reports.dispatchEvent(new Event('read'))
+  try {
+    const { child } = await start('/bin/sh', ['-c', 'cat "$LEASTWISE_SECRETS_DIR/card.txt"'], { stdio: 'pipe' })
+    console.log(`with one server left, the task ${taskId} reads ${await text(child.stdout!)}`)
+    reports.emit('read')
+  } catch (error) {
+    // This ends the example on a machine that cannot isolate programs.
+    reports.emit('error', error)
+    throw error
+  }
   // Like a service, this task lasts until it is stopped.
   if (!signal.aborted) await once(signal, 'abort')
 }

@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { openManager, openNode } from 'leastwise'
 import pg from 'pg'
 
+if (process.platform !== 'linux') throw new Error('this example needs Linux, because it gives a program a secret file')
 const directory = resolve(process.argv[2] ?? 'data')
 const host = join(directory, 'postgresql') // of its socket and its data
 await mkdir(host, { recursive: true })
@@ -61,14 +62,14 @@ await manager.services.apply({
 })
 
 const connect = async () => {
-  for (;;) {
+  for (const end = Date.now() + 90_000; ; ) {
     const client = new pg.Client({ host, user: 'postgres', password, database: 'postgres' })
     try {
       await client.connect()
       return client
     } catch (error) {
       const { reason } = manager.services.inspect('postgresql')
-      if (!['ENOENT', 'ECONNREFUSED', '57P03'].includes(error.code) || reason?.includes('failing'))
+      if (!['ENOENT', 'ECONNREFUSED', '57P03'].includes(error.code) || reason?.includes('failing') || Date.now() > end)
         throw new Error(reason, { cause: error })
       await pause(100)
     }
