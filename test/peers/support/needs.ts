@@ -37,6 +37,7 @@ const PACKAGES = {
   script: 'bsdutils',
   setpriv: 'util-linux',
   'softhsm2-util': 'softhsm2',
+  ssh: 'openssh-client',
   strace: 'strace',
   tinyproxy: 'tinyproxy-bin',
   unshare: 'util-linux',

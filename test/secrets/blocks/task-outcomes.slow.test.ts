@@ -50,6 +50,7 @@ describe('the exit code that a worker reports', requires('tmpfs', 'namespaces'),
     [3, 'returns a child that fails', () => spawn('sh', ['-c', 'exit 3'])],
     [null, 'returns a child that is killed', () => spawn('sh', ['-c', 'kill -9 $$'])],
     [null, 'returns a child that cannot start', () => spawn('/missing')],
+    [null, 'rejects with the error of a wrong request', async ({ start }) => await start('true', [], { hide: ['/'] })],
     [0, 'starts a program that succeeds', async (task) => (await exit(task, 0)).child],
     [null, 'ignores that its program is missing', async ({ start }) => await start('/missing').catch(() => 0)],
     [

@@ -7,7 +7,12 @@ import {
   rewriteSecretPaths,
 } from '@leastwise/agent'
 import { ClusterError } from '@leastwise/contract'
-import { type IsolationCapabilities, type IsolationPlan, planIsolation } from '@leastwise/secrets/node/internal'
+import {
+  type IsolationCapabilities,
+  type IsolationPlan,
+  planIsolation,
+  warnOfWorkerInUsr,
+} from '@leastwise/secrets/node/internal'
 import { WORKLOAD_SOCKET_VARIABLE, workloadSocketUrl } from '../identity/socket-address.ts'
 import { readerKeyExposedError } from './program-obstacle.ts'
 import type { TaskUser } from './service-users.ts'
@@ -69,8 +74,10 @@ export function createProgramPlanner(
     const where = cwd === undefined ? {} : { cwd: resolveDirectory(cwd) }
     const hide = [home, ...(jwtFile === undefined ? [] : listJwtDirectoriesToHide(jwtFile, share, home))]
     // The working directory is shared too.
-    if (user === null && capabilities.levels[0] === 'namespace')
+    if (user === null && capabilities.levels[0] === 'namespace') {
       hide.push(...listWorkerFilesToHide(credentialFiles, [...share, where.cwd ?? '/'], [mount.root, ...hide]))
+      warnOfWorkerInUsr(hide)
+    }
     const request = {
       deliveryRoot: mount.root,
       taskId: id,

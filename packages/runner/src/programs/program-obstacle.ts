@@ -1,12 +1,12 @@
 import { checkJwtFileIsPrivate } from '@leastwise/agent'
 import { toPublicError } from '@leastwise/contract'
 import { SecretsError } from '@leastwise/secrets/internal'
-import type { IsolationCapabilities } from '@leastwise/secrets/node/internal'
+import { describeIsolationRemedy, type IsolationCapabilities } from '@leastwise/secrets/node/internal'
 
 export const readerKeyExposedError = (): SecretsError =>
   new SecretsError(
     'ISOLATION_UNAVAILABLE',
-    'a program could read the reader key of this node; run the worker as root, or allow user namespaces',
+    `a program could read the reader key of this node; ${describeIsolationRemedy(false)}`,
   )
 
 /** Returns the reason why each program of a task would be rejected on this machine, or null. */
@@ -18,8 +18,7 @@ export function findProgramObstacle(
   if (root && level === 'directory')
     return {
       code: 'ISOLATION_UNAVAILABLE',
-      message:
-        'the worker is root and cannot start a program as another user; run it as an ordinary user, or allow it to change users',
+      message: `the worker is root and cannot start a program as another user; ${describeIsolationRemedy(true)}; or run it as an ordinary user`,
     }
   if (hasReaderKey && level === 'directory') return toPublicError(readerKeyExposedError())
   try {

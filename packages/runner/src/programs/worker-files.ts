@@ -83,7 +83,7 @@ function reserve(directory: string): boolean {
 }
 
 /**
- * Returns the real paths of the caches and the files that lie in a shared directory.
+ * Returns the real paths of the caches and the files that lie in a shared directory, and of the files below `/usr`.
  *
  * @param files - The files with credentials of the worker.
  * @param hidden - Real paths that are hidden already.
@@ -95,16 +95,14 @@ export function listWorkerFilesToHide(
 ): readonly string[] {
   const shared = toRealDirectories(share)
   const found: string[] = []
-  const add = (paths: readonly string[], exists: (path: string) => boolean): void => {
+  const add = (paths: readonly string[], visible: readonly string[], exists: (path: string) => boolean): void => {
     for (const { real } of paths.map(trace)) {
-      const isVisible = isWithin(real, shared) && !isWithin(real, [...hidden, ...found])
+      const isVisible = isWithin(real, visible) && !isWithin(real, [...hidden, ...found])
       if (isVisible && !shared.some((one) => isWithin(one, [real])) && exists(real)) found.push(real)
     }
   }
-  if (shared.length > 0) {
-    add(listCaches(), reserve)
-    add(files, existsSync)
-  }
+  if (shared.length > 0) add(listCaches(), shared, reserve)
+  add(files, [...shared, '/usr'], existsSync)
   return found
 }
 

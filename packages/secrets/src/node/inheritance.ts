@@ -3,7 +3,7 @@ import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, re
 import { resolve } from 'node:path'
 import { carried, launchScript } from './isolation-script.ts'
 import { unavailable } from './system-error.ts'
-import { findProgram } from './system-programs.ts'
+import { findProgram, lacksOption } from './system-programs.ts'
 import type { IsolationPlan } from './task-isolation.ts'
 
 /** `O_CLOEXEC` as proc_pid_fdinfo(5) shows it. */
@@ -111,6 +111,15 @@ export interface Launch {
  */
 const exitIfOrphaned = (): string => `[ "$PPID" = ${process.pid} ] || exit 1`
 
+let isLimited: boolean | undefined
+
+/** The `setpriv` of BusyBox, and of util-linux before 2.33, lacks `--pdeathsig`. Only level `directory` does without. */
+function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] {
+  const deathSignal = ['--pdeathsig', 'KILL']
+  if (level === 'directory' && (isLimited ??= lacksOption(setpriv, deathSignal))) return ['--no-new-privs']
+  return [...deathSignal, '--inh-caps=-all', '--no-new-privs']
+}
+
 /**
  * Returns the command line that starts a task with a new session keyring. The task also cannot gain privileges or
  * outlive its worker. At level `namespace`, the plan already ensures those two.
@@ -135,7 +144,7 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
     throw unavailable('setpriv is missing, which keeps a task from programs that run as root; install util-linux')
   }
   const env = carried(plan.env)
-  const [command, ...args] = [...keyring, ...[setpriv, '--pdeathsig', 'KILL', '--inh-caps=-all', '--no-new-privs']]
+  const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]
   const script = `${exitIfOrphaned()}\n${launchScript(Object.keys(env).length)}`
   const launch = [sh, '-c', script, 'sh', plan.command, ...plan.args]
   return { command: command ?? setpriv, args: [...args, ...launch], env }

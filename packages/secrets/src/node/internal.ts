@@ -1,3 +1,5 @@
 // What the other packages of this repository import. No installed manifest has this entry point.
 
+export { warnOfWorkerInUsr } from './exposed-files.ts'
+export { describeIsolationRemedy } from './isolation-remedy.ts'
 export * from './parts.ts'

@@ -10,6 +10,12 @@
 const FIND_SPARE = 'for spare in 9 8 7 6 5 3 4; do true 2>/dev/null <&"$spare" || break; done'
 
 /**
+ * An option of `env` since coreutils 8.31, which BusyBox lacks. A background command ignores SIGINT and SIGQUIT, and
+ * `unshare` 2.36 and 2.37 leaves SIGTERM ignored. `trap` cannot undo that.
+ */
+export const RESET_SIGNALS = '--default-signal=INT,QUIT,TERM'
+
+/**
  * Runs the remaining arguments: the command that drops privileges and starts the task. The shell stays as process 1,
  * for three reasons:
  *
@@ -18,6 +24,7 @@ const FIND_SPARE = 'for spare in 9 8 7 6 5 3 4; do true 2>/dev/null <&"$spare" |
  * - When the shell ends, the kernel kills all processes of the task.
  */
 const RUN = `cd "$cwd"
+! /usr/bin/env ${RESET_SIGNALS} >/dev/null 2>&1 || set -- /usr/bin/env ${RESET_SIGNALS} "$@"
 trap : HUP INT QUIT TERM USR1 USR2
 eval "exec $spare<&0"
 eval '"$@"' "<&$spare $spare<&- &"
@@ -29,25 +36,54 @@ while :; do
   kill -0 "$task" 2>/dev/null || exit "$status"
 done`
 
+/** SQLite keeps its newest records in files with these suffixes, beside its database. */
+export const SIDE_SUFFIXES: readonly string[] = ['-wal', '-shm', '-journal']
+
+/**
+ * Covers the side files of the hidden file `$1`. They may vanish at any moment, so a failure is accepted. A link there
+ * is not SQLite's, and may lead anywhere.
+ */
+const hideSideFiles = (cover: string): string => `for each in ${SIDE_SUFFIXES.join(' ')}; do
+  [ ! -f "$1$each" ] || [ -L "$1$each" ] || "$mount" -n --bind ${cover} "$1$each" 2>/dev/null || :
+done`
+
+/** Prints `/etc/passwd` with an entry for the task. `grep` ends a last line that has no line feed. */
+const printPasswd = (ids: string, home: string): string =>
+  `{ grep -a '' /etc/passwd && printf '%s\\n' "leastwise-task:x:${ids}::${home}:/bin/sh"; }`
+
+/**
+ * Gives the user `$ids` a passwd entry and the directory `$home`. Tools copy secrets into their home, so both are on a
+ * tmpfs that ends with the namespace. Most programs need neither, so a failure is accepted.
+ */
+const ADD_ACCOUNT = `[ -z "$home" ] || (
+  umask 022
+  account=\${home%/*}
+  "$mount" -n -t tmpfs -o mode=0755,nosuid,nodev,X-mount.mkdir tmpfs "$account" &&
+    mkdir -m 700 "$home" && chown "$ids" "$home" &&
+    ${printPasswd('$ids', '$home')} >"$account/passwd" &&
+    "$mount" -n --bind "$account/passwd" /etc/passwd
+) 2>/dev/null || :`
+
 /**
  * Sets up the mounts for a task that has its own user, or that has no option `share`. The task sees the machine's
  * files, except for the hidden directories. The spare descriptor keeps the task's directory reachable while its parent
  * is hidden.
  *
  * Arguments: the mount program, the task's directory, the path at which the task sees that directory, the working
- * directory, the number of hidden paths, and the hidden paths.
+ * directory, the home or an empty string, `UID:GID`, the number of hidden paths, and the hidden paths.
  */
 const OPEN = `set -eu
-mount=$1 place=$3 cwd=$4 hidden=$5
+mount=$1 place=$3 cwd=$4 home=$5 ids=$6 hidden=$7
 ${FIND_SPARE}
 eval "exec $spare<"'"$2"'
-shift 5
+shift 7
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 while [ "$hidden" -gt 0 ]; do
   if [ -d "$1" ]; then
     "$mount" -n -t tmpfs -o size=64k,mode=0755,nosuid,nodev,noexec tmpfs "$1"
   else
     "$mount" -n --bind /dev/null "$1"
+    ${hideSideFiles('/dev/null')}
   fi
   shift
   hidden=$((hidden - 1))
@@ -55,7 +91,7 @@ done
 mkdir -p "$place"
 "$mount" -n --no-canonicalize --bind "/proc/self/fd/$spare" "$place"
 "$mount" -n -o remount,bind,ro,nosuid,nodev,noexec "$place"`
-export const OPEN_VIEW: string = [OPEN, RUN].join('\n')
+export const OPEN_VIEW: string = [OPEN, ADD_ACCOUNT, RUN].join('\n')
 
 /**
  * The mount point on which a task's restricted root file system is built. Every machine has it, and the task does not
@@ -85,12 +121,13 @@ export const SYSTEM_DIRECTORIES: readonly string[] = [
  *
  * `find` exits with 1 if it cannot list a directory. That is accepted, because the task cannot list it either.
  *
- * Arguments: the mount program, the task's own mounts as lines of fstab(5), and the working directory.
+ * Arguments: the mount program, the task's own mounts as lines of fstab(5), the working directory, the number of hidden
+ * files, and the hidden files.
  */
 const CLOSED = `set -eu
-mount=$1 own=$2 cwd=$3
+mount=$1 own=$2 cwd=$3 hidden=$4
 ${FIND_SPARE}
-shift 3
+shift 4
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 "$mount" -n -t tmpfs -o mode=0755 view ${VIEW_ROOT}
 cd ${VIEW_ROOT}
@@ -105,6 +142,11 @@ while IFS= read -r each; do
     "$mount" -n --bind /dev/null "$each"
   fi
 done <old/closed
+while [ "$hidden" -gt 0 ]; do
+  ${hideSideFiles(EMPTY_FILE)}
+  shift
+  hidden=$((hidden - 1))
+done
 {
   printf '%s\\n' "$own"
   for each in ${SYSTEM_DIRECTORIES.join(' ')}; do
@@ -127,7 +169,24 @@ rm -r old/*
 pivot_root . old
 umount -n -l /old
 rmdir /old`
-export const CLOSED_VIEW: string = [CLOSED, RUN].join('\n')
+
+/**
+ * Covers the files that would stop ssh. In a user namespace, root's settings seem to belong to nobody, so ssh refuses to
+ * include them. It also needs a passwd entry, and the task cannot ask a directory service for one.
+ *
+ * This runs after `pivot_root`, where no link leads to a hidden file. A failure is accepted.
+ */
+const SUIT_SSH = `cover() {
+  (umask 022 && cat >/dev/copy && "$mount" -n --bind -o ro /dev/copy "$1") || :
+  rm -f /dev/copy
+}
+{
+  for each in /etc/ssh/ssh_config.d/*.conf /etc/crypto-policies/back-ends/openssh.config; do
+    [ ! -f "$each" ] || [ ! -r "$each" ] || [ -O "$each" ] || cover "$each" <"$each"
+  done
+  id -un || ${printPasswd('$(id -u):$(id -g)', '/')} | cover /etc/passwd
+} >/dev/null 2>&1 || :`
+export const CLOSED_VIEW: string = [CLOSED, SUIT_SSH, RUN].join('\n')
 
 /** The prefix of the variables that carry the task's environment through the privileged steps of its start. */
 export const CARRIER = 'LEASTWISE_CARRIED_'

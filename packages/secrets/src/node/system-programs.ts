@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 
 /**
@@ -17,4 +18,10 @@ export function findProgram(name: string): string | null {
     }
   }
   return null
+}
+
+/** Whether a program of util-linux, or its namesake of BusyBox, refuses an option. */
+export function lacksOption(program: string, option: readonly string[]): boolean {
+  const { status, stderr } = spawnSync(program, [...option, '--help'], { encoding: 'utf8', env: {} })
+  return status === 1 && /option|usage/i.test(stderr)
 }

@@ -14,6 +14,7 @@ import {
   SYSTEM_DIRECTORIES,
   VIEW_ROOT,
 } from './isolation-script.ts'
+import { TASK_USER_RANGE } from './processes/task-user.ts'
 import { unavailable } from './system-error.ts'
 import { CURRENT_SET } from './task-sets.ts'
 
@@ -61,7 +62,7 @@ export interface IsolationRequest {
   readonly sharesUser?: boolean
   /**
    * Further directories or files to hide from the task at level `namespace`, such as the worker's own state. If `share`
-   * applies, the task cannot rename a directory above one of them.
+   * applies, the task cannot rename a directory above one of them. A file's `-wal`, `-shm` and `-journal` are hidden too.
    */
   readonly hide?: readonly string[]
   /**
@@ -142,10 +143,16 @@ const mountLine = (source: string, target: string, type: string, options: string
     .map((field) => field.replace(/[\s\\#]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`))
     .join(' ')
 
+/** The home of a task with its own user. It exists only in the task's namespace. No task id starts with a dot. */
+export const homeIn = (deliveryRoot: string): string => join(deliveryRoot, '.account/home')
+
 /** Returns the shell arguments for a task that sees the whole file system, except for the hidden directories. */
 function openView(request: IsolationRequest, source: string, place: string, mount: string): readonly string[] {
-  const hidden = [request.deliveryRoot, ...(request.hide ?? [])]
-  return [OPEN_VIEW, 'sh', mount, source, place, request.cwd ?? '/', String(hidden.length), ...hidden]
+  const { deliveryRoot, cwd = '/', hide = [], user: { uid, gid } = { uid: 0, gid: 0 } } = request
+  const hidden = [deliveryRoot, ...hide]
+  // A lower id may have an account on the machine.
+  const home = uid >= TASK_USER_RANGE.first ? homeIn(deliveryRoot) : ''
+  return [OPEN_VIEW, 'sh', mount, source, place, cwd, home, `${uid}:${gid}`, String(hidden.length), ...hidden]
 }
 
 /** Whether a path is one of `directories`, or is inside one of them. */
@@ -211,7 +218,8 @@ function closedView(request: IsolationRequest, source: string, place: string, mo
     ...shared.flatMap((path, index) => pinningLines(path, index, pinned, hidden)),
     ...shared.map((path) => mountLine(path, VIEW_ROOT + path, 'none', `rbind,${MADE}`)),
   ]
-  return [CLOSED_VIEW, 'sh', mount, lines.join('\n'), cwd]
+  const files = hide.map(locate).flatMap(({ real, isDirectory }) => (isDirectory ? [] : [real]))
+  return [CLOSED_VIEW, 'sh', mount, lines.join('\n'), cwd, String(files.length), ...files]
 }
 
 function planNamespace(capabilities: IsolationCapabilities, request: IsolationRequest): IsolationPlan {

@@ -3,6 +3,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { checkOption, checkOptions, OPTION_TYPES } from '@leastwise/base'
+import { isOpenToOthers } from '../exposed-files.ts'
 import { checkCommand } from '../inheritance.ts'
 import type { IsolationLevel } from '../isolation-capabilities.ts'
 import { systemCode, unavailable } from '../system-error.ts'
@@ -12,7 +13,7 @@ import type { StartOptions } from './task-types.ts'
 export type ProgramRequest = Required<Pick<IsolationRequest, 'args' | 'command' | 'cwd' | 'env' | 'hide' | 'share'>>
 
 const CALL = 'task.start'
-const DEFAULT_ENV = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/' }
+const DEFAULT_ENV = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' }
 const isPath = OPTION_TYPES['the path of a directory']
 const TYPES = {
   ...OPTION_TYPES,
@@ -50,12 +51,6 @@ function realDirectoryOf(what: string, path: string): string {
   // The slash makes a file fail.
   inspect(`${what} ${path}`, 'give a directory that exists', () => statSync(`${path}/`))
   return realPathOf(what, path)
-}
-
-/** Whether a user that is neither the owner nor in the group can use this real path. */
-function isOpenToOthers(path: string): boolean {
-  for (let up = path; up !== '/'; up = dirname(up)) if ((statSync(dirname(up)).mode & 0o001) === 0) return false
-  return (statSync(path).mode & 0o007) !== 0
 }
 
 /** Checks the types, and copies the arguments. So a caller may change its own while the program starts. */

@@ -1,8 +1,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { basename, dirname } from 'node:path'
 import { awaitUnlessAborted, createSerialQueue, errorCodeOf, onAbort } from '@leastwise/base'
+import { warnOfExposedFiles } from '../exposed-files.ts'
 import { type RunningTask, startTask } from '../processes/start-task.ts'
-import { type IsolationPlan, planIsolation } from '../task-isolation.ts'
+import { homeIn, type IsolationPlan, planIsolation } from '../task-isolation.ts'
 import { locateRequest, type ProgramRequest, readRequest } from './program-request.ts'
 import { routeSignals } from './program-signals.ts'
 import type { TaskFiles } from './task-files.ts'
@@ -53,11 +54,14 @@ async function prepare(
   signal.throwIfAborted()
   try {
     const { capabilities, root } = await files.retryWhileFull(probe)
-    const request = locateRequest(given, capabilities.levels[0] ?? 'directory', isolation.home)
+    const [level = 'directory'] = capabilities.levels
+    const request = locateRequest(given, level, isolation.home)
+    warnOfExposedFiles(request, capabilities.root)
     const { directory, user } = await files.provide(capabilities.root ? root : undefined)
     const [deliveryRoot, taskId] = [dirname(dirname(directory)), basename(dirname(directory))]
     return planIsolation(capabilities, {
       ...{ ...request, deliveryRoot, taskId, exchangeable: true },
+      env: { HOME: capabilities.root && level === 'namespace' ? homeIn(deliveryRoot) : '/', ...request.env },
       ...(user && { user, sharesUser: true }),
     })
   } finally {

@@ -23,7 +23,10 @@ export interface StartOptions {
    * user of its own, and sees what each user can see.
    */
   readonly share?: readonly string[]
-  /** Files and directories that the program must not read. The identity's directory is always among them. */
+  /**
+   * Files and directories that the program must not read. The identity's directory is always among them. Prefer a
+   * directory, because a file is hidden only until it is replaced.
+   */
   readonly hide?: readonly string[]
 }
 
@@ -33,9 +36,11 @@ export interface StartingTask extends ReceivedTask {
   readonly swappable: boolean
   /**
    * Starts a program that cannot read the files of other tasks. It finds its own in `$LEASTWISE_SECRETS_DIR`. The task
-   * lasts until the program ends. The program ends with its task, and with the worker.
+   * lasts until the program ends. The program ends with its task, and with the worker. On a full tmpfs, the call waits,
+   * and `directory` is empty meanwhile.
    *
-   * @throws SecretsError `ISOLATION_UNAVAILABLE` if this machine cannot isolate the program.
+   * @throws SecretsError `ISOLATION_UNAVAILABLE` if this machine cannot isolate the program. If the machine can
+   *   isolate none, and `run` rejects with this error, the task keeps its grant.
    * @throws Error with a code such as `ENOENT` if the program or a path of the options is missing.
    * @throws the reason of `signal` if the task is stopping or has ended.
    */

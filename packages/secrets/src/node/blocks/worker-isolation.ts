@@ -1,5 +1,6 @@
 import { asError } from '@leastwise/base'
 import type { IsolationCapabilities } from '../isolation-capabilities.ts'
+import { describeIsolationRemedy } from '../isolation-remedy.ts'
 import { holdProcessRoot, type ProcessRoot } from '../process-root.ts'
 import { probeIsolation } from '../processes/probe-isolation.ts'
 import { systemCode, unavailable } from '../system-error.ts'
@@ -24,14 +25,10 @@ export interface WorkerIsolation {
   readonly close: () => Promise<void>
 }
 
-function cannotIsolate(isRoot: boolean): Error {
-  const remedy = isRoot
-    ? 'give root the capabilities CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID and SETUID'
-    : 'allow user namespaces or run the worker as root'
-  return unavailable(
-    `task.start cannot keep tasks apart on this machine; install util-linux and ${remedy}, or use spawn for programs that trust each other`,
+const cannotIsolate = (isRoot: boolean): Error =>
+  unavailable(
+    `task.start cannot keep tasks apart on this machine; ${describeIsolationRemedy(isRoot)}; or use spawn for programs that trust each other`,
   )
-}
 
 async function probeMachine(tmpfs: string | undefined, signal: AbortSignal): Promise<Probed> {
   const isRoot = process.geteuid?.() === 0

@@ -3,6 +3,7 @@ import { constants } from 'node:os'
 import { basename } from 'node:path'
 import { handlesSignal, ignoresSignal, parseProcessorTicks } from '../../proc-text.ts'
 import type { IsolationLevel } from '../isolation-capabilities.ts'
+import { RESET_SIGNALS } from '../isolation-script.ts'
 import { childrenOf, type Processes } from './task-processes.ts'
 
 /** Identifies a running task by the process that the worker has started for it, and by its isolation level. */
@@ -88,9 +89,9 @@ export function programsOf(processes: Processes, { pid, level }: TaskRoot): read
   if (level !== 'namespace') return trees
   const first = trees[0]?.children[0]
   // The first process of the namespace sets its traps when the mounts are done. Until its child calls exec, that child
-  // has the same traps and the same command line.
+  // has the same traps and the same command line. It then ignores some signals, until `env` has reset them.
   if (first?.handles('SIGUSR2') !== true) return []
-  return first.children.filter(({ words }) => words.join('\0') !== first.words.join('\0'))
+  return first.children.filter(({ words }) => words.join('\0') !== first.words.join('\0') && words[1] !== RESET_SIGNALS)
 }
 
 /** Returns all processes of these trees as one list, with each parent before its children. */

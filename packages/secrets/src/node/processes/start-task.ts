@@ -66,11 +66,11 @@ const isByTerm = ({ code, signal }: TaskExit): boolean =>
 
 /**
  * Turns off the parent-death signal in the arguments of `setpriv`. The kernel would send that signal when the thread
- * that started the task ends. Only the first `--pdeathsig` is changed, because a later one may be an argument of the
- * task.
+ * that started the task ends. The task's own arguments stay, also if `setpriv` does not get that option.
  */
-function withoutDeathSignal(args: readonly string[]): string[] {
-  const at = args.indexOf('--pdeathsig')
+function withoutDeathSignal(args: readonly string[], plan: IsolationPlan): string[] {
+  const own = plan.level === 'namespace' ? 0 : plan.args.length
+  const at = args.slice(0, args.length - own).indexOf('--pdeathsig')
   return args.map((word, index) => (at >= 0 && index === at + 1 ? 'clear' : word))
 }
 
@@ -80,7 +80,8 @@ function withoutDeathSignal(args: readonly string[]): string[] {
  * privileges through a setuid program.
  *
  * The task's processes are killed when the task ends, and when the worker is killed. Level `directory` gives less: the
- * task's end kills only its process group, and the worker's death kills only its first process.
+ * task's end kills only its process group, and the worker's death kills only its first process. With the `setpriv` of
+ * BusyBox, it kills none.
  *
  * A worker runs a task with its secrets in these steps:
  *
@@ -108,7 +109,7 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
   const endUser = uid === null ? null : plan.sharesUser === true ? await holdSharedUser(uid) : holdUser(uid)
   const child = withoutInheritedFiles(options?.stdio ?? 'ignore', (stdio) => {
     try {
-      return spawn(command, isMainThread ? [...args] : withoutDeathSignal(args), {
+      return spawn(command, isMainThread ? [...args] : withoutDeathSignal(args, plan), {
         env: { ...env },
         cwd: plan.cwd,
         detached: true,

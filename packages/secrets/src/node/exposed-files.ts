@@ -1,0 +1,68 @@
+// Warns of the worker's files that a program can reach. They stay visible, because the program may need them.
+
+import { accessSync, constants, realpathSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { emitWarning } from '@leastwise/base/node'
+import { SIDE_SUFFIXES, SYSTEM_DIRECTORIES } from './isolation-script.ts'
+import { type IsolationRequest, isWithin } from './task-isolation.ts'
+
+/** Whether a user that is neither the owner nor in the group can use this real path. */
+export function isOpenToOthers(path: string): boolean {
+  for (let up = path; up !== '/'; up = dirname(up)) if ((statSync(dirname(up)).mode & 0o001) === 0) return false
+  return (statSync(path).mode & 0o007) !== 0
+}
+
+/** Returns the real paths that pass the test. A missing path, or one whose test throws, is left out. */
+const realPathsOf = (paths: readonly string[], test: (real: string) => boolean = () => true): readonly string[] =>
+  paths.flatMap((path) => {
+    try {
+      return [realpathSync(path)].filter(test)
+    } catch {
+      return []
+    }
+  })
+
+/** Each problem warns once, because each task may have other paths. */
+const warned = new Set<string>()
+
+function warnOf(problem: string, paths: readonly string[], isExposed: (real: string) => boolean): void {
+  const [exposed] = warned.has(problem) ? [] : realPathsOf(paths, isExposed)
+  if (exposed === undefined) return
+  warned.add(problem)
+  emitWarning(`${exposed}: the programs of tasks can ${problem}`, { code: 'LEASTWISE_SHARE' })
+}
+
+const mainScript = (): readonly string[] => realPathsOf(process.argv.slice(1, 2))
+
+/** Warns if a worker without root runs below `/usr`, all of which its programs read as the worker's user. */
+export function warnOfWorkerInUsr(hidden: readonly string[]): void {
+  // The directory of an installed command has no files of the application.
+  const scripts = mainScript().filter((path) => !path.includes('/node_modules/'))
+  warnOf(
+    'read each file of the worker here, whatever its mode; move the worker out of /usr',
+    ['.', ...scripts.map(dirname)],
+    (real) => real.startsWith('/usr/') && !isWithin(real, hidden),
+  )
+}
+
+/** Warns of each kind of file that this request of `task.start` leaves open. `hide` has real paths. */
+export function warnOfExposedFiles(
+  { hide, share, cwd }: Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>,
+  isRoot: boolean,
+): void {
+  const shared = realPathsOf([cwd, ...share])
+  warnOf(
+    'read this file once it is replaced, and new files beside it; hide its directory',
+    hide.flatMap((path) => [path, ...SIDE_SUFFIXES.map((suffix) => path + suffix)]),
+    (real) =>
+      statSync(real).isFile() && (isRoot ? isOpenToOthers(real) : isWithin(real, [...shared, ...SYSTEM_DIRECTORIES])),
+  )
+  if (isRoot) return
+  // A read-only file can be replaced through its directory.
+  const code = [process.execPath, ...mainScript()].flatMap((path) => [path, dirname(path)])
+  warnOf('change the code of the worker here; keep it out of cwd and share', code, (real) => {
+    accessSync(real, constants.W_OK)
+    return isWithin(real, shared) && !isWithin(real, hide)
+  })
+  warnOfWorkerInUsr(hide)
+}
