@@ -96,7 +96,7 @@ export const SECRETS_ERROR_CODES = [
   // A file in `/proc` has an unknown format. Cause: The kernel is not Linux. Remedy: Report it as a bug.
   'PROC_TEXT_INVALID',
   // This machine does not allow the requested isolation level or user. Cause: The worker is not root, user namespaces
-  // are disabled, or a program is missing. Remedy: Request a weaker level, or change the machine's configuration.
+  // are disabled, or a program is missing. Remedy: Change the machine as the message says, or request a weaker level.
   'ISOLATION_UNAVAILABLE',
   // The CA has no such node. Cause: The node was evicted, has been expired for a week, or is missing in a restored CA.
   // Remedy: Choose a node of `ca.nodes()`.

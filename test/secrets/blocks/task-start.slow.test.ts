@@ -8,6 +8,7 @@ import { locateRequest, readRequest } from '../../../packages/secrets/src/node/b
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
+import { collectWarnings } from '../../support/warnings.ts'
 import { failWith, mockFs } from '../mock-fs.ts'
 import { freshRoot } from '../tmpfs-root.ts'
 import { openLinkedPair, startReceiver } from './support.ts'
@@ -98,12 +99,14 @@ describe('task.start', requires('namespaces'), () => {
 
   it("hides the identity's directory and each hidden path, and passes on only the given variables", async () => {
     const { app, begin } = await setUp()
+    const warnings = collectWarnings()
     for (const file of ['identity/key', '.env', 'open']) writeFileSync(join(app, file), file, { mode: 0o644 })
     const hide = [relative('.', join(app, '.env')), join(app, 'identity/key')]
     const script = 'cat identity/key .env open; echo; env | cut -d= -f1 | grep -vx "PWD\\|SHLVL\\|_" | sort | xargs'
     const options = { ...PIPES, cwd: app, hide, env: { GIVEN: 'a b', UNSET: undefined } }
     const { child } = await (await begin('a')).start('sh', ['-c', script], options)
     expect(await text(child.stdout!)).toBe('open\nGIVEN HOME LEASTWISE_SECRETS_DIR PATH\n')
+    expect(warnings()).toEqual([expect.stringContaining('hide its directory')])
   })
 
   it('names a wrong argument before it starts anything, and reports a command that could not be executed', async () => {
