@@ -1,6 +1,6 @@
 // Says which tests with peers each tier of `.ci/run` has. All tests without peers belong to the landing.
 //
-//   node tools/tiers.mjs landing   the files of a landing: three fixed ones, and those that the newest commits changed
+//   node tools/tiers.mjs landing   the files of a landing: four fixed ones, and those that the newest commits changed
 //   node tools/tiers.mjs 3/11      the third of eleven shares of the other files; `1/1` has all of them
 //   node tools/tiers.mjs --check   fails if a test file belongs to no tier
 import { execFileSync } from 'node:child_process'
@@ -9,8 +9,8 @@ import { basename, extname, join, relative, resolve } from 'node:path'
 
 const peerFile = (name) => `test/peers/${name}.test.ts`
 
-/** One file each for PostgreSQL, etcd and the way back to the last release. */
-export const IN_EACH_LANDING = ['postgres-rights', 'etcd-restore', 'way-back'].map(peerFile)
+/** One file each for PostgreSQL, etcd, the history checker on SQLite, and the way back to the last release. */
+export const IN_EACH_LANDING = ['postgres-rights', 'etcd-restore', 'history', 'way-back'].map(peerFile)
 
 /** The files that take about a minute or more. `scale` keeps both processors busy, so it does not run beside the demo. */
 export const LONGEST = [

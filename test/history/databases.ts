@@ -1,0 +1,83 @@
+// Starts each kind of storage for one test, and says which faults it can have.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { statfsSync } from 'node:fs'
+import { createRequire, isBuiltin } from 'node:module'
+import { setTimeout as pause } from 'node:timers/promises'
+import { closedAtEnd } from '../identity/blocks/support.ts'
+import { startMariadb } from '../peers/support/mariadb.ts'
+import { startReplicaSet } from '../peers/support/mongo-replica-set.ts'
+import { needs } from '../peers/support/needs.ts'
+import { startPostgres } from '../peers/support/postgres.ts'
+import { startServer } from '../peers/support/store-servers.ts'
+import { installPackages } from '../peers/support/user-project.ts'
+import { mountSmallDisk } from '../support/small-disk.ts'
+import { tempDir } from '../support/temp-dir.ts'
+import type { Dice } from './dice.ts'
+
+export type Faults = Readonly<Record<string, (dice: Dice) => Promise<unknown>>>
+
+export interface Database {
+  readonly url: string
+  /** A file of the project that has the driver, unless that is this repository. */
+  readonly drivers?: string
+  readonly processes?: number
+  readonly hasProxy?: boolean
+  readonly faults: Faults
+}
+
+async function installDriver(name: string): Promise<string> {
+  const directory = tempDir()
+  await installPackages(directory, [name])
+  return `${directory}/index.js`
+}
+
+/** The disk can become full only if this user may mount a tmpfs. */
+function onDisk(scheme: string): Database {
+  const path = mountSmallDisk()?.path
+  if (path === undefined) return { url: `${scheme}:${tempDir()}/state`, faults: {} }
+  const makeRoom = (): unknown => execFileSync('mount', ['-o', 'remount,size=1g', path])
+  const full = async ({ below }: Dice): Promise<void> => {
+    // The kernel refuses the size if the files have just grown beyond it.
+    for (let attempt = 0; attempt < 20; attempt += 1) {
+      const { blocks, bfree, bsize } = statfsSync(path)
+      if (spawnSync('mount', ['-o', `remount,size=${(blocks - bfree + below(10)) * bsize}`, path]).status === 0) break
+    }
+    await pause(300 + below(2500))
+    makeRoom()
+  }
+  makeRoom()
+  return { url: `${scheme}:${path}/state`, faults: { full } }
+}
+
+async function onServer(program: 'mongod' | 'redis-server', driver: string): Promise<Database> {
+  const { url, crash } = closedAtEnd(await startServer(program))
+  return { url, drivers: await installDriver(driver), hasProxy: true, faults: { crash } }
+}
+
+async function onPostgres(): Promise<Database> {
+  const { createDatabase, crash } = closedAtEnd(await startPostgres('-c', 'synchronous_commit=off'))
+  return { url: (await createDatabase()).url, hasProxy: true, faults: { crash } }
+}
+
+async function onMariadb(): Promise<Database> {
+  const { createDatabase, restart } = closedAtEnd(await startMariadb())
+  await restart('SIGTERM')
+  return { url: await createDatabase(), hasProxy: true, faults: { crash: async () => await restart('SIGKILL') } }
+}
+
+async function onReplicaSet(): Promise<Database> {
+  const drivers = await installDriver('mongodb@6.22.0')
+  const { url, members, elect } = await startReplicaSet(createRequire(drivers))
+  return { url, drivers, faults: { elect, crash: async ({ pick }) => await pick(members).crash() } }
+}
+
+/** For each kind, what this machine lacks for it, and the function that starts it. */
+export const DATABASES: Readonly<Record<string, readonly [lack: string | null, start: () => Promise<Database>]>> = {
+  sqlite: [isBuiltin('node:sqlite') ? null : 'no node:sqlite', async () => onDisk('sqlite')],
+  directory: [null, async () => ({ ...onDisk('directory'), processes: 1 })],
+  postgres: [needs('initdb', 'pgbouncer'), onPostgres],
+  mariadb: [needs('mariadbd'), onMariadb],
+  redis: [needs('redis-server'), async () => await onServer('redis-server', 'ioredis@6.2.0')],
+  mongodb: [needs('mongod'), async () => await onServer('mongod', 'mongodb@6.22.0')],
+  'mongodb-set': [needs('mongod'), onReplicaSet],
+}
