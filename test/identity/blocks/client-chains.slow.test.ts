@@ -1,6 +1,7 @@
 import type { RequestListener } from 'node:http'
 import { createServer } from 'node:https'
 import { createSecureContext, type TLSSocket, type TlsOptions } from 'node:tls'
+import * as grpc from '@grpc/grpc-js'
 import { errorCodeOf } from '@leastwise/base'
 import {
   createNodeKey,
@@ -14,6 +15,7 @@ import {
 import { type ClusterId, createCsr, issueCertificate, type NodeId } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { testCluster } from '../../support/test-authority.ts'
+import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { ANONYMOUS, call, openServer } from './protocol/support.ts'
 import { ask, followUntil, listen, memoryCa, newCsr, testMachine } from './support.ts'
 
@@ -66,7 +68,7 @@ describe('an external attacker whose CA is a second root of the port', () => {
 })
 
 describe('a server that has not yet heard of a root rotation', () => {
-  it('admits a client of the new root, also with its own SNICallback, without SNI, and after the rotation', async () => {
+  it('admits a client of the new root, also with its own SNICallback, over gRPC, without SNI, and after the rotation', async () => {
     const ca = await memoryCa()
     const [me, client] = [await testMachine(ca), await testMachine(ca)]
     await me.updateEvictions(await ca.evictions())
@@ -76,16 +78,18 @@ describe('a server that has not yet heard of a root rotation', () => {
     const SNICallback: TlsOptions['SNICallback'] = (_name, done) => done(null, createSecureContext(me.serverOptions()))
     const plain = await listen(createServer(me.serverOptions(), tellRole(me)))
     const withSni = await listen(createServer({ ...me.serverOptions(), SNICallback }, tellRole(me)))
+    const target = await serveCalls(me, (asked) => me.peerOf(asked).role)
     const askEach = async (): Promise<string[]> => [
       await ask(plain, client.clientOptions({ role: 'worker' })),
       await ask(withSni, client.clientOptions({ role: 'worker' })),
+      await askGrpc(clientOn(client.grpcChannel(grpc, { target, role: 'worker' }))),
       await ask(plain, { ...ANONYMOUS, key: client.serverOptions().key, cert: client.certificate }),
     ]
-    expect(await askEach()).toEqual(['worker', 'worker', 'worker'])
+    expect(await askEach()).toEqual(Array(4).fill('worker'))
     await followUntil(ca, [me, client], 'the end', () =>
       [me, client].every((one) => ca.nextRoot === null && one.trustBundle === ca.trustBundle),
     )
-    expect(await askEach()).toEqual(['worker', 'worker', 'worker'])
+    expect(await askEach()).toEqual(Array(4).fill('worker'))
   })
 })
 

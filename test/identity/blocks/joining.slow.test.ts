@@ -149,7 +149,9 @@ describe('a join', () => {
     )
     await expect(answering(async (csr) => await other.sign(csr, newGrant()))).rejects.toThrowCode('PEER_UNTRUSTED')
     await expect(answering(() => 'forbidden')).rejects.toThrowCode('CERTIFICATE_MALFORMED')
-    await expect(answering(() => undefined)).rejects.toThrow('the result of join is undefined')
+    await expect(answering(() => undefined)).rejects.toThrow(
+      'join has returned no certificate: the result of join is undefined',
+    )
     closedAtEnd(await openIdentity(machine))
   })
 

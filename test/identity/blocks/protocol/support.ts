@@ -5,6 +5,7 @@ import { type RequestOptions, request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { connect, type TLSSocket } from 'node:tls'
 import {
+  createManualClock,
   memoryStore,
   type OpenIdentity,
   openCa,
@@ -16,13 +17,17 @@ import {
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { onTestFinished, vi } from 'vitest'
-import { closedAtEnd, listen } from '../support.ts'
+import type { FetchedTokenOptions } from '../../../../packages/identity/src/blocks/identity/identity-types.ts'
+import { closedAtEnd, listen, newGrant } from '../support.ts'
 
 export const V1 = '/.leastwise/v1/'
 export const ANONYMOUS = { rejectUnauthorized: false, agent: false } as const
 
-export type MachineOptions = Partial<Omit<UrlIdentityOptions, 'directory'>> & { readonly store?: Store }
-type ServerOptions = Pick<UrlIdentityOptions, 'clock'> & { readonly store?: Store; readonly lifetimeMs?: number }
+export type MachineOptions = Partial<Omit<FetchedTokenOptions, 'directory'>> & { readonly store?: Store }
+type ServerOptions = Pick<UrlIdentityOptions, 'clock' | 'onEvent'> & {
+  readonly store?: Store
+  readonly lifetimeMs?: number
+}
 
 export async function openServer({ store = memoryStore(), lifetimeMs = 86_400_000, ...shared }: ServerOptions = {}) {
   const ca = closedAtEnd(await openCa({ ...shared, store, lifetimeMs }))
@@ -47,6 +52,19 @@ export async function openServer({ store = memoryStore(), lifetimeMs = 86_400_00
     return closedAtEnd(await openIdentity({ store: memoryStore(), url, ...options, token }))
   }
   return { ca, tokens, secrets, me, store, server, url, reached, serve, newToken, join }
+}
+
+/** A server, and the store of one of its workers whose certificate ended a day ago. */
+export async function withExpiredWorker() {
+  const [store, own, grant] = [memoryStore(), memoryStore(), newGrant()]
+  const clock = createManualClock({ now: Date.now() - 2 * 86_400_000 })
+  const then = await openCa({ store, clock, lifetimeMs: 86_400_000 })
+  const sign = async (csr: string): Promise<string> => await then.sign(csr, grant)
+  await (await openIdentity({ store: own, clock, trustBundle: then.trustBundle, join: sign, renew: sign })).close()
+  await then.close()
+  // `openSecrets` warns of a new state beside a CA with workers.
+  const quiet = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  return { ...(await openServer({ store }).finally(() => quiet.mockRestore())), own, nodeId: grant.nodeId }
 }
 
 /** Sends a request, and returns its status and its body. */

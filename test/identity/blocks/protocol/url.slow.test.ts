@@ -6,16 +6,15 @@ import { duplexPair } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { IdentityError } from '@leastwise/identity'
-import { createManualClock, type Identity, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
+import { createManualClock, type Identity, memoryStore, openIdentity } from '@leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sendMessage } from '../../../../packages/identity/src/blocks/protocol/send-message.ts'
 import { openServerList } from '../../../../packages/identity/src/blocks/protocol/server-list.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
-import { listen, newGrant, wrong } from '../support.ts'
-import { DOWN, openServer, send, V1, watchWarnings } from './support.ts'
+import { listen, wrong } from '../support.ts'
+import { DOWN, openServer, send, V1, watchWarnings, withExpiredWorker } from './support.ts'
 
-const DAY_MS = 86_400_000
 const NEVER = new AbortController().signal
 
 const listed = (origin: string) => ({ origin, hasOthers: true })
@@ -23,17 +22,6 @@ const listed = (origin: string) => ({ origin, hasOthers: true })
 /** A server with the certificate of an identity, and without `serveHttps`. */
 const otherServer = async (identity: Identity, listener: RequestListener): Promise<string> =>
   await listen(createServer(identity.serverOptions(), listener))
-
-/** A server, and the store of one of its workers whose certificate ended a day ago. */
-async function withExpiredWorker() {
-  const [store, own, grant] = [memoryStore(), memoryStore(), newGrant()]
-  const clock = createManualClock({ now: Date.now() - 2 * DAY_MS })
-  const then = await openCa({ store, clock, lifetimeMs: DAY_MS })
-  const sign = async (csr: string): Promise<string> => await then.sign(csr, grant)
-  await (await openIdentity({ store: own, clock, trustBundle: then.trustBundle, join: sign, renew: sign })).close()
-  await then.close()
-  return { ...(await openServer({ store })), own, nodeId: grant.nodeId }
-}
 
 describe('the option url', () => {
   it('refuses a value that is no https origin, before it creates the directory', async () => {
@@ -43,6 +31,27 @@ describe('the option url', () => {
       await expect(openIdentity({ directory, url: wrong(url) })).rejects.toThrow(/url must be an https: origin/)
     await expect(openIdentity({ directory, url: DOWN, signal: wrong({}) })).rejects.toThrow(/AbortSignal/)
     expect(existsSync(directory)).toBe(false)
+  })
+
+  it.for([
+    [{}, 'url is missing'],
+    [{ token: () => 'a', trustBundle: 'b' }, 'url is missing'],
+    [{ url: undefined }, 'url is missing'],
+    [{ uri: DOWN }, /no option "uri".* url,/],
+    [{ join: () => '' }, 'renew is undefined'],
+    [{ url: [] }, 'the array is empty'],
+    [{ url: 'a.example:8443' }, 'url has no scheme; begin it with https://'],
+    [{ url: [DOWN, 'wss://a.example'] }, 'item 2 has another scheme'],
+    [{ url: 'https://a:1, https://b:1' }, 'has a comma'],
+    [{ url: 'https://a%2Cb' }, 'has a comma'],
+    [{ url: 'https://a:1 https://b:1' }, 'has a space'],
+    [{ url: `"${DOWN}"` }, 'is in quotes'],
+    [{ url: 'https://::1:8443' }, 'no valid host and port'],
+    [{ url: 'https://me:hidden@a' }, /^(?!.*hidden).*a password/],
+    [{ url: `${DOWN}/app` }, 'has a path'],
+    [{ url: `${DOWN}#top` }, 'a fragment'],
+  ] as const)('says what is wrong with the options %j', async ([options, words]) => {
+    await expect(openIdentity(wrong({ store: memoryStore(), ...options }))).rejects.toThrow(words)
   })
 
   it('takes a URL, capital letters and spaces, and sends only the token of a messy file', async () => {

@@ -1,3 +1,5 @@
+import { emitWarning } from '../warning.ts'
+
 let areRulesStrict = false
 const emittedWarnings = new Set<string>()
 
@@ -22,5 +24,5 @@ export const hasStrictFileRules = (): boolean => areRulesStrict
 export function warnOfPermissions(message: string): void {
   if (emittedWarnings.has(message)) return
   emittedWarnings.add(message)
-  process.emitWarning(message, { code: 'LEASTWISE_PERMISSIONS' })
+  emitWarning(message, { code: 'LEASTWISE_PERMISSIONS' })
 }

@@ -1,3 +1,4 @@
+import { emitWarning } from '../../warning.ts'
 import type { Store } from './store.ts'
 
 /** The pause between two reads for the changes of other processes, unless the store has `pollMs`. */
@@ -17,7 +18,7 @@ export function pollMsOf(store: Pick<Store, 'pollMs'>): number | null {
   if (isPollMs(pollMs)) return pollMs
   // A proxy that forwards each call has a function for every name.
   if (pollMs !== null && typeof pollMs !== 'function')
-    process.emitWarning(`store.pollMs is ignored; give ${describePollMs()}, or rename it`, {
+    emitWarning(`store.pollMs is ignored; give ${describePollMs()}, or rename it`, {
       code: 'LEASTWISE_IGNORED',
     })
   return null

@@ -1,4 +1,5 @@
 import { asError } from '../../../coded-errors.ts'
+import { emitWarning } from '../../warning.ts'
 import { inSlices } from './in-slices.ts'
 import type { Block } from './open-block.ts'
 import type { StateRules } from './state-types.ts'
@@ -40,7 +41,7 @@ export async function stateOfSnapshot<State, Event>(
 
 /** A routine snapshot only saves room. So its failure fails no call. */
 export function warnOfSnapshot({ name, place }: Block, error: unknown): void {
-  process.emitWarning(
+  emitWarning(
     `a snapshot of "${name}" in ${place} has failed, and is repeated later; no change is lost: ${asError(error).message}`,
     { code: 'LEASTWISE_SNAPSHOT_FAILED' },
   )

@@ -1,3 +1,4 @@
+import { emitWarning } from '../../../warning.ts'
 import type { ReadyStore } from '../store-options.ts'
 
 /** What a server tells about itself. Each text ends with a remedy. */
@@ -15,10 +16,9 @@ const NOTHING: Findings = { unsafe: [], hiding: undefined }
 const EXPLANATION_MS = 2000
 
 export const warnNotDurable = (call: string, remedies: readonly string[]): void =>
-  process.emitWarning(
-    `${call}: this database can lose records, and with them the eviction of a node; ${remedies.join('; ')}`,
-    { code: 'LEASTWISE_STORE_NOT_DURABLE' },
-  )
+  emitWarning(`${call}: this database can lose records, and with them the eviction of a node; ${remedies.join('; ')}`, {
+    code: 'LEASTWISE_STORE_NOT_DURABLE',
+  })
 
 /**
  * Warns of unsafe settings, after the first call that succeeds. No call waits for that. A read that lacks a known record
@@ -34,7 +34,7 @@ export function withServerChecks(call: string, inspect: () => Promise<Findings>,
     isInspected = true
     const { unsafe, hiding } = await find()
     if (unsafe.length > 0) warnNotDurable(call, unsafe)
-    if (hiding !== undefined) process.emitWarning(`${call}: ${hiding}`, { code: 'LEASTWISE_STORE_HIDES_RECORDS' })
+    if (hiding !== undefined) emitWarning(`${call}: ${hiding}`, { code: 'LEASTWISE_STORE_HIDES_RECORDS' })
   }
   const failIfHidden = async (): Promise<void> => {
     let timer: NodeJS.Timeout | undefined

@@ -1,3 +1,4 @@
+import { emitWarning } from '../../../warning.ts'
 import { quotePrefix, type SqlDialect } from '../store-tables.ts'
 import { type Findings, IS_REPLICA, warnNotDurable } from './server-checks.ts'
 import { type RunStatement, rowsOf } from './sql-libraries.ts'
@@ -113,7 +114,7 @@ export async function warnOfOtherSchemas(run: RunStatement, prefix: string): Pro
   const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(query(sql)))
   const others = (await ask().catch(() => [])).filter((each) => String(each).startsWith('the schema '))
   if (others.length > 0)
-    process.emitWarning(
+    emitWarning(
       `postgresStore: this store begins empty, but the table ${start}block_records also exists in ${others.join(' and ')}; if your cluster is there, check search_path, or begin prefix with that schema and a dot`,
       { code: 'LEASTWISE_SECOND_CLUSTER' },
     )

@@ -1,3 +1,4 @@
+import { emitWarning } from '../../../warning.ts'
 import type { SqlDatabase } from '../database-handles.ts'
 import type { SqlDialect } from '../store-tables.ts'
 import type { Statement } from './sql-statements.ts'
@@ -53,7 +54,7 @@ export function warnOfDeferredTransactions({ library, handle }: SqlDatabase): vo
   if (library !== 'sequelize') return
   const { options } = handle as { readonly options?: { readonly transactionType?: unknown } }
   if (options?.transactionType === 'DEFERRED')
-    process.emitWarning(
+    emitWarning(
       "sqliteStore: a write of this store can fail a transaction of Sequelize with SQLITE_BUSY; give Sequelize the option transactionType: 'IMMEDIATE'",
       { code: 'LEASTWISE_STORE_DEFERRED_TRANSACTIONS' },
     )
