@@ -1,12 +1,46 @@
 // The request of an expired node of the blocks, with its key links.
+import 'reflect-metadata'
 import { ok } from 'node:assert'
+import { Pkcs10CertificateRequest } from '@peculiar/x509'
 import { createReturnRequest, returnClaimOf } from '../../../packages/identity/src/blocks/return-request.ts'
+import { parseCsr } from '../../../packages/identity/src/issuing/csr.ts'
 import { systemVerifier } from '../../../packages/identity/src/node/keys/signer.ts'
 import { addKeyLink, isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
+import { countRequest } from '../../../packages/tokens/src/node/count-request.ts'
+import { readRequest } from '../../../packages/tokens/src/node/read-request.ts'
 import { CLUSTER_ID, fixedSigner, NOW } from '../pki.ts'
-import { anyFormat, isSame, type Targets } from '../target.ts'
+import { anyFormat, attempt, isSame, type Targets } from '../target.ts'
+
+/** If a join token counts a request by its key, no other reader may find one of the other known keys in it. */
+function compareKeys(csr: string | Uint8Array<ArrayBuffer>, known: readonly Uint8Array[]): boolean {
+  ok(/^[0-9a-f]{64}$/.test(countRequest(csr).hashFor(() => false)), 'a request has no hash')
+  const key = readRequest(csr)?.key
+  if (key === undefined) return false
+  const isCounted = (found: Uint8Array): boolean => isSame(found.subarray(-key.length), key)
+  const ours = attempt(() => parseCsr(csr).publicKey)
+  ok(ours === undefined || isCounted(ours), 'our CA finds another key')
+  // This reader encodes a malformed key anew, so only the bits of the known keys are compared.
+  const theirs = attempt(() => Buffer.from(new Pkcs10CertificateRequest(csr).publicKey.rawData))
+  for (const bits of known.map((each) => Buffer.from(each.subarray(-32))))
+    ok(theirs?.includes(bits) !== true || key.includes(bits), '@peculiar/x509 finds another key')
+  return true
+}
 
 export const returnTargets: Targets = {
+  'redeemed-request': async () => {
+    const claim = { nodeId: 'a'.repeat(25), at: NOW, keyLinks: new Uint8Array(9) }
+    const requests = await Promise.all([1, 2].map(async (key) => await createReturnRequest(fixedSigner(key), claim)))
+    const known = requests.map(({ publicKey }) => publicKey)
+    return {
+      files: /tokens\/src\/node\/(read|count)-request/,
+      inputs: 2000,
+      maxBytes: 4096,
+      isDer: true,
+      seeds: requests.flatMap(({ pem, der }) => [der, pem, Buffer.from(der).toString('base64')]),
+      words: requests.map(({ pem }) => pem),
+      run: (input) => [new Uint8Array(input), String(input)].map((csr) => compareKeys(csr, known)).includes(true),
+    }
+  },
   'return-request': async () => {
     const [from, between, to] = [fixedSigner(1), fixedSigner(2), fixedSigner(3)]
     const owner = { clusterId: CLUSTER_ID, nodeId: 'a'.repeat(25) }
