@@ -1,0 +1,51 @@
+// Opens the state of the cluster. The server and the operator's programs share these settings.
+import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { openCa } from 'leastwise/identity/node'
+import { openSecrets } from 'leastwise/secrets/node'
+import { openJoinTokens, postgresStore } from 'leastwise/tokens/node'
+
+const { CLUSTER_ID, DATABASE_URL, SERVER = 'first', UNLOCK_KEY_FILE = 'unlock-key' } = process.env
+
+// Only this user may read the log, and connect to the operator's socket.
+process.umask(0o077)
+
+export const unlockKeyFile = UNLOCK_KEY_FILE
+/** Holds the server's private key. Without a database, it holds the state of the cluster too. */
+export const directory = join('state', SERVER)
+export const operatorSocket = join(directory, 'operator.sock')
+
+/** The log lies outside of the state, because it must survive a restore. */
+function writeToLog(event) {
+  appendFileSync(join('log', `${SERVER}.jsonl`), `${JSON.stringify(event)}\n`)
+}
+
+/** Returns the options that each block takes. */
+export function commonOptions() {
+  mkdirSync('log', { recursive: true })
+  return { unlockKey: readFileSync(unlockKeyFile), onEvent: writeToLog }
+}
+
+async function chooseStorage() {
+  if (DATABASE_URL === undefined) return { directory }
+  const { default: pg } = await import('pg')
+  const pool = new pg.Pool({ connectionString: DATABASE_URL, allowExitOnIdle: true })
+  // Without this listener, a lost connection would end the process.
+  pool.on('error', (error) => process.emitWarning(error))
+  return { store: postgresStore(pool) }
+}
+
+export async function openState({ mayCreate = false } = {}) {
+  // With its id, an empty database is refused. Otherwise it would get a second CA, which no worker trusts.
+  if (!CLUSTER_ID && !mayCreate) throw new Error('CLUSTER_ID is missing; set it to the output of init.mjs')
+
+  const shared = { ...commonOptions(), ...(await chooseStorage()) }
+  const ca = await openCa({ ...shared, clusterId: CLUSTER_ID, temporary: { zones: ['ci'] } })
+  const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
+  const secrets = await openSecrets({ ...shared, ca })
+
+  async function close() {
+    for (const block of [secrets, tokens, ca]) await block.close()
+  }
+  return { ca, tokens, secrets, close }
+}

@@ -1,0 +1,56 @@
+// Uses the recipes of docs/blocks/production.md, whose files lie beside this one.
+import assert from 'node:assert/strict'
+import { randomBytes, randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
+import { generateKeyPair, SignJWT } from 'jose'
+import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { openJoinTokens } from 'leastwise/tokens/node'
+
+const load = (name) => import(`./${name}.mjs`)
+const [{ deriveUnlockKey }, { acceptJwts }, { trackOnline }] = await Promise.all(
+  ['unlock-key', 'accept-jwts', 'online'].map(load),
+)
+
+const shared = { store: memoryStore(), unlockKey: deriveUnlockKey(randomBytes(32)) }
+const ca = await openCa(shared)
+const { trustBundle } = ca
+const tokens = await openJoinTokens({ ...shared, trustBundle })
+const secrets = await openSecrets({ ...shared, ca })
+const me = await openIdentity({ ...shared, ca })
+
+const [platform, stranger, used] = [await generateKeyPair('ES256'), await generateKeyPair('ES256'), new Set()]
+const isFirstUse = (id) => !used.has(id) && Boolean(used.add(id))
+const rules = { keys: platform.publicKey, issuer: 'platform', audience: 'fleet', subject: 'shop', isFirstUse }
+const server = me.serveHttps({ tokens: acceptJwts(tokens, rules), secrets })
+const online = trackOnline(server, me)
+await once(server.listen(0, '127.0.0.1'), 'listening')
+
+const url = `https://127.0.0.1:${server.address().port}`
+const join = (token) => openIdentity({ store: memoryStore(), url, trustBundle, token: () => token })
+const sign = ({ privateKey }, sub) =>
+  new SignJWT({ iss: 'platform', aud: 'fleet', sub, jti: randomUUID() })
+    .setProtectedHeader({ alg: 'ES256' })
+    .setExpirationTime('10m')
+    .sign(privateKey)
+
+const jwt = await sign(platform, 'shop')
+const identity = await join(jwt)
+assert.equal(identity.zone, 'ci')
+await assert.rejects(join(jwt), { code: 'TOKEN_EXHAUSTED' })
+for (const wrong of [await sign(stranger, 'shop'), await sign(platform, 'other'), 'text'])
+  await assert.rejects(join(wrong), { code: 'TOKEN_UNKNOWN' })
+await (await join((await tokens.create({ role: 'worker' })).token)).close()
+
+const stopping = new AbortController()
+const ended = receiveSecrets({ identity, signal: stopping.signal, run: () => undefined })
+while (!online().has(identity.nodeId)) await pause(20)
+stopping.abort()
+await ended
+await identity.close()
+while (online().size > 0) await pause(20)
+
+server.close()
+for (const block of [me, secrets, tokens, ca]) await block.close()
+console.log('the recipes work')
