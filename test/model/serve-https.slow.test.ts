@@ -1,6 +1,13 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=100 npx vitest run test/model/serve-https
 import { once } from 'node:events'
-import { memoryStore, type OpenIdentity, openCa, openIdentity, type Store } from '@leastwise/identity/node'
+import {
+  type BlockEvent,
+  memoryStore,
+  type OpenIdentity,
+  openCa,
+  openIdentity,
+  type Store,
+} from '@leastwise/identity/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -25,20 +32,40 @@ interface Worker {
   isEvicted: boolean
   readonly store: Store
   readonly token: string
+  readonly tokenId: string
   /** The id and the zone at the join. */
   readonly name: string
 }
 
 /** Its listener responds with the id and the zone of the caller. */
 async function openServer(store: Store) {
-  const ca = closedAtEnd(await openCa({ store }))
-  const tokens = closedAtEnd(await openJoinTokens({ store, trustBundle: () => ca.trustBundle }))
-  const me = closedAtEnd(await openIdentity({ store: memoryStore(), ca }))
+  const events: BlockEvent[] = []
+  const onEvent = (event: BlockEvent): number => events.push(event)
+  const ca = closedAtEnd(await openCa({ store, onEvent, temporary: { zones: ['web'] } }))
+  const tokens = closedAtEnd(await openJoinTokens({ store, onEvent, trustBundle: () => ca.trustBundle }))
+  const me = closedAtEnd(await openIdentity({ store: memoryStore(), onEvent, ca }))
   const server = me.serveHttps({ tokens }, (request, response) => {
     const { nodeId, zone } = me.peerOf(request)
     response.end(`${nodeId} ${zone}`)
   })
-  return { ca, tokens, server, url: await listen(server) }
+  return { ca, tokens, server, events, url: await listen(server) }
+}
+
+/** Each server knows the token of each member, and has reported each eviction. One of them has reported each join. */
+async function checkRecords(servers: readonly Awaited<ReturnType<typeof openServer>>[], workers: readonly Worker[]) {
+  const evicted = workers.filter(({ isEvicted }) => isEvicted).map(({ identity }) => identity.nodeId)
+  for (const { ca, events } of servers) {
+    for (const { identity, isEvicted, tokenId } of workers)
+      expect((await ca.node(identity.nodeId))?.tokenId).toBe(isEvicted ? undefined : tokenId)
+    expect(events.flatMap((each) => (each.event === 'node-removed' ? each.nodeId : [])).sort()).toEqual(evicted.sort())
+  }
+  const all = servers.flatMap(({ events }) => events)
+  expect(new Map(all.flatMap((each) => (each.event === 'node-joined' ? [[each.nodeId, each.tokenId]] : [])))).toEqual(
+    new Map(workers.map(({ identity, tokenId }) => [identity.nodeId, tokenId])),
+  )
+  expect(JSON.stringify(all)).not.toContain('SWMTKN')
+  // Only the zone `web` is temporary.
+  for (const { identity } of workers) expect(identity.expiresAt < Date.now() + 3_601_000).toBe(identity.zone === 'web')
 }
 
 /** Returns the calls that were made. */
@@ -55,9 +82,12 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
     const call = worker === undefined ? 'join' : step.call
     const calls = {
       join: async () => {
-        const [{ token }, store] = [await tokens.create({ role: 'worker', zone: step.zone }), memoryStore()]
+        const [{ token, id: tokenId }, store] = [
+          await tokens.create({ role: 'worker', zone: step.zone }),
+          memoryStore(),
+        ]
         const identity = await open(store, token)
-        workers.push({ identity, store, token, isEvicted: false, name: `${identity.nodeId} ${step.zone}` })
+        workers.push({ identity, store, token, tokenId, isEvicted: false, name: `${identity.nodeId} ${step.zone}` })
       },
       reuse: async () => await expect(open(memoryStore(), worker!.token)).rejects.toThrowCode('TOKEN_EXHAUSTED'),
       revoked: async () => {
@@ -97,6 +127,7 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
         if (isEvicted) await until('the refusal', async () => (await ask().catch(() => [0]))[0] !== 200)
         else expect(await ask()).toEqual([200, name])
       }
+    await checkRecords(servers, workers)
   }
   return made
 }

@@ -5,12 +5,19 @@ import { cp } from 'node:fs/promises'
 import type { Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { createManualClock, type ManualClock, type OpenIdentity, openCa, openIdentity } from '@leastwise/identity/node'
+import {
+  type BlockEvent,
+  createManualClock,
+  type ManualClock,
+  type OpenIdentity,
+  openCa,
+  openIdentity,
+} from '@leastwise/identity/node'
 import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { ask } from '../identity/blocks/support.ts'
 import { tempDir } from '../support/temp-dir.ts'
-import { createTasks, DAY, LIFETIME_MS, type Needs, type Side, type Worker } from './side.ts'
+import { createTasks, DAY, LIFETIME_MS, type Needs, type Side, TEMPORARY, type Worker } from './side.ts'
 
 const ignore = (): void => undefined
 const identities = new WeakMap<Worker, OpenIdentity>()
@@ -30,10 +37,12 @@ interface ServerOptions {
   readonly directory: string
   readonly unlockKey: string
   readonly clock: ManualClock
+  readonly onEvent: (event: BlockEvent) => unknown
 }
 
 async function openServer(shared: ServerOptions, clusterId: string, port: number) {
-  const ca = await openCa({ ...shared, clusterId, lifetimeMs: LIFETIME_MS })
+  const temporary = { zones: [TEMPORARY.zone], lifetimeMs: TEMPORARY.ms }
+  const ca = await openCa({ ...shared, clusterId, lifetimeMs: LIFETIME_MS, temporary })
   const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
   const secrets = await openSecrets({ ...shared, ca })
   const me = await openIdentity({ ...shared, ca })
@@ -90,7 +99,13 @@ export async function openBlocksSide({ lastsMs = 0 }: Needs): Promise<Side> {
   // TLS checks certificates by the real time. So the clock starts in the past, and the scenario ends in the present.
   const clock = createManualClock({ now: Date.now() - lastsMs })
   const [home, unlockKey, started] = [tempDir(), generateUnlockKey(), [] as Worker[]]
-  const shared = { directory: join(home, 'server'), unlockKey, clock }
+  const events: BlockEvent[] = []
+  const shared: ServerOptions = {
+    directory: join(home, 'server'),
+    unlockKey,
+    clock,
+    onEvent: (event) => events.push(event),
+  }
   const clusterId = await bootstrap(shared)
   let server = await openServer(shared, clusterId, 0)
   let [isOpen, taskCount] = [true, 0]
@@ -101,6 +116,7 @@ export async function openBlocksSide({ lastsMs = 0 }: Needs): Promise<Side> {
   return {
     home,
     unlockKey,
+    events,
     stop,
     open: async (key = unlockKey) => {
       server = await openServer({ ...shared, unlockKey: key }, clusterId, server.port)
@@ -124,7 +140,7 @@ export async function openBlocksSide({ lastsMs = 0 }: Needs): Promise<Side> {
     workers: async () =>
       (await server.ca.nodes())
         .filter(({ role }) => role === 'worker')
-        .map(({ nodeId, zone, expiresAt }) => ({ id: nodeId, zone: zone ?? null, expiresAt })),
+        .map(({ nodeId, zone, expiresAt, tokenId }) => ({ id: nodeId, zone: zone ?? null, expiresAt, tokenId })),
     evict: async (id) => await server.ca.evict(id),
     rotateRoot: async () => await server.ca.rotateRoot(),
     isRotating: () => server.ca.nextRoot !== null,

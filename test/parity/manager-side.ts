@@ -4,7 +4,7 @@ import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { type Agent, type AgentOptions, openAgent } from '@leastwise/cluster/agent'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { tempDir } from '../support/temp-dir.ts'
-import { createTasks, eventually, LIFETIME_MS, type Needs, type Side, type Worker } from './side.ts'
+import { createTasks, eventually, LIFETIME_MS, type Needs, type Side, TEMPORARY, type Worker } from './side.ts'
 
 type Manager = Awaited<ReturnType<typeof openManager>>
 
@@ -72,7 +72,9 @@ export async function openManagerSide({ files }: Needs): Promise<Side> {
   const [bed, home, unlockKey, over] = [createTestbed(), tempDir(), createUnlockKey(), new AbortController()]
   const calls = files ? { openManager, openAgent } : bed
   const directory = join(home, 'server')
-  let manager: Manager = await calls.openManager({ directory, unlockKey, listen: '127.0.0.1:0' })
+  const events: Side['events'][number][] = []
+  const onEvent = (event: Side['events'][number]): void => void events.push(event)
+  let manager: Manager = await calls.openManager({ directory, unlockKey, onEvent, listen: '127.0.0.1:0' })
   const { address, clusterId } = manager
   await manager.settings.update({ nodeCertificateLifetimeMs: LIFETIME_MS })
   // The shorter lifetime makes the manager renew. That must not happen in the middle of a scenario.
@@ -91,13 +93,17 @@ export async function openManagerSide({ files }: Needs): Promise<Side> {
   return {
     home,
     unlockKey,
+    events,
     open: async (key = unlockKey) => {
-      manager = await calls.openManager({ directory, unlockKey: key, clusterId, listen: address })
+      manager = await calls.openManager({ directory, unlockKey: key, clusterId, onEvent, listen: address })
     },
     stop: async () => await manager.close(),
     backUp: async () => await bed.backUp(directory),
 
-    createToken: async (terms) => await manager.tokens.create({ role: 'worker', ...terms }),
+    createToken: async (terms) => {
+      const removal = terms?.zone === TEMPORARY.zone ? { removeAfterMs: TEMPORARY.ms } : {}
+      return await manager.tokens.create({ role: 'worker', ...terms, ...removal })
+    },
     revokeToken: async (id) => await manager.tokens.revoke(id),
     usesOf: (id) => manager.tokens.list().find((token) => token.id === id)?.uses,
     start: async (machine, token) =>
@@ -111,7 +117,7 @@ export async function openManagerSide({ files }: Needs): Promise<Side> {
         manager.nodes
           .list()
           .filter(({ role }) => role === 'worker')
-          .map(({ id, zone, notAfter }) => ({ id, zone: zone ?? null, expiresAt: notAfter })),
+          .map(({ id, zone, notAfter, tokenId }) => ({ id, zone: zone ?? null, expiresAt: notAfter, tokenId })),
       ),
     evict: async (id) => await manager.nodes.evict(id),
     rotateRoot: async () => await manager.root.rotate(),

@@ -1,4 +1,4 @@
-// The blocks and the manager implement the same seven rules. Each scenario runs on both, and the manual has the only
+// The blocks and the manager implement the same rules. Each scenario runs on both, and the manual has the only
 // list of the intended differences.
 import { describe, expect, it } from 'vitest'
 import { readText } from '../architecture/repository.ts'
@@ -6,6 +6,7 @@ import { collectWarnings } from '../support/warnings.ts'
 import { openBlocksSide } from './blocks-side.ts'
 import { openManagerSide } from './manager-side.ts'
 import { admission, renewal, returnAfterExpiry, rootRotation } from './membership-scenarios.ts'
+import { events, temporaryNodes } from './operation-scenarios.ts'
 import { delivery, evictionLists, storage } from './state-scenarios.ts'
 import type { Scenario } from './steps.ts'
 
@@ -18,6 +19,8 @@ const RULES = {
   'eviction lists': evictionLists,
   delivery,
   storage,
+  events,
+  'temporary nodes': temporaryNodes,
 }
 
 /** The rows of the page's table, without its head, its links and its code marks. */

@@ -4,6 +4,8 @@ import { until } from '../support/until.ts'
 export const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000]
 /** The lifetime of a worker's certificate on both sides. Both keep their default grace period, which is a week. */
 export const LIFETIME_MS = 2 * DAY
+/** The workers of this zone are temporary on both sides. */
+export const TEMPORARY = { zone: 'ci', ms: 10 * MINUTE }
 
 export interface Needs {
   /** The sum of the scenario's calls of `pass`. */
@@ -29,6 +31,7 @@ export interface Member {
   readonly id: string
   readonly zone: string | null
   readonly expiresAt: number | null
+  readonly tokenId: string | undefined
 }
 
 /** The server of one side, and its workers. */
@@ -36,6 +39,8 @@ export interface Side extends AsyncDisposable {
   /** Holds the server's directory `server`, and a directory for each machine. */
   readonly home: string
   readonly unlockKey: string
+  /** What `onEvent` of the server has got. */
+  readonly events: readonly { readonly event: string }[]
   /** Starts the server. Only the first start may create a cluster. */
   readonly open: (unlockKey?: string) => Promise<void>
   readonly stop: () => Promise<void>

@@ -12,6 +12,7 @@ import { openAgent } from 'leastwise/agent'
 import { openCa, openIdentity } from 'leastwise/identity/node'
 import { connectManager, createIdentityFile } from 'leastwise/operator'
 import { postgresLog } from 'leastwise/postgres'
+import { openSecrets } from 'leastwise/secrets/node'
 import { openJoinTokens } from 'leastwise/tokens/node'
 
 const [run, connectionString] = process.argv.slice(2)
@@ -230,7 +231,39 @@ async function useBlocks() {
   for (const block of [machine, tokens, ca]) await block.close()
 }
 
+/** The former release has no temporary nodes and no `setZones`, and its snapshot may drop the token of a node. */
+async function useFleet() {
+  const isNext = run === 'upgraded' || run === 'again'
+  const shared = { directory: 'fleet', unlockKey }
+  const ca = await openCa({ ...shared, ...(isNext && { temporary: { zones: [zone] } }) })
+  const tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })
+  const secrets = await openSecrets({ ...shared, ca })
+  const listFleet = async () => [
+    pick(await ca.nodes(), 'nodeId role zone expiresAt'),
+    pick(tokens.list(), 'id state uses'),
+    pick(await secrets.list(), 'name zones users'),
+  ]
+  if (!isFirst) assert.deepEqual(await listFleet(), notes.fleet)
+
+  // The next run finds the first node in a snapshot, and the second one in later records.
+  for (const name of [run, `${run}-later`]) {
+    const { id, token } = await tokens.create({ role: 'worker', zone })
+    const join = async (csr) => await ca.sign(csr, await tokens.redeem(token, { csr }))
+    const machine = await openIdentity({ directory: `fleet-${name}`, trustBundle: ca.trustBundle, join, renew: join })
+    await machine.close()
+    await tokens.revoke(id)
+    await secrets.put(name, 'one', { zones: [zone] })
+    await secrets.grant({ taskId: name, nodeId: machine.nodeId, files: { key: name } })
+    if (isNext) await secrets.setZones(name, [zone, 'web'])
+    if (name === run) for (const block of [ca, tokens, secrets]) await block.lock({ unlockKey })
+    if (isNext) assert.equal((await ca.node(machine.nodeId)).tokenId, id)
+  }
+  notes.fleet = await listFleet()
+  for (const block of [secrets, tokens, ca]) await block.close()
+}
+
 await useBlocks()
+await useFleet()
 await startManager()
 if (isFirst) for (const name of ['first', 'worker']) await startNode(name, { token: (await invite()).token })
 else {
