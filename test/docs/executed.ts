@@ -50,6 +50,7 @@ export const RUN_ALONE = ['identity', 'raftlog', 'secrets', 'tokens'] as const
 
 /** The pages whose programs a test in `test/peers` runs. */
 export const EXECUTED_WITH_PEERS: readonly string[] = [
+  'docs/blocks/production.md',
   'docs/guides/containers.md',
   'docs/guides/image-trust.md',
   'docs/guides/nestjs.md',
