@@ -60,6 +60,16 @@ describe('an expired temporary node', () => {
     expect(await bed.granted()).toEqual([])
   })
 
+  it('loses its grants although the CA forgets it meanwhile, unlike a node that a restored CA lacks', async () => {
+    const { grant, granted, checkAfter, state, missing } = await setUp()
+    await grant('service', 'lost')
+    await checkAfter(0)
+    state.expired.clear()
+    missing.add('dead').add('lost')
+    await checkAfter(300_000, 300_000)
+    expect(await granted()).toEqual(['service'])
+  })
+
   it('loses 600 grants in one check, and each only once if a listener grants it again', async () => {
     const { grant, checkAfter, all, onEvent, granted } = await setUp()
     await Promise.all(Array.from({ length: 599 }, async (_, at) => await grant(`t${at}`, 'dead')))

@@ -40,9 +40,11 @@ async function releaseTasksOf({ stored, emit }: ServerParts, isGone: (nodeId: st
 function createExpiryCheck(parts: ServerParts, expiredSince: Map<string, number>): () => Promise<void> {
   const { ca, watch, stored, clock } = parts
   let failures = watch?.failures?.()
+  // The CA may forget a node during the wait, if the clock makes a large step.
+  const isExpired = (nodeId: string): boolean =>
+    watch?.isExpired?.(nodeId) === true || (expiredSince.has(nodeId) && watch?.node?.(nodeId) === null)
   return async () => {
     if (watch?.isExpired === undefined) return
-    const { isExpired } = watch
     const nodeIds = Array.from(partsOf(stored.state().catalogue).tasksByNode.entries(), ([nodeId]) => nodeId)
     const first = nodeIds.find(isExpired)
     // No node can return while a store is down or full. The read also finds a renewal at another server.
