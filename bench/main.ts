@@ -22,7 +22,10 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
   sealed: async () => (await import('./secrets/sealed.ts')).sealed,
   blocks: async () => (await import('./secrets/blocks.ts')).blocks,
   workers: async () => (await import('./blocks/workers.ts')).workers,
-  calls: async () => (await import('./blocks/calls.ts')).calls,
+  mtls: async () => (await import('./mtls/mtls.ts')).mtls,
+  listener: async () => (await import('./mtls/listener.ts')).listener,
+  starved: async () => (await import('./mtls/starved.ts')).starved,
+  jobs: async () => (await import('./blocks/jobs.ts')).jobs,
   journal: async () => (await import('./blocks/journal.ts')).journal,
   lists: async () => (await import('./blocks/lists.ts')).lists,
   limits: async () => (await import('./blocks/limits.ts')).limits,
@@ -54,7 +57,8 @@ const AREAS: Readonly<Record<string, () => Promise<Area>>> = {
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   identity: ['issue', 'request', 'authorize', 'batch', 'cfssl', 'svid', 'swap', 'import', 'eviction', 'renewals'],
   raftlog: ['seal', 'append', 'replay'],
-  blocks: ['calls', 'journal', 'lists', 'blocks'],
+  blocks: ['mtls', 'listener', 'journal', 'lists', 'blocks'],
+  calls: ['mtls'],
   scale: ['scale', 'storm'],
   all: Object.keys(AREAS),
 }

@@ -49,6 +49,12 @@ export function ratioRow(
   return { ...job, versus: versus.name, ratio: median, median: summarize(ours.rates).median, spread }
 }
 
+/** The row of a figure that was measured once. */
+export const valueRow = (job: string, versus: string, value: number, unit: string, atMost?: number): ValueRow => ({
+  ...{ job, versus, value, unit, median: value, spread: 0 },
+  ...(atMost === undefined ? {} : { atMost }),
+})
+
 /** Whether a goal was missed; one that could not be measured was not. */
 export const isMissed = (row: Row): boolean => {
   if ('absent' in row) return false

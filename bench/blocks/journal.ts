@@ -14,9 +14,9 @@ interface Database {
   readonly prepare: (sql: string) => { run: (...values: string[]) => unknown; all: () => Record<string, string>[] }
   readonly close: () => unknown
 }
-export type Sqlite = new (path: string) => Database
+type Sqlite = new (path: string) => Database
 
-export const loadSqlite = (): Sqlite | null => loadPeer('better-sqlite3') as Sqlite | null
+const loadSqlite = (): Sqlite | null => loadPeer('better-sqlite3') as Sqlite | null
 
 const JOBS = 20_000
 const jobOf = (at: number) => ({ id: `job${at}`, state: 'running', note: 'v'.repeat(100), at })
@@ -27,7 +27,7 @@ const sides = (ours: Side['call'], theirs: Side['call'], atMost?: number): reado
   { name: 'better-sqlite3', pid: process.pid, call: theirs, ...(atMost === undefined ? {} : { atMost }) },
 ]
 
-/** SQLite does not encrypt, commits each row, and blocks its caller. Reopening loads all jobs. */
+/** SQLite does not encrypt, and blocks its caller. Reopening loads all jobs. */
 async function* compareJournal(directory: string, Database: Sqlite, effort: Effort): AsyncGenerator<Row, void, void> {
   const [unlockKey, path] = [generateUnlockKey(), join(directory, 'jobs.db')]
   const evolve = (jobs: Map<string, StoredJob>, job: StoredJob) => jobs.set(job.id, job)
@@ -52,7 +52,14 @@ async function* compareJournal(directory: string, Database: Sqlite, effort: Effo
   database.exec('COMMIT')
 
   yield* compare({ job: 'one append', calls: 500, callers: 1 }, sides(append, store, 2), effort)
-  yield* compare({ job: 'an append of 16 callers', calls: 500, callers: 16 }, sides(append, store), effort)
+  const sixteenFrom = (at: number): number[] => Array.from({ length: 16 }, (_, more) => 16 * at + more)
+  const appendAll = async (at: number): Promise<unknown> => await Promise.all(sixteenFrom(at).map(append))
+  const storeAll = (at: number): void => {
+    database.exec('BEGIN')
+    for (const each of sixteenFrom(at)) store(each)
+    database.exec('COMMIT')
+  }
+  yield* compare({ job: '16 appends in one commit', calls: 100, callers: 1 }, sides(appendAll, storeAll), effort)
   await journal.close()
   database.close()
   const load = (): unknown => {

@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePort } from '../free-port.ts'
+import { cpuMs } from '../process-use.ts'
 
 /** One PostgreSQL and one etcd on loopback, without TLS. Both flush each commit. They may still be starting. */
 export interface Servers extends AsyncDisposable {
@@ -20,10 +21,14 @@ function accountFor(data: string): { uid?: number; gid?: number } {
   return { uid: id('-u'), gid: id('-g') }
 }
 
-/** Starts both servers with their data in the directory. Returns null if one of them is not installed. */
-export async function startServers(directory: string): Promise<Servers | null> {
+async function stop(server: ChildProcess): Promise<void> {
+  if (server.kill('SIGINT')) await once(server, 'exit')
+}
+
+/** Starts PostgreSQL with its data in the directory. Returns null if it is not installed. */
+export async function startPostgres(directory: string) {
   const version = existsSync(VERSIONS) ? readdirSync(VERSIONS).at(-1) : undefined
-  if (version === undefined || spawnSync('etcd', ['--version']).status !== 0) return null
+  if (version === undefined) return null
   const data = join(directory, 'postgres')
   chmodSync(directory, 0o711)
   mkdirSync(data, { mode: 0o700 })
@@ -32,6 +37,24 @@ export async function startServers(directory: string): Promise<Servers | null> {
   if (spawnSync(bin('initdb'), ['-D', data, '-U', 'postgres', '-A', 'trust'], options).status !== 0)
     throw new Error(`initdb failed in ${data}`)
   const port = await freePort()
+  const server = spawn(bin('postgres'), ['-D', data, '-h', '127.0.0.1', '-p', String(port), '-k', ''], options)
+  const usedMs = new Map<string, number>()
+  return {
+    connectionString: `postgres://postgres@127.0.0.1:${port}/postgres`,
+    /** The CPU time of its processes in milliseconds, also of those that have ended since an earlier call. */
+    cpu: (): number => {
+      for (const pid of readFileSync(`/proc/${server.pid}/task/${server.pid}/children`, 'utf8').trim().split(' '))
+        usedMs.set(pid, cpuMs(Number(pid)) ?? usedMs.get(pid) ?? 0)
+      return [...usedMs.values()].reduce((sum, ms) => sum + ms, 0)
+    },
+    [Symbol.asyncDispose]: async () => await stop(server),
+  }
+}
+
+/** Starts both servers with their data in the directory. Returns null if one of them is not installed. */
+export async function startServers(directory: string): Promise<Servers | null> {
+  const postgres = spawnSync('etcd', ['--version']).status === 0 ? await startPostgres(directory) : null
+  if (postgres === null) return null
   const [endpoint, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
   const etcd = [
     `--data-dir=${join(directory, 'etcd')}`,
@@ -41,18 +64,12 @@ export async function startServers(directory: string): Promise<Servers | null> {
     `--initial-advertise-peer-urls=${peer}`,
     `--initial-cluster=default=${peer}`,
   ]
-  const servers = [
-    spawn(bin('postgres'), ['-D', data, '-h', '127.0.0.1', '-p', String(port), '-k', ''], options),
-    spawn('etcd', etcd, { stdio: 'ignore' }),
-  ]
-  const stop = async (server: ChildProcess): Promise<void> => {
-    if (server.kill('SIGINT')) await once(server, 'exit')
-  }
+  const server = spawn('etcd', etcd, { stdio: 'ignore' })
   return {
-    connectionString: `postgres://postgres@127.0.0.1:${port}/postgres`,
+    connectionString: postgres.connectionString,
     endpoint,
     [Symbol.asyncDispose]: async () => {
-      await Promise.all(servers.map(stop))
+      await Promise.all([stop(server), postgres[Symbol.asyncDispose]()])
     },
   }
 }

@@ -1,0 +1,151 @@
+import { spawnSync } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
+import pg from 'pg'
+import { type Cost, callEach, costsInTurns, roundsOf, shareRow } from '../blocks/compare.ts'
+import { startPostgres } from '../postgres/servers.ts'
+import { cpuMs, memoryKb } from '../process-use.ts'
+import { type Area, type Row, valueRow } from '../row.ts'
+import { createKeys, type Key } from './client.ts'
+import { fillFleet, runFleets, untilAll } from './live-fleet.ts'
+import { type OurSide, startOurSide } from './our-side.ts'
+import { CALLERS, type FleetSide, POLL_MS, runDirectory, VALUE, whenReady } from './side.ts'
+import { startVaultSide } from './vault-side.ts'
+
+const WORKERS = Number(process.env['BENCH_NODES'] ?? 1000)
+const SECRETS = 1500
+const FLAG = '--max-semi-space-size=8'
+
+type Call = (side: FleetSide, at: number) => unknown
+interface CallOptions {
+  readonly atMost?: number
+  readonly prepare?: Call
+  readonly calls?: number
+  readonly callers?: number
+}
+
+/** Vault is the last side. The goal is for the first one. */
+const besideVault = (job: string, costs: readonly Cost[], atMost?: number): readonly Row[] =>
+  costs
+    .slice(0, -1)
+    .map((cost, at) => shareRow(`${job}, ${cost.name}`, cost, costs.at(-1)!, at === 0 ? atMost : undefined))
+
+async function compareCall(
+  sides: readonly FleetSide[],
+  rounds: number,
+  job: string,
+  call: Call,
+  options: CallOptions = {},
+) {
+  const { atMost, prepare, calls = Math.floor(WORKERS / rounds), callers = CALLERS } = options
+  const costs = await costsInTurns(sides, rounds, async (side, round) => {
+    const forAll = async (one: Call): Promise<void> =>
+      await callEach(round * calls, (round + 1) * calls, callers, (at) => one(side, at))
+    if (prepare !== undefined) await forAll(prepare)
+    const before = side.cpu()
+    await forAll(call)
+    const usedMs = side.cpu() - before
+    for (const { client } of side.workers) client.close()
+    return usedMs / calls
+  })
+  return besideVault(job, costs, atMost)
+}
+
+async function* compareCalls(sides: readonly FleetSide[], rounds: number, keys: readonly Key[]) {
+  const prepare: Call = async (side, at) => await side.connect(at)
+  yield* await compareCall(sides, rounds, 'join', async (side, at) => await side.join(at), { atMost: 1 })
+  const renew: Call = async (side, at) => await side.renew(at, keys[(at + 1) % keys.length]!.csr)
+  yield* await compareCall(sides, rounds, 'renew', renew, { atMost: 1 })
+  yield* await compareCall(sides, rounds, 'connect and read', async (side, at) => await side.read(at))
+  yield* await compareCall(sides, rounds, 'read', async (side, at) => await side.read(at), { prepare })
+  yield* await compareCall(sides, rounds, 'task', async (side, at) => await side.task(at), { prepare, atMost: 1 })
+}
+
+async function* measureIdle(ours: readonly OurSide[], vault: FleetSide, idleMs: number) {
+  const sides = [...ours, vault]
+  using _fleets = runFleets(sides, POLL_MS)
+  for (const side of sides) await untilAll(side, ({ value }) => value === VALUE)
+  await sleep(2 * POLL_MS)
+  const database = ours.find(({ name }) => name === 'PostgreSQL')
+  const [queries = 0, before, began] = [
+    await database?.call('queries'),
+    sides.map(({ cpu }) => cpu()),
+    performance.now(),
+  ]
+  await sleep(idleMs)
+  const minutes = (performance.now() - began) / 60_000
+  const cores = sides.map(({ cpu }, at) => (cpu() - before[at]!) / minutes / 60_000)
+  if (database !== undefined)
+    yield valueRow(
+      'an idle minute, PostgreSQL',
+      '',
+      ((await database.call('queries')) - queries) / minutes,
+      'queries',
+      700,
+    )
+  for (const [at, { name, pid }] of sides.entries()) {
+    const [mostCores, mostMb] = at === ours.length ? [] : [0.05, name === FLAG ? 250 : 330]
+    yield valueRow(`${WORKERS} idle workers, ${name}`, 'CPU time', cores[at]!, 'cores', mostCores)
+    yield valueRow(`${WORKERS} idle workers, ${name}`, 'resident memory', memoryKb(pid()) / 1000, 'MB', mostMb)
+  }
+  for (const side of ours) {
+    const [usedMs, last] = [side.cpu(), await side.call('evictInTurn', 30)]
+    await untilAll(side, ({ list }) => list === last)
+    yield valueRow(
+      `30 evictions in turn, ${side.name}`,
+      'CPU time',
+      (side.cpu() - usedMs) / 1000,
+      's',
+      side === ours[0] ? 0.6 : undefined,
+    )
+  }
+}
+
+/** The server is killed. All workers return at one moment, and fetch a value from after its start. */
+async function costOfRestart(side: FleetSide): Promise<Cost> {
+  await side[Symbol.asyncDispose]()
+  const before = side.cpu()
+  await side.start()
+  await side.put('db', 'after the restart')
+  using _fleet = runFleets([side])
+  await untilAll(side, ({ value }) => value === 'after the restart')
+  return { name: side.name, ms: [(side.cpu() - before) / WORKERS] }
+}
+
+async function startOnPostgres(directory: string, keys: readonly Key[], database: string, databaseCpu: () => number) {
+  const pool = new pg.Pool({ connectionString: database })
+  await whenReady(async () => await pool.query('SELECT 1'))
+  await pool.end()
+  return await startOurSide('PostgreSQL', directory, keys, { database, databaseCpu })
+}
+
+/** A fleet on the path that users take, `serveHttps` over mTLS, beside Vault. Each side makes its writes durable. */
+export const mtls: Area = async function* (effort) {
+  const row = { job: 'a fleet over mTLS', versus: 'Vault' }
+  if (['vault', 'openssl'].some((name) => spawnSync(name, ['version']).status !== 0) || cpuMs(process.pid) === null) {
+    yield { ...row, absent: 'it needs Linux, openssl, and vault on the PATH: conda-forge has it' }
+    return
+  }
+  using run = runDirectory()
+  const [keys, rounds] = [await createKeys(WORKERS), roundsOf(effort)]
+  await using postgres = await startPostgres(run.path)
+  if (postgres === null) yield { ...row, absent: "its rows for PostgreSQL need Debian's postgresql" }
+  await using plain = await startOurSide('a directory', run.path, keys)
+  await using flagged = await startOurSide(FLAG, run.path, keys, { execArgv: [FLAG] })
+  await using stored = postgres && (await startOnPostgres(run.path, keys, postgres.connectionString, postgres.cpu))
+  await using vault = await startVaultSide(run.path, keys)
+  const ours = [plain, flagged, stored].filter((side) => side !== null)
+  const sides = [...ours, vault]
+
+  yield* compareCalls(sides, rounds, keys)
+  for (const side of sides) await fillFleet(side, WORKERS)
+  yield* measureIdle(ours, vault, POLL_MS * (rounds - 1))
+  const restarts: Cost[] = []
+  for (const side of sides) restarts.push(await costOfRestart(side))
+  yield* besideVault('return after a restart', restarts, 1.8)
+
+  const calls = Math.ceil(SECRETS / rounds)
+  yield* await compareCall(sides, rounds, 'put', async (side, at) => await side.put(`s${at}`, VALUE), { calls })
+  // A `remove` rewrites the whole state, so that no copy of the value stays. Callers at one moment would share that.
+  const remove: Call = async (side, at) => await side.remove(`s${at}`)
+  yield* await compareCall(sides, rounds, `remove one of ${SECRETS} secrets`, remove, { calls: 5, callers: 1 })
+}

@@ -1,0 +1,111 @@
+import { type ChildProcess, fork } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
+import { join } from 'node:path'
+import { createSecureContext } from 'node:tls'
+import { generateUnlockKey } from '@leastwise/tokens/node'
+import { freePort } from '../free-port.ts'
+import { cpuMs } from '../process-use.ts'
+import { Client, type Key, type Target } from './client.ts'
+import type { ServerCalls, ServerOptions } from './server.ts'
+import { type FleetSide, kill, VALUE, type Worker } from './side.ts'
+
+const POST = 'POST /.leastwise/v1/'
+
+interface SideOptions
+  extends Pick<ServerOptions, 'database' | 'hasListener' | 'project'>,
+    Pick<Target, 'handshakeTimeoutMs'> {
+  readonly execArgv?: string[]
+  readonly databaseCpu?: () => number
+}
+
+interface SentSet {
+  readonly changes: readonly { readonly item: { task?: { id: string }; secret?: { value: string } } }[]
+}
+
+/** Starts `server.ts` with the secret `db`. */
+export async function startServer(directory: string, { execArgv = [], ...more }: SideOptions = {}) {
+  const options: ServerOptions = { port: await freePort(), unlockKey: generateUnlockKey(), directory, ...more }
+  const results = new EventEmitter().setMaxListeners(0)
+  let child: ChildProcess
+  let count = 0
+  const start = async (): Promise<void> => {
+    child = fork(join(import.meta.dirname, 'server.js'), [JSON.stringify(options)], { execArgv })
+    child.on('message', ([id, result]: [string, unknown]) => results.emit(id, result))
+    child.on('exit', (code) => code !== null && results.emit('error', new Error('the server has ended')))
+    await once(results, 'ready')
+  }
+  const call = async <Name extends keyof ServerCalls>(name: Name, ...given: Parameters<ServerCalls[Name]>) => {
+    const id = String((count += 1))
+    child.send([id, name, given])
+    return (await once(results, id))[0] as Awaited<ReturnType<ServerCalls[Name]>>
+  }
+  await start()
+  await call('put', 'db', VALUE)
+  return {
+    port: options.port,
+    start,
+    call,
+    pid: () => child.pid!,
+    [Symbol.asyncDispose]: async () => await kill(child),
+  }
+}
+
+export type OurSide = FleetSide & Awaited<ReturnType<typeof startServer>>
+
+/** Its workers send the same requests, on the same connections, as `openIdentity` and `receiveSecrets`. */
+export async function startOurSide(
+  name: string,
+  parent: string,
+  keys: readonly Key[],
+  options: SideOptions = {},
+): Promise<OurSide> {
+  const server = await startServer(join(parent, name), options)
+  const [{ port, call }, { handshakeTimeoutMs, databaseCpu }] = [server, options]
+  const { token, ca } = await call('invite')
+  const anonymous = createSecureContext({ ca })
+  const workers: (Worker & { readonly nodeId: string; after: string })[] = []
+  const admit = (at: number, certificate: string): Client => {
+    const client = new Client({ port, at, handshakeTimeoutMs, secureContext: keys[at]!.contextWith(certificate, ca) })
+    workers[at] = { client, after: '', nodeId: /CN=(\w+)/.exec(new X509Certificate(certificate).subject)![1]! }
+    return client
+  }
+  /** Returns the ids of the grants, if they have changed. */
+  const poll = async (at: number, after = workers[at]!.after): Promise<readonly string[]> => {
+    const worker = workers[at]!
+    const { held, set } = (await worker.client.send(`${POST}secrets`, { after, applied: true })) as {
+      held: string
+      set?: string
+    }
+    Object.assign(worker, { after: held, list: held.split('.')[1] })
+    const changes = set === undefined ? [] : (JSON.parse(set) as SentSet).changes
+    for (const { item } of changes) if (item.secret) worker.value = atob(item.secret.value)
+    return changes.flatMap(({ item }) => item.task?.id ?? [])
+  }
+  const assign = async (at: number): Promise<unknown> => await call('grant', `task-${at}`, workers[at]!.nodeId)
+  return {
+    ...{ ...server, name, workers, pauseMs: 0, assign, watch: poll },
+    cpu: () => (cpuMs(server.pid()) ?? 0) + (databaseCpu?.() ?? 0),
+    put: async (...given) => await call('put', ...given),
+    remove: async (secret) => await call('remove', secret),
+    enrol: async (at) => admit(at, await call('enrol', token, keys[at]!.csr)),
+    join: async (at) => {
+      const first = new Client({ port, at, secureContext: anonymous })
+      await first.send(`${POST}trust`, {})
+      const { certificate } = (await first.sendLast(`${POST}join`, { token, csr: keys[at]!.csr })) as {
+        certificate: string
+      }
+      await admit(at, certificate).sendLast(`${POST}evictions`, { held: '' })
+    },
+    renew: async (at, csr) => await workers[at]!.client.sendLast(`${POST}renew`, { csr }),
+    read: async (at) => await workers[at]!.client.send('GET /db'),
+    connect: async (at) => await poll(at, ''),
+    task: async (at) => {
+      const [ended] = await Promise.all([poll(at), assign(at)])
+      await Promise.all([
+        poll(at),
+        new Client(workers[at]!.client.target).sendLast(`${POST}secrets`, { ended, exitCodes: [0] }),
+      ])
+    },
+  }
+}

@@ -1,0 +1,69 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { cpuMs, memoryKb } from '../process-use.ts'
+import { type Area, valueRow } from '../row.ts'
+import { createKeys } from './client.ts'
+import { fillFleet, runFleets } from './live-fleet.ts'
+import { startOurSide } from './our-side.ts'
+import { type FleetSide, runDirectory, VALUE } from './side.ts'
+
+const { BENCH_NODES = 10_000, BENCH_CORES = 0.25, BENCH_RELEASE } = process.env
+const [WORKERS, CORES] = [Number(BENCH_NODES), Number(BENCH_CORES)]
+const SAMPLE_MS = 30_000
+/** The return has stalled if two samples in turn bring back less than this share of the fleet. */
+const LEAST_PROGRESS = 0.01
+/** A worker of release 0.8 gives up each handshake after this time, also with only one server. */
+const FORMER_HANDSHAKE_MS = 10_000
+
+/** Stops the server while it is above its quota, as a cgroup does. This needs no privilege. */
+function limitCpu({ cpu, pid }: FleetSide): Disposable {
+  let [creditMs, usedMs, at] = [0, cpu(), performance.now()]
+  const timer = setInterval(() => {
+    const [used, now] = [cpu(), performance.now()]
+    creditMs = Math.min(creditMs + CORES * (now - at) - (used - usedMs), CORES * 1000)
+    ;[usedMs, at] = [used, now]
+    process.kill(pid(), creditMs < 0 ? 'SIGSTOP' : 'SIGCONT')
+  }, 50)
+  return { [Symbol.dispose]: () => clearInterval(timer) }
+}
+
+async function* measureReturn(side: FleetSide, mostMissing?: number) {
+  await fillFleet(side, WORKERS)
+  await side[Symbol.asyncDispose]()
+  await side.start()
+  const [before, began] = [side.cpu(), performance.now()]
+  using _quota = limitCpu(side)
+  using fleet = runFleets([side], 5000)
+  const countBack = (): number => side.workers.filter(({ value }) => value === VALUE).length
+  for (const samples = [0]; countBack() < WORKERS; await sleep(500)) {
+    if (performance.now() - began < samples.length * SAMPLE_MS) continue
+    samples.push(countBack())
+    console.error(`bench: ${side.name}: ${countBack()} workers are back`)
+    if (countBack() - (samples.at(-3) ?? -Infinity) < LEAST_PROGRESS * WORKERS) break
+  }
+  const job = `${WORKERS} workers return to ${CORES} cores, ${side.name}`
+  yield valueRow(job, 'missing', WORKERS - countBack(), 'workers', mostMissing)
+  yield valueRow(job, 'elapsed time', (performance.now() - began) / 1000, 's')
+  yield valueRow(job, 'CPU time', (side.cpu() - before) / 1000, 's')
+  yield valueRow(job, 'retries', fleet.retries(), 'requests')
+  yield valueRow(job, 'resident memory', memoryKb(side.pid()) / 1000, 'MB')
+}
+
+/** A fleet returns to a restarted server with too little CPU time. `BENCH_RELEASE` adds release 0.8. */
+export const starved: Area = async function* () {
+  if (cpuMs(process.pid) === null) {
+    yield { job: 'a return to a starved server', versus: '', absent: 'it needs Linux' }
+    return
+  }
+  using run = runDirectory()
+  const keys = await createKeys(WORKERS)
+  {
+    await using side = await startOurSide('this checkout', run.path, keys)
+    yield* measureReturn(side, 0)
+  }
+  if (BENCH_RELEASE === undefined) return
+  await using side = await startOurSide('the release', run.path, keys, {
+    project: BENCH_RELEASE,
+    handshakeTimeoutMs: FORMER_HANDSHAKE_MS,
+  })
+  yield* measureReturn(side)
+}
