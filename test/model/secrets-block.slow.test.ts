@@ -1,6 +1,6 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run test/model/secrets-block
 import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
-import { type OpenSecrets, openSecrets } from '@leastwise/secrets/node'
+import { type BlockEvent, type OpenSecrets, openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
@@ -23,6 +23,7 @@ const CALLS = [
   'read',
   'finish',
   'lock',
+  'setZones',
 ] as const
 /** The manual asks a store to allow records of this size. */
 const MAX_RECORD_BYTES = 400_000
@@ -33,36 +34,60 @@ const steps = fc.record({
   node: fc.constantFrom(0, 1, 2),
   name: fc.constantFrom('card', 'open'),
   taskId: fc.constantFrom('a', 'b', 'c'),
+  zones: fc.subarray(['pay', 'web'], { minLength: 1 }),
+  exitCode: fc.constantFrom(0, 3),
   // A snapshot with one large value needs several records.
   value: fc.tuple(fc.uuid(), fc.nat(7)).map(([text, size]) => text.padEnd(size === 3 ? 320_000 : 0, '.')),
 })
 type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
 
-/** Only the zone `pay` may get the secret `card`. */
+/** The secret `card` is created for the zone `pay`, and the other one without zones. */
 interface Model {
   readonly values: Map<string, string>
+  readonly zones: Map<string, readonly string[] | undefined>
   readonly tasks: Map<string, { readonly node: number; readonly name: string }>
+  /** The operations and the outcomes that the two managers together must emit in this step. */
+  readonly events: string[]
 }
 
-/** Applies a step to the model, and returns the code of its refusal. A new node takes the place of an evicted one. */
-function predict({ values, tasks }: Model, { call, node, name, taskId, value }: Step): string | null {
-  if (['grant', 'read', 'remove'].includes(call) && !values.has(name)) return 'SECRET_UNKNOWN'
-  if (call === 'put') values.set(name, value)
-  if (call === 'release') tasks.delete(taskId)
-  if (call === 'read' && (name !== 'card' || ZONES[node] !== 'pay')) return 'SECRET_WRONG_ZONE'
-  if (call === 'finish' && tasks.get(taskId)?.node === node) tasks.delete(taskId)
-  if (call === 'evict') for (const [id, task] of tasks) if (task.node === node) tasks.delete(id)
-  if (call === 'remove') {
-    if ([...tasks.values()].some((task) => task.name === name)) return 'SECRET_IN_USE'
-    values.delete(name)
+function refusalOf({ values, zones, tasks }: Model, { call, node, name, taskId, ...step }: Step): string | null {
+  if (['grant', 'read', 'remove', 'setZones'].includes(call) && !values.has(name)) return 'SECRET_UNKNOWN'
+  const isInZone = zones.get(name)?.includes(ZONES[node])
+  if ((call === 'read' && isInZone !== true) || (call === 'grant' && isInZone === false)) return 'SECRET_WRONG_ZONE'
+  const zonesInUse = [...tasks.values()].flatMap((task) => (task.name === name ? [ZONES[task.node]!] : []))
+  if (call === 'remove' && zonesInUse.length > 0) return 'SECRET_IN_USE'
+  if (call === 'setZones' && zonesInUse.some((zone) => !step.zones.includes(zone))) return 'SECRET_IN_USE'
+  const known = tasks.get(taskId) ?? { node, name }
+  return call === 'grant' && (known.node !== node || known.name !== name) ? 'TASK_GRANTED' : null
+}
+
+/** Applies an accepted step to the model. A new node takes the place of an evicted one. */
+function apply({ values, zones, tasks, events }: Model, { call, node, name, taskId, ...step }: Step): void {
+  const effects: Partial<Record<Step['call'], () => unknown>> = {
+    put: () => {
+      events.push(values.has(name) ? 'secret/update' : 'secret/create')
+      if (!values.has(name)) zones.set(name, name === 'card' ? ['pay'] : undefined)
+      values.set(name, step.value)
+    },
+    setZones: () => {
+      if (zones.get(name)?.join() !== step.zones.join()) events.push('secret/zones')
+      zones.set(name, step.zones)
+    },
+    grant: () => {
+      if (!tasks.has(taskId)) events.push('task/run')
+      tasks.set(taskId, { node, name })
+    },
+    remove: () => values.delete(name) && events.push('secret/rm'),
+    release: () => tasks.delete(taskId) && events.push('task/rm'),
+    finish: () =>
+      tasks.get(taskId)?.node === node &&
+      tasks.delete(taskId) &&
+      events.push(`${taskId} ${step.exitCode === 0 ? 'complete' : 'failed'}`),
+    evict: () => {
+      for (const [id, task] of tasks) if (task.node === node && tasks.delete(id)) events.push(`${id} orphaned`)
+    },
   }
-  if (call === 'grant') {
-    const known = tasks.get(taskId) ?? { node, name }
-    if (name === 'card' && ZONES[node] !== 'pay') return 'SECRET_WRONG_ZONE'
-    if (known.node !== node || known.name !== name) return 'TASK_GRANTED'
-    tasks.set(taskId, known)
-  }
-  return null
+  effects[call]?.()
 }
 
 function storeOfSmallRecords(): Store {
@@ -80,10 +105,15 @@ function storeOfSmallRecords(): Store {
 async function runSteps(sequence: readonly Step[]): Promise<readonly (string | null)[]> {
   const shared = { store: storeOfSmallRecords(), unlockKey: generateUnlockKey() }
   await using ca = await openCa(shared)
-  const open = async (): Promise<OpenSecrets> => await openSecrets({ ...shared, ca })
+  const events: string[] = []
+  const onEvent = (event: BlockEvent): void => {
+    if (event.event === 'changed' && event.operation !== 'autolock/rotate') events.push(event.operation)
+    if (event.event === 'task-ended') events.push(`${event.taskId} ${event.state}`)
+  }
+  const open = async (): Promise<OpenSecrets> => await openSecrets({ ...shared, ca, onEvent })
   const managers = [await open(), await open()]
   const nodes = await Promise.all(ZONES.map(async (zone) => await addNode(ca, zone)))
-  const model: Model = { values: new Map(), tasks: new Map() }
+  const model: Model = { values: new Map(), zones: new Map(), tasks: new Map(), events: [] }
   const outcomes: (string | null)[] = []
   /** The ids of all grants of each task so far, oldest first. */
   const grantIds = new Map<string, readonly string[]>()
@@ -91,7 +121,11 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly (string | n
     const { name, taskId } = step
     const [secrets, other, node] = [managers[step.manager]!, managers[1 - step.manager]!, nodes[step.node]!]
     const calls = {
-      put: async () => await secrets.put(name, step.value, name === 'card' ? { zones: ['pay'] } : {}),
+      put: async () => {
+        const zones = model.zones.get(name)
+        await secrets.put(name, step.value, zones === undefined ? {} : { zones })
+      },
+      setZones: async () => await secrets.setZones(name, step.zones),
       grant: async () => await secrets.grant({ taskId, nodeId: node.nodeId, files: { file: name } }),
       release: async () => await secrets.release(taskId),
       remove: async () => await secrets.remove(name),
@@ -101,7 +135,11 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly (string | n
         const ended = [...grantIds].flatMap(([id, ids]) =>
           id !== taskId && model.tasks.has(id) ? ids.slice(0, -1) : ids,
         )
-        await linkOf(secrets).answer(node.nodeId, { ended }, new AbortController().signal)
+        await linkOf(secrets).answer(
+          node.nodeId,
+          { ended, exitCodes: ended.map(() => step.exitCode) },
+          new AbortController().signal,
+        )
       },
       evict: async () => {
         await ca.evict(node.nodeId)
@@ -120,11 +158,18 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly (string | n
         managers[step.manager] = await open()
       },
     }
-    const refusal = predict(model, step)
+    const refusal = refusalOf(model, step)
+    if (refusal === null) apply(model, step)
     outcomes.push(refusal)
     if (refusal === null) await calls[step.call]()
     else await expect(calls[step.call]()).rejects.toThrowCode(refusal)
 
+    const grants = [...model.tasks.keys()].sort().map((id) => {
+      const task = model.tasks.get(id)!
+      return { taskId: id, nodeId: nodes[task.node]!.nodeId, files: { file: task.name } }
+    })
+    for (const manager of managers) expect(await manager.grants()).toEqual(grants)
+    expect(events.splice(0).sort()).toEqual(model.events.splice(0).sort())
     const listed = await other.list()
     expect(listed.map((secret) => secret.name)).toEqual([...model.values.keys()].sort())
     expect(listed.flatMap(({ users }) => users.map((user) => user.taskId)).sort()).toEqual(
@@ -146,7 +191,7 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly (string | n
 }
 
 it(
-  'openSecrets gives each node exactly the values of its tasks, under random calls, reports of finished tasks, evictions, new unlock keys and restarts of two managers on a store of small records',
+  'openSecrets gives each node exactly the values of its tasks, and reports each change once, under random calls, reports of finished tasks, evictions, new unlock keys and restarts of two managers on a store of small records',
   async () => {
     // A manager warns if it polls between the two calls of `lock`.
     using _warning = vi.spyOn(process, 'emitWarning').mockReturnValue()
