@@ -119,16 +119,21 @@ export async function checkHistory(
   }
   const { step, probes } = createWorkload(callAny, run.tick, dice)
   const work = async (): Promise<void> => {
-    for (; !isOver; await pause(dice.below(10))) await step()
+    while (!isOver) {
+      await step()
+      await pause(dice.below(10))
+    }
   }
   const faults = hasPlantedBug ? {} : { ...faultsOf(servers, proxies, run, faultDice), ...databaseFaults }
   const inject = async (): Promise<void> => {
-    for (; succeeded < calls; await pause(100))
+    while (succeeded < calls) {
+      await pause(100)
       for (const left = Object.values(faults); left.length > 0; injected += 1) {
         await pause(faultDice.below(1200))
         await left.splice(faultDice.below(left.length), 1)[0]!(faultDice)
         await faultDice.pick(servers).insist(null, 'roots')
       }
+    }
   }
   await Promise.all([inject().finally(() => (isOver = true)), ...Array.from({ length: CLIENTS }, work)])
 

@@ -10,6 +10,7 @@ import { needs } from '../peers/support/needs.ts'
 import { startPostgres } from '../peers/support/postgres.ts'
 import { startServer } from '../peers/support/store-servers.ts'
 import { installPackages } from '../peers/support/user-project.ts'
+import { machineHas } from '../support/probes.ts'
 import { mountSmallDisk } from '../support/small-disk.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import type { Dice } from './dice.ts'
@@ -33,8 +34,8 @@ async function installDriver(name: string): Promise<string> {
 
 /** The disk can become full only if this user may mount a tmpfs. */
 function onDisk(scheme: string): Database {
-  const path = mountSmallDisk()?.path
-  if (path === undefined) return { url: `${scheme}:${tempDir()}/state`, faults: {} }
+  if (!machineHas('mount')) return { url: `${scheme}:${tempDir()}/state`, faults: {} }
+  const { path } = mountSmallDisk()
   const makeRoom = (): unknown => execFileSync('mount', ['-o', 'remount,size=1g', path])
   const full = async ({ below }: Dice): Promise<void> => {
     // The kernel refuses the size if the files have just grown beyond it.

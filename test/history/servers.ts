@@ -62,14 +62,15 @@ export function superviseServer(settings: object, { history, violations, keys, t
     return done
   }
   const insist: Send = async (...request) => {
-    for (const end = Date.now() + RECOVERY_MS; Date.now() < end && !isOver; await pause(200)) {
+    for (const end = Date.now() + RECOVERY_MS; Date.now() < end && !isOver; ) {
       const done = isOpen ? await call(...request) : null
       if (done !== null && done.end < Infinity) return done
+      await pause(200)
     }
     throw new Error(`a server does not recover: ${lastFailure}`)
   }
   const supervise = async (): Promise<void> => {
-    for (; !isOver; await pause(100)) {
+    while (!isOver) {
       child = fork(`${import.meta.dirname}/server.mjs`, [JSON.stringify(settings)], { execArgv: ['--no-warnings'] })
       child.on('message', ({ id, ...result }: Result & { readonly id: number }) => waiting.get(id)?.(result))
       exited = once(child, 'exit').then(([code]) => {
@@ -79,6 +80,7 @@ export function superviseServer(settings: object, { history, violations, keys, t
       })
       isOpen = (await call(null, 'open', keys.length > 1 ? keys.slice(0, 2) : keys[0])).code === undefined
       await (isOpen ? exited : kill())
+      await pause(100)
     }
   }
   void supervise()

@@ -1,4 +1,5 @@
 import type { MongoHandle } from '@leastwise/cluster/stores'
+import { onTestFinished } from 'vitest'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { until } from '../../support/until.ts'
 import type { Load } from './store-project.ts'
@@ -18,7 +19,8 @@ export async function startReplicaSet(load: Load) {
   const members = await Promise.all(
     [0, 1, 2].map(async () => {
       const server = closedAtEnd(await startServer('mongod', ...flags))
-      const client = closedAtEnd(new MongoClient(server.url, { directConnection: true }))
+      const client = new MongoClient(server.url, { directConnection: true })
+      onTestFinished(async () => await client.close())
       const run = async (command: object) => await client.db('admin').command(command)
       return { ...server, host: new URL(server.url).host, db: client.db('shop'), run }
     }),
