@@ -24,7 +24,7 @@ import vectors from '../../../vectors/identity/block-protocol.json' with { type:
 import state from '../../../vectors/identity/block-protocol-state.json' with { type: 'json' }
 import { closedAtEnd, listen } from '../support.ts'
 import { fields, LINK_PREFIX, LIST_PREFIX, readList } from './specified-formats.ts'
-import { ANONYMOUS, call, openServer, watchWarnings } from './support.ts'
+import { ANONYMOUS, call, openServer, send, V1, watchWarnings } from './support.ts'
 
 const PAGE = readFileSync(new URL('../../../../docs/contributing/formats/block-protocol.md', import.meta.url), 'utf8')
 const [UTF8_STRING, PRINTABLE_STRING] = [0x0c, 0x13]
@@ -214,4 +214,21 @@ describe('the specified return of an expired worker', () => {
     expect(await renew(nameWith('der', expired.now / 1000))).toEqual({ code: 'RECOVERY_CHALLENGE_EXPIRED' })
     expect(await renew(nameWith('der'))).toHaveProperty('certificate')
   })
+})
+
+it('an evicted worker gets the specified code on a new connection', async () => {
+  const { ca, url } = await openRecorded()
+  const options = { ...ANONYMOUS, key: state.workerKey, cert: await ca.sign(join.csr, { nodeId, role: 'worker' }) }
+  expect(await call(url, 'evictions', options)).toHaveProperty('evictions')
+  await ca.evict(nodeId)
+  expect(await call(url, 'secrets', options, { after: '' })).toEqual({ code: 'PEER_EVICTED' })
+})
+
+it('the specified readiness probe takes any method, and fails for an evicted server', async () => {
+  watchWarnings()
+  const { ca, me, url } = await openServer()
+  const probe = async (method: string) => await send(`${url}${V1}health`, { ...ANONYMOUS, method }, '')
+  for (const method of ['GET', 'OPTIONS', 'POST']) expect(await probe(method)).toEqual([200, '{}'])
+  await ca.evict(me.nodeId)
+  expect(await probe('GET')).toEqual([503, '{}'])
 })
