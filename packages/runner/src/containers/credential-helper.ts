@@ -27,7 +27,9 @@ export async function askCredentialHelper(name: string, registry: string): Promi
       { timeout: HELPER_TIMEOUT_MS, killSignal: 'SIGKILL' },
       (error, output) => {
         const [username, secret] = ['Username', 'Secret'].map((field) => getNestedField(parseJsonOrNull(output), field))
-        if (error?.code === 'ENOENT') resolve({ failure: `put its credential helper ${program} on the PATH` })
+        // The search ends with `EACCES` if this user cannot enter a folder of the PATH, as after `su`.
+        if (error?.code === 'ENOENT' || error?.code === 'EACCES')
+          resolve({ failure: `put its credential helper ${program} on the PATH` })
         else if (secret === '' || output.startsWith('credentials not found')) resolve({})
         else if (error !== null || typeof username !== 'string' || typeof secret !== 'string')
           resolve({ failure: `its credential helper fails, so try "${program} get" as this user` })
