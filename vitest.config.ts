@@ -1,9 +1,11 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync, realpathSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig, type Plugin } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { RecordFiredChecks } from './tools/pins-records.mjs'
 import { switchChecks } from './tools/pins-switches.mjs'
+import { pathsBelow } from './tools/portable.mjs'
 
 const conditions = ['@leastwise/source', 'import', 'module', 'node', 'default']
 
@@ -45,7 +47,7 @@ const needsIsolation = (path: string): boolean =>
  */
 const kindOf = (path: string): string => /\.(slow|long|timed)\.test\.ts$/.exec(path)?.[1] ?? 'quick'
 
-const all = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, encoding: 'utf8' })
+const all = pathsBelow(join(import.meta.dirname, 'test'))
   .filter((name) => name.endsWith('.test.ts') && !/^(peers|node_modules|dist)\//.test(name))
   .map((name) => `test/${name}`)
 const filesOf = (kind: string): string[] => all.filter((path) => kindOf(path) === kind)
@@ -57,13 +59,33 @@ const isRecorded = process.env.PINS === '1'
 const recorded = isRecorded ? { ...fromSources, plugins: [...fromSources.plugins, switchChecks] } : fromSources
 const recordedSetupFiles = isRecorded ? [...setupFiles, 'test/pins/record.ts'] : setupFiles
 
+/** A quick test that hangs fails within a minute. */
+const limitsOf = (kind: string) => (kind === 'quick' ? { testTimeout: 50_000, hookTimeout: 50_000 } : {})
+
+/**
+ * The tests compare paths, and the path of a socket has at most 103 bytes. On macOS, the temporary directory takes half
+ * of them, and lies behind a link. On Windows, it can have a short name such as `RUNNER~1`.
+ */
+function temporaryDirectory(): Record<string, string> {
+  const path = realpathSync.native(tmpdir())
+  if (process.platform === 'win32') return { TEMP: path }
+  return { TMPDIR: path.length > 24 ? realpathSync('/tmp') : path }
+}
+
 /** In the order in which they begin: the longest first, so that no processor waits for the last file. */
 const projects = [
   { ...recorded, test: { name: 'long', include: filesOf('long'), setupFiles: recordedSetupFiles } },
   { ...fromSources, test: { name: 'timed', include: filesOf('timed'), setupFiles } },
   ...['slow', 'quick'].flatMap((name) => [
     // Their processes run what is built, and so they load the same.
-    { test: { name: `${name}-processes`, include: filesOf(name).filter(needsIsolation), ...fromBuild } },
+    {
+      test: {
+        name: `${name}-processes`,
+        include: filesOf(name).filter(needsIsolation),
+        ...fromBuild,
+        ...limitsOf(name),
+      },
+    },
     // Loading the packages anew for each file would take longer than the tests.
     {
       ...recorded,
@@ -72,6 +94,7 @@ const projects = [
         include: filesOf(name).filter((path) => !needsIsolation(path)),
         setupFiles: recordedSetupFiles,
         isolate: false,
+        ...limitsOf(name),
       },
     },
   ]),
@@ -86,16 +109,17 @@ class LongestFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    setupFiles: ['test/support/matchers.ts', 'test/support/processor-time.ts'],
+    setupFiles: ['test/support/matchers.ts', 'test/support/processor-time.ts', 'test/support/quiet-warnings.ts'],
     reporters: [
       'minimal',
+      './tools/progress.mjs',
       './tools/closing-line.mjs',
       './tools/file-times.mjs',
       './tools/defences-ran.mjs',
       ...(isRecorded ? [new RecordFiredChecks()] : []),
     ],
     // Node 20 parses the extra certificates at each start of a process, and no test needs them.
-    env: { NODE_EXTRA_CA_CERTS: '' },
+    env: { NODE_EXTRA_CA_CERTS: '', ...temporaryDirectory() },
     // This only ends a test that hangs. Some tests calculate for a minute, on a processor that four workers share.
     testTimeout: 300_000,
     expect: { poll: { timeout: 20_000 } },

@@ -59,6 +59,8 @@ const PROBES = {
   git: (): boolean => runs('git --version'),
   /** On macOS, this command is LibreSSL, which has other options and messages. */
   openssl: (): boolean => runs('openssl version', /^OpenSSL [3-9]/),
+  'GNU tar': (): boolean => machineHas('POSIX') && runs('tar --version', /GNU tar/),
+  bash: (): boolean => machineHas('POSIX') && runs('/bin/bash -c :'),
   perl: (): boolean => runs('perl -e 1'),
   python3: (): boolean => runs('python3 -V'),
 }
