@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { ROOT, readText } from './repository.ts'
 
@@ -38,26 +39,30 @@ function createRepository() {
 }
 
 describe('the tiers of CI', () => {
-  it('put the peer tests that the newest commits or the working tree have changed into a landing', () => {
-    const { root, change, commit } = createRepository()
-    const peer = (name: string): string => `test/peers/${name}.test.ts`
-    const added = (base?: string): string[] => landingFiles(root, base).slice(IN_EACH_LANDING.length).toSorted()
-    const first = commit(10, peer('edited'), peer('removed'), peer('untouched'))
-    expect(landingFiles(root)).toEqual(IN_EACH_LANDING)
+  it(
+    'put the peer tests that the newest commits or the working tree have changed into a landing',
+    requires('git'),
+    () => {
+      const { root, change, commit } = createRepository()
+      const peer = (name: string): string => `test/peers/${name}.test.ts`
+      const added = (base?: string): string[] => landingFiles(root, base).slice(IN_EACH_LANDING.length).toSorted()
+      const first = commit(10, peer('edited'), peer('removed'), peer('untouched'))
+      expect(landingFiles(root)).toEqual(IN_EACH_LANDING)
 
-    commit(11, peer('older'))
-    commit(18, peer('with space'), 'test/peers/support/server.ts', 'test/base/bytes.test.ts')
-    rmSync(join(root, peer('removed')))
-    commit(20, IN_EACH_LANDING[0]!)
-    change(peer('edited'))
-    change(peer('untracked'))
-    const newest = ['edited', 'untracked', 'with space'].map(peer)
-    expect(added()).toEqual(newest)
-    expect(added('0'.repeat(40))).toEqual(newest)
-    expect(added(first)).toEqual([...newest, peer('older')].toSorted())
-  })
+      commit(11, peer('older'))
+      commit(18, peer('with space'), 'test/peers/support/server.ts', 'test/base/bytes.test.ts')
+      rmSync(join(root, peer('removed')))
+      commit(20, IN_EACH_LANDING[0]!)
+      change(peer('edited'))
+      change(peer('untracked'))
+      const newest = ['edited', 'untracked', 'with space'].map(peer)
+      expect(added()).toEqual(newest)
+      expect(added('0'.repeat(40))).toEqual(newest)
+      expect(added(first)).toEqual([...newest, peer('older')].toSorted())
+    },
+  )
 
-  it('take at most four changed peer tests into a landing, and others after the next commit', () => {
+  it('take at most four changed peer tests into a landing, and others after the next commit', requires('git'), () => {
     const { root, commit } = createRepository()
     commit(10, 'README.md')
     commit(20, ...Array.from({ length: 9 }, (_, at) => `test/peers/changed-${at}.test.ts`))
@@ -78,7 +83,7 @@ describe('the tiers of CI', () => {
     )
   })
 
-  it('name each test file that nothing runs, and each listed file that is gone', () => {
+  it('name each test file that nothing runs, and each listed file that is gone', requires('git'), () => {
     const { root, change, commit } = createRepository()
     const strays = ['examples/a/unnamed.test.mjs', 'packages/base/src/bytes.test.ts', 'test/base/bytes.spec.ts']
     commit(10, ...LISTED, ...strays, 'examples/a/named.test.ts', 'examples/programs/job.test.mjs')

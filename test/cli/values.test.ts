@@ -9,6 +9,7 @@ import { formatAddress, parseAddress } from '../../packages/contract/src/system/
 import { formatDuration, parseDuration } from '../../packages/contract/src/system/duration.ts'
 import { operatorSocketPath } from '../../packages/contract/src/system/socket-paths.ts'
 import { codePoint } from '../support/code-point.ts'
+import { machineHas, requires } from '../support/probes.ts'
 
 describe('durations', () => {
   it.each([
@@ -192,9 +193,10 @@ describe('toPublicError', () => {
 })
 
 describe('the path of the operator socket', () => {
-  it('the socket path may be at most 107 bytes long', () => {
-    const directory = `/tmp/${'d'.repeat(107 - '/tmp/'.length - '/operator.sock'.length)}`
-    expect(Buffer.byteLength(operatorSocketPath(directory))).toBe(107)
+  it('the socket path may be at most 107 bytes long on Linux, and 103 on macOS', requires('POSIX'), () => {
+    const most = machineHas('Linux') ? 107 : 103
+    const directory = `/tmp/${'d'.repeat(most - '/tmp/'.length - '/operator.sock'.length)}`
+    expect(Buffer.byteLength(operatorSocketPath(directory))).toBe(most)
     expect(() => operatorSocketPath(`${directory}d`)).toThrowCode('SOCKET_PATH_TOO_LONG')
     expect(() => operatorSocketPath(`${directory.slice(0, -1)}é`)).toThrowCode('SOCKET_PATH_TOO_LONG')
     expect(existsSync(directory)).toBe(false)

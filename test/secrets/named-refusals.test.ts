@@ -2,6 +2,7 @@ import { Secret } from '@leastwise/secrets'
 import { placeSecrets } from '@leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
 import { runWithSecrets } from '../../packages/runner/src/run-with-secrets.ts'
+import { requires } from '../support/probes.ts'
 import { openLinkedPair } from './blocks/support.ts'
 
 const wiped = Secret.copyOf(Uint8Array.of(1))
@@ -18,7 +19,7 @@ describe('the refusal of one file among many names that file, and no value', () 
     ['a path', 'tls/key.pem', 'otter', 'REFERENCE_INVALID'],
     ['a name with a line end', 'SMTP_LOGIN\r', 'otter', 'REFERENCE_INVALID'],
     ['a reserved name', '..data', 'otter', 'REFERENCE_INVALID'],
-  ])('in placeSecrets and update, for %s', async (_title, name, value, code) => {
+  ])('in placeSecrets and update, for %s', requires('tmpfs'), async (_title, name, value, code) => {
     await using files = await placeSecrets({})
     for (const call of [placeSecrets, files.update]) {
       const error: unknown = await call({ a: 'otter', [name]: value as string, z: 'otter' }).catch(
@@ -42,7 +43,7 @@ describe('the refusal of one file among many names that file, and no value', () 
       )
   })
 
-  it('in runWithSecrets', async () => {
+  it('in runWithSecrets', requires('tmpfs'), async () => {
     await expect(runWithSecrets({ a: 'otter', SMTP_LOGIN: '' }, ['true'])).rejects.toThrow('the file "SMTP_LOGIN": ')
     await expect(runWithSecrets({ a: 'otter', 'tls/key': 'x' }, ['true'])).rejects.toThrow('the file "tls/key": ')
   })

@@ -34,7 +34,7 @@ it('a reload signal goes to a shell whose trap may end it, and not to a package 
   expect([isTold('shell', 'sh'), isTold('package-manager', 'npx')]).toEqual([true, false])
 })
 
-describe('a reload', requires('Linux', 'perl'), () => {
+describe('a reload', requires('bash', 'Linux', 'perl'), () => {
   const PATIENT = { timeout: 30_000, interval: 20 }
   const SERVER = '$| = 1; $SIG{HUP} = sub { print "reload\\n" }; print "up\\n"; sleep 1 while 1'
   /** A program that handles SIGHUP only after it has received SIGUSR1. */

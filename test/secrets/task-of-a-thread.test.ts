@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
 /** A process with a worker thread. The thread starts a task without isolation, and then ends. */
@@ -37,21 +38,25 @@ const stateOf = (pid: string): string => {
   }
 }
 
-it('a task that a worker thread has started outlives the thread, and not the process', async () => {
-  const SECRETS = pathToFileURL(`${import.meta.dirname}/../../packages/secrets/dist/node/index.js`).href
-  const host = spawn(process.execPath, ['-e', HOST], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-    env: { ...process.env, SECRETS },
-  })
-  onTestFinished(() => void host.kill('SIGKILL'))
-  const [line] = (await once(createInterface(host.stdout), 'line')) as [string]
-  const [pid = '', thread = ''] = line.split(' ')
-  await until('the end of the thread', () => !existsSync(thread))
-  // A process that has got SIGKILL does not stop.
-  process.kill(Number(pid), 'SIGSTOP')
-  await until('the effect of the signal', () => 'TZX'.includes(stateOf(pid)))
-  expect(stateOf(pid)).toBe('T')
-  process.kill(Number(pid), 'SIGCONT')
-  host.kill('SIGKILL')
-  await until('the end of the task', () => 'ZX'.includes(stateOf(pid)))
-})
+it(
+  'a task that a worker thread has started outlives the thread, and not the process',
+  requires('Linux', 'setpriv'),
+  async () => {
+    const SECRETS = pathToFileURL(`${import.meta.dirname}/../../packages/secrets/dist/node/index.js`).href
+    const host = spawn(process.execPath, ['-e', HOST], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, SECRETS },
+    })
+    onTestFinished(() => void host.kill('SIGKILL'))
+    const [line] = (await once(createInterface(host.stdout), 'line')) as [string]
+    const [pid = '', thread = ''] = line.split(' ')
+    await until('the end of the thread', () => !existsSync(thread))
+    // A process that has got SIGKILL does not stop.
+    process.kill(Number(pid), 'SIGSTOP')
+    await until('the effect of the signal', () => 'TZX'.includes(stateOf(pid)))
+    expect(stateOf(pid)).toBe('T')
+    process.kill(Number(pid), 'SIGCONT')
+    host.kill('SIGKILL')
+    await until('the end of the task', () => 'ZX'.includes(stateOf(pid)))
+  },
+)

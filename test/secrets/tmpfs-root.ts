@@ -1,19 +1,9 @@
 import { randomUUID } from 'node:crypto'
-import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, statfsSync, statSync } from 'node:fs'
+import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import type { SeenFile } from '../ports/secret-mount.ts'
 
-const TMPFS = 0x01021994
-
-/** Returns the reason why no tmpfs is available for tests, or `null` if there is one. */
-export const tmpfsMissing = (): string | null => {
-  try {
-    return statfsSync('/dev/shm').type === TMPFS ? null : '/dev/shm is not tmpfs here'
-  } catch {
-    return 'there is no /dev/shm here'
-  }
-}
 export const isRoot = process.geteuid?.() === 0
 
 /** Removes a directory tree, even if the modes of its directories deny access to their owner. */

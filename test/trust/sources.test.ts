@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { directorySource, httpSource } from '../../packages/trust/src/node/index.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const text = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString())
@@ -45,7 +46,7 @@ describe('metadata in a directory', () => {
   })
 })
 
-describe('metadata in a tar file', () => {
+describe('metadata in a tar file', requires('GNU tar'), () => {
   const longName = `${'r'.repeat(120)}.json`
   const made = (...args: readonly string[]): string => {
     const directory = tempDir()

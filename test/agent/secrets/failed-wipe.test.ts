@@ -11,7 +11,7 @@ describe("the secret files of a worker's tasks", () => {
     await apply({ action: 'remove', item: { kind: 'task', id: 't1' } })
     await saw('wipe-failed', 't1')
     await saw('task-ended', 't1')
-    await apply(task('t3', ['/bin/true']))
+    await apply(task('t3', ['/bin/sh', '-c', ':']))
     await saw('task-ended', 't3')
     expect(await files.list()).toEqual(['t1', 't2'])
     stuck.clear()

@@ -7,7 +7,7 @@ const rejected = (code: string): unknown =>
 
 describe('a task whose secrets are restricted to certain zones and services', () => {
   const given = (id: string, reach: string, serviceName = ''): AssignmentChange => {
-    const change = task(id, ['/bin/true'], 'assigned', { 'leastwise.reach': reach })
+    const change = task(id, ['/bin/sh', '-c', ':'], 'assigned', { 'leastwise.reach': reach })
     if (change.action !== 'update' || change.item.kind !== 'task') throw new TypeError('expected a task')
     return { ...change, item: { ...change.item, task: { ...change.item.task, serviceName } } }
   }

@@ -18,13 +18,13 @@ it("a restarted worker runs a task if the previous process stopped while recordi
     stopped = first.stop()
   }
   const first = await startExecutor(tempDir(), { history: { ...history, begin } })
-  await first.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/true']))
+  await first.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/sh', '-c', ':']))
   await until('the stop', () => stopped !== null)
   await first.stop()
   await history.close()
   expect(first.told).toEqual([])
   const next = await startExecutor(data)
-  await next.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/true']))
+  await next.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/sh', '-c', ':']))
   expect(await next.endOf('t1')).toMatchObject({ state: 'complete' })
 })
 

@@ -250,8 +250,9 @@ export class Sandbox implements AsyncDisposable {
     const words = token === null ? [] : ['--token-file', this.tokenFile(token)]
     const process = this.start(['worker', '--data', data, '--join', manager.address, ...words, ...more], options)
     // A directory of the worker's own on tmpfs ends with the id of its node.
-    const { root } = await process.wait('delivery')
-    const nodeId = String(root).slice(-NODE_ID_CHARS)
+    const { root, kind } = await process.wait('delivery')
+    const nodeId =
+      kind === 'none' ? String((await process.wait('joined'))['nodeId']) : String(root).slice(-NODE_ID_CHARS)
     this.#nodeIds.add(nodeId)
     await process.wait('session')
     return { data, process, nodeId }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { listConnectionWarnings } from '../../../packages/manager/src/operations/health/connection-warnings.ts'
+import { requires } from '../../support/probes.ts'
 
 const warningsAt = (nodes: number, connections: number, fileLimit?: () => number) =>
   listConnectionWarnings({ connectionUse: () => ({ nodes, connections, maxConnections: 10_000 }) }, fileLimit)
@@ -17,7 +18,7 @@ describe('the warning connections-high', () => {
     expect(warningsAt(800, 820, () => 1024)).toMatchObject([{ count: 800, some: ['open files 1024'] }])
   })
 
-  it('reads the limit of open files from the system', () => {
+  it('reads the limit of open files from the system', requires('Linux'), () => {
     expect(warningsAt(1, 2 ** 40)).toMatchObject([{ some: [expect.stringMatching(/^open files \d+$/)] }])
   })
 })

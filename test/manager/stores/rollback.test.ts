@@ -77,9 +77,7 @@ it("accepting a rollback advances a replica's eviction sequence number once, and
   expect((await restart(2)).store.state().evictions.sequence).toBe(sequence)
 })
 
-it('a manager that accepts an older copy of its data directory advances the eviction sequence number', {
-  timeout: 60_000,
-}, async () => {
+it('a manager that accepts an older copy of its data directory advances the eviction sequence number', async () => {
   const [directory, copy, anchor] = [join(tempDir(), 'm'), join(tempDir(), 'copy'), memoryAnchor()]
   const options = { directory, listen: '127.0.0.1:0', log: { anchor } }
   await (await openManager(options)).close()

@@ -5,6 +5,7 @@ import { writeBackupFile } from '@leastwise/raftlog/node'
 import { describe, expect, it, vi } from 'vitest'
 import { lockDirectory } from '../../../packages/raftlog/src/node/directory-lock.ts'
 import { nodeFiles } from '../../../packages/raftlog/src/node/node-files.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 describe('a backup file', () => {
@@ -52,7 +53,7 @@ describe('the lock of a directory', () => {
     expect(existsSync(path)).toBe(false)
   })
 
-  it('excludes a process in another PID namespace until the holder releases it', async () => {
+  it('excludes a process in another PID namespace until the holder releases it', requires('Linux'), async () => {
     const directory = tempDir()
     const path = join(directory, 'LOCK')
     const { release } = await lockDirectory(directory)
@@ -66,29 +67,37 @@ describe('the lock of a directory', () => {
     expect(readdirSync(directory)).toEqual([])
   })
 
-  it('is never taken from a holder in another container without a socket, and the error names the remedy', async () => {
-    const directory = tempDir()
-    const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
-    writeFileSync(join(directory, 'LOCK'), `999999999 1 ${boot} 0123456789abcdef pid:[1]\n`)
-    await expect(lockDirectory(directory)).rejects.toThrow(/another container.*remove the file LOCK/)
-  })
+  it(
+    'is never taken from a holder in another container without a socket, and the error names the remedy',
+    requires('Linux'),
+    async () => {
+      const directory = tempDir()
+      const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
+      writeFileSync(join(directory, 'LOCK'), `999999999 1 ${boot} 0123456789abcdef pid:[1]\n`)
+      await expect(lockDirectory(directory)).rejects.toThrow(/another container.*remove the file LOCK/)
+    },
+  )
 
-  it("works if the directory's path is too long for a socket, and if a killed process left its socket", async () => {
-    const directory = join(tempDir(), 'a'.repeat(120))
-    const files = nodeFiles(directory)
-    await files.enter({ create: true })
-    const first = await lockDirectory(directory)
-    await expect(lockDirectory(directory)).rejects.toThrowCode('LOG_BUSY')
-    const held = readFileSync(join(directory, 'LOCK'), 'utf8')
-    await first.release()
-    const [, socket = ''] = /(LOCK\.\S+\.sock)/.exec(held) ?? []
-    writeFileSync(join(directory, socket), '')
-    writeFileSync(join(directory, 'LOCK'), held)
-    const second = await lockDirectory(directory)
-    expect(second.isInherited).toBe(true)
-    await second.release()
-    expect(readdirSync(directory)).toEqual([])
-  })
+  it(
+    "works if the directory's path is too long for a socket, and if a killed process left its socket",
+    requires('Linux'),
+    async () => {
+      const directory = join(tempDir(), 'a'.repeat(120))
+      const files = nodeFiles(directory)
+      await files.enter({ create: true })
+      const first = await lockDirectory(directory)
+      await expect(lockDirectory(directory)).rejects.toThrowCode('LOG_BUSY')
+      const held = readFileSync(join(directory, 'LOCK'), 'utf8')
+      await first.release()
+      const [, socket = ''] = /(LOCK\.\S+\.sock)/.exec(held) ?? []
+      writeFileSync(join(directory, socket), '')
+      writeFileSync(join(directory, 'LOCK'), held)
+      const second = await lockDirectory(directory)
+      expect(second.isInherited).toBe(true)
+      await second.release()
+      expect(readdirSync(directory)).toEqual([])
+    },
+  )
 })
 
 describe('a segment whose flush failed', () => {

@@ -4,6 +4,7 @@ import { openSecrets, placeSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { closedAtEnd, listen } from '../../identity/blocks/support.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 import { addNode, fileOf, openCluster, readAnswer, startReceiver } from './support.ts'
 
@@ -44,31 +45,36 @@ it("openSecrets withholds a whole task that has one secret of its node's zone an
   await expect(refused).rejects.toThrow('the file "card"')
 })
 
-it('receiveSecrets gets tasks over mTLS, releases a finished one, follows a new value, and wipes at the eviction', async () => {
-  const { ca, secrets } = await openCluster()
-  const tokens = closedAtEnd(await openJoinTokens({ store: memoryStore(), trustBundle: ca.trustBundle }))
-  const me = closedAtEnd(await openIdentity({ store: memoryStore(), ca }))
-  const url = await listen(me.serveHttps({ tokens, secrets }))
-  const { token } = await tokens.create({ role: 'worker' })
-  const identity = closedAtEnd(await openIdentity({ store: memoryStore(), url, token }))
-  const { started, errors, ended } = startReceiver({
-    identity,
-    run: async ({ taskId }) => taskId === 'job' || (await new Promise(() => undefined)),
-  })
-  await secrets.put('db', 'one')
-  const grant = async (taskId: string) => await secrets.grant({ taskId, nodeId: identity.nodeId, files: { db: 'db' } })
-  await grant('job')
-  await until('the release', async () => (await secrets.list())[0]?.users.length === 0)
-  expect(existsSync((await started(0)).directory)).toBe(false)
+it(
+  'receiveSecrets gets tasks over mTLS, releases a finished one, follows a new value, and wipes at the eviction',
+  requires('tmpfs'),
+  async () => {
+    const { ca, secrets } = await openCluster()
+    const tokens = closedAtEnd(await openJoinTokens({ store: memoryStore(), trustBundle: ca.trustBundle }))
+    const me = closedAtEnd(await openIdentity({ store: memoryStore(), ca }))
+    const url = await listen(me.serveHttps({ tokens, secrets }))
+    const { token } = await tokens.create({ role: 'worker' })
+    const identity = closedAtEnd(await openIdentity({ store: memoryStore(), url, token }))
+    const { started, errors, ended } = startReceiver({
+      identity,
+      run: async ({ taskId }) => taskId === 'job' || (await new Promise(() => undefined)),
+    })
+    await secrets.put('db', 'one')
+    const grant = async (taskId: string) =>
+      await secrets.grant({ taskId, nodeId: identity.nodeId, files: { db: 'db' } })
+    await grant('job')
+    await until('the release', async () => (await secrets.list())[0]?.users.length === 0)
+    expect(existsSync((await started(0)).directory)).toBe(false)
 
-  await grant('service')
-  const service = await started(1)
-  await using files = await placeSecrets({})
-  expect([fileOf(service, 'db'), statfsSync(service.directory).type]).toEqual(['one', TMPFS_MAGIC])
-  expect(service.swappable).toBe(files.swappable)
-  await secrets.put('db', 'two')
-  await until('the new value', () => fileOf(service, 'db') === 'two')
-  expect(errors).toEqual([])
-  await ca.evict(identity.nodeId)
-  expect([await ended, service.signal.aborted, existsSync(service.directory)]).toEqual(['evicted', true, false])
-})
+    await grant('service')
+    const service = await started(1)
+    await using files = await placeSecrets({})
+    expect([fileOf(service, 'db'), statfsSync(service.directory).type]).toEqual(['one', TMPFS_MAGIC])
+    expect(service.swappable).toBe(files.swappable)
+    await secrets.put('db', 'two')
+    await until('the new value', () => fileOf(service, 'db') === 'two')
+    expect(errors).toEqual([])
+    await ca.evict(identity.nodeId)
+    expect([await ended, service.signal.aborted, existsSync(service.directory)]).toEqual(['evicted', true, false])
+  },
+)

@@ -9,6 +9,7 @@ import {
   receiveSecrets,
 } from '@leastwise/secrets/node'
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { fileOf, openLinkedPair, startReceiver } from './support.ts'
@@ -31,7 +32,7 @@ async function setUp(options: Partial<ReceiveOptions> = {}, { withAsk = false } 
 const down = async () => await Promise.reject(new Error('the manager is down'))
 
 describe('a worker without ask', () => {
-  it('releases a task that ends or fails, and runs it again for a new grant', async () => {
+  it('releases a task that ends or fails, and runs it again for a new grant', requires('tmpfs'), async () => {
     const run: ReceiveOptions['run'] = async ({ taskId }) => taskId === 'fails' && (await down())
     const { grant, released, runs, errors } = await setUp({ run })
     for (const taskId of ['ends', 'fails', 'fails']) await grant(taskId).then(released)
@@ -39,61 +40,77 @@ describe('a worker without ask', () => {
     expect(runs.filter(({ directory }) => existsSync(directory))).toEqual([])
   })
 
-  it('releases a task that has ended while the manager was down, and runs it only once', async () => {
-    const { net, deliver, secrets, grant, granted, started, runs, errors, finish, passUntil } = await setUp()
-    await grant('a').then(async () => await started(0))
-    net.send = down
-    await secrets.put('db', 'two')
-    await until('the outage', () => errors.length > 0)
-    finish[0]!()
-    await passUntil('failed reports', () => errors.length > 4)
-    expect(await granted()).toEqual(['a'])
-    net.send = deliver
-    await passUntil('the release', async () => (await granted()).length === 0)
-    expect(runs).toHaveLength(1)
-  })
+  it(
+    'releases a task that has ended while the manager was down, and runs it only once',
+    requires('tmpfs'),
+    async () => {
+      const { net, deliver, secrets, grant, granted, started, runs, errors, finish, passUntil } = await setUp()
+      await grant('a').then(async () => await started(0))
+      net.send = down
+      await secrets.put('db', 'two')
+      await until('the outage', () => errors.length > 0)
+      finish[0]!()
+      await passUntil('failed reports', () => errors.length > 4)
+      expect(await granted()).toEqual(['a'])
+      net.send = deliver
+      await passUntil('the release', async () => (await granted()).length === 0)
+      expect(runs).toHaveLength(1)
+    },
+  )
 
-  it('repeats a report that hangs, and does not release the next grant with one that arrives late', async () => {
-    const { net, deliver, secrets, grant, granted, released, started, errors, finish, passUntil } = await setUp()
-    const lost: object[] = []
-    net.send = async (message, signal) => {
-      if (!('ended' in message) || lost.push(message) > 1) return await deliver(message, signal)
-      await once(signal, 'abort')
-      throw signal.reason
-    }
-    await grant('a').then(async () => await started(0))
-    finish[0]!()
-    await passUntil('the time limit', () => errors.length > 0)
-    await secrets.put('db', 'two').then(released)
-    await grant('a').then(async () => await started(1))
-    await deliver(lost[0]!, new AbortController().signal)
-    expect(await granted()).toEqual(['a'])
-  })
+  it(
+    'repeats a report that hangs, and does not release the next grant with one that arrives late',
+    requires('tmpfs'),
+    async () => {
+      const { net, deliver, secrets, grant, granted, released, started, errors, finish, passUntil } = await setUp()
+      const lost: object[] = []
+      net.send = async (message, signal) => {
+        if (!('ended' in message) || lost.push(message) > 1) return await deliver(message, signal)
+        await once(signal, 'abort')
+        throw signal.reason
+      }
+      await grant('a').then(async () => await started(0))
+      finish[0]!()
+      await passUntil('the time limit', () => errors.length > 0)
+      await secrets.put('db', 'two').then(released)
+      await grant('a').then(async () => await started(1))
+      await deliver(lost[0]!, new AbortController().signal)
+      expect(await granted()).toEqual(['a'])
+    },
+  )
 
-  it('reports a task again whose release a restore has undone before the worker saw it', async () => {
-    const { net, deliver, grant, granted, started, runs, finish, passUntil } = await setUp()
-    let reports = 0
-    net.send = async (message, signal) => {
-      if (!('ended' in message)) return await deliver({ after: '' }, signal)
-      return (reports += 1) === 1 ? '{}' : await deliver(message, signal)
-    }
-    await grant('a').then(async () => await started(0))
-    finish[0]!()
-    await passUntil('the release', async () => (await granted()).length === 0)
-    expect([runs.length, reports > 1]).toEqual([1, true])
-  })
+  it(
+    'reports a task again whose release a restore has undone before the worker saw it',
+    requires('tmpfs'),
+    async () => {
+      const { net, deliver, grant, granted, started, runs, finish, passUntil } = await setUp()
+      let reports = 0
+      net.send = async (message, signal) => {
+        if (!('ended' in message)) return await deliver({ after: '' }, signal)
+        return (reports += 1) === 1 ? '{}' : await deliver(message, signal)
+      }
+      await grant('a').then(async () => await started(0))
+      finish[0]!()
+      await passUntil('the release', async () => (await granted()).length === 0)
+      expect([runs.length, reports > 1]).toEqual([1, true])
+    },
+  )
 
-  it('makes a last report when it stops, and keeps the grant of a task that the stop has ended', async () => {
-    const { net, deliver, grant, granted, started, errors, finish, stop, ended } = await setUp()
-    for (const [at, taskId] of ['done', 'stopped'].entries()) await grant(taskId).then(async () => await started(at))
-    net.send = async (message, signal) => await ('ended' in message ? down() : deliver(message, signal))
-    finish[0]!()
-    await until('the failed report', () => errors.length > 0)
-    net.send = deliver
-    stop.abort()
-    finish[1]!()
-    expect([await ended, await granted()]).toEqual(['stopped', ['stopped']])
-  })
+  it(
+    'makes a last report when it stops, and keeps the grant of a task that the stop has ended',
+    requires('tmpfs'),
+    async () => {
+      const { net, deliver, grant, granted, started, errors, finish, stop, ended } = await setUp()
+      for (const [at, taskId] of ['done', 'stopped'].entries()) await grant(taskId).then(async () => await started(at))
+      net.send = async (message, signal) => await ('ended' in message ? down() : deliver(message, signal))
+      finish[0]!()
+      await until('the failed report', () => errors.length > 0)
+      net.send = deliver
+      stop.abort()
+      finish[1]!()
+      expect([await ended, await granted()]).toEqual(['stopped', ['stopped']])
+    },
+  )
 
   it('fails at once without a tmpfs, and names secrets.read', async () => {
     const { identity } = await openLinkedPair()
@@ -110,7 +127,7 @@ describe('a worker without ask', () => {
   })
 })
 
-describe('the grace of a task', () => {
+describe('the grace of a task', requires('tmpfs'), () => {
   it('keeps its files for ten seconds, and its next grant waits until they are wiped', async () => {
     const { secrets, grant, started, runs, clock } = await setUp()
     const first = await grant('a').then(async () => await started(0))
@@ -178,15 +195,19 @@ describe('a worker with ask', () => {
     expectTypeOf<keyof Parameters<ReceiveSecretsOptions['run']>[0]>().toEqualTypeOf<'directory' | 'signal' | 'taskId'>()
   })
 
-  it('gives run a task whose fields but signal can be posted to a thread, as in release 0.7', async () => {
-    const { grant, started } = await setUp({}, { withAsk: true })
-    const task = await grant('a').then(async () => await started(0))
-    const { signal: _signal, ...fields } = task
-    expect(structuredClone(fields)).toEqual({ taskId: 'a', directory: task.directory, swappable: task.swappable })
-    expect(task.start).toBeTypeOf('function')
-  })
+  it(
+    'gives run a task whose fields but signal can be posted to a thread, as in release 0.7',
+    requires('tmpfs'),
+    async () => {
+      const { grant, started } = await setUp({}, { withAsk: true })
+      const task = await grant('a').then(async () => await started(0))
+      const { signal: _signal, ...fields } = task
+      expect(structuredClone(fields)).toEqual({ taskId: 'a', directory: task.directory, swappable: task.swappable })
+      expect(task.start).toBeTypeOf('function')
+    },
+  )
 
-  it('keeps the grant of a finished task, gives no grace, and does not wait for run', async () => {
+  it('keeps the grant of a finished task, gives no grace, and does not wait for run', requires('tmpfs'), async () => {
     const { secrets, grant, granted, started, finish, stop, ended } = await setUp({}, { withAsk: true })
     for (const [at, taskId] of ['a', 'b', 'c'].entries()) await grant(taskId).then(async () => await started(at))
     const [a, b] = [await started(0), await started(1)]
@@ -198,7 +219,7 @@ describe('a worker with ask', () => {
   })
 })
 
-describe('a ChildProcess that run returns', () => {
+describe('a ChildProcess that run returns', requires('tmpfs'), () => {
   /** The child prints a line at its start, and one for each SIGTERM. It ends with its input. */
   async function startChild(withAsk: boolean, hasSignal = false) {
     let [child, output] = [undefined as ChildProcess | undefined, '']

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { systemFiles } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { filesContract } from '../../../ports/files.ts'
+import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { memoryDisk } from '../../support/memory-disk.ts'
 
@@ -21,7 +22,7 @@ it('systemFiles.read refuses a symbolic link, and returns no bytes for a directo
   expect(await systemFiles.read(join(directory, 'pipe'), 10)).toMatchObject({ kind: 'other', bytes: null })
 })
 
-it('systemFiles.hold keeps using a directory after another directory takes its path', async () => {
+it('systemFiles.hold keeps using a directory after another directory takes its path', requires('Linux'), async () => {
   const directory = tempDir()
   const [home, moved] = [join(directory, 'home'), join(directory, 'moved')]
   expect(await systemFiles.hold?.(home)).toBeNull()

@@ -5,6 +5,7 @@ import { systemClock, systemRandom } from '@leastwise/identity/node'
 import { createSessionRegistry } from '@leastwise/swarm'
 import { fetchTrustBundle } from '@leastwise/swarm/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { requires } from '../../../support/probes.ts'
 import { rawCall, rawHttp2 } from '../../../support/swarm-raw.ts'
 import { startManager, tokenFor } from '../../../support/swarm-server.ts'
 
@@ -29,7 +30,7 @@ async function isTaken(port: number, localAddress: string): Promise<boolean> {
 }
 
 describe('a manager with anonymous clients', () => {
-  it('enforces the total connection limit, however many addresses the clients use', async () => {
+  it('enforces the total connection limit, however many addresses the clients use', requires('Linux'), async () => {
     const { port, server } = await startManager({ limits: { maxConnections: 3, maxConnectionsPerAddress: 2 } })
     for (let host = 1; host <= 5; host += 1) expect(await isTaken(port, `127.0.0.${host}`)).toBe(true)
     await expect.poll(() => server.sessions().length, { timeout: 20_000 }).toBe(3)
