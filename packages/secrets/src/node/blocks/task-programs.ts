@@ -104,7 +104,7 @@ export function createPrograms(parts: ProgramParts): Programs {
     child.once('exit', (code) => code !== null && code <= HIGHEST_OWN_CODE && outcome.exited(code))
     const explained = exited.then(({ code }) => {
       outcome.exited(code)
-      return NOT_EXECUTED.includes(code) && report(notExecuted(code))
+      if (NOT_EXECUTED.includes(code)) report(notExecuted(code))
     })
     supervise(send, explained)
     return { child, exited, signal: send }
