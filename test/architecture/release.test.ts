@@ -13,7 +13,8 @@ it('a release changes only the versions in the manifests', requires('Linux'), ()
   const folders = ['.', 'bench', 'examples', 'test', ...packages.map((name) => `packages/${name}`)]
   const manifests = folders.map((folder) => join(folder, 'package.json'))
   const others = ['package-lock.json', 'packages/contract/src/system/version.ts', 'docs/guides/tutorial.md', 'tools']
-  for (const path of [...manifests, ...others]) cpSync(join(ROOT, path), join(clone, path), { recursive: true })
+  for (const path of [...manifests, ...others, 'README.md'])
+    cpSync(join(ROOT, path), join(clone, path), { recursive: true })
   writeFileSync(join(clone, 'CHANGELOG.md'), '## Unreleased\n\n## [0.1.0]\n')
   for (const name of ['git', 'npm']) writeFileSync(join(bin, name), '#!/bin/sh\n', { mode: 0o755 })
 
