@@ -1,4 +1,5 @@
 import { cpSync, existsSync, lstatSync, rmSync } from 'node:fs'
+import { createEventLaws } from './event-laws.ts'
 import { EPOCH, type Failure, type Machine, type Process, type Report } from './machine.ts'
 import { BALANCER, type World } from './world.ts'
 
@@ -74,11 +75,13 @@ export class Fleet {
   readonly world: World
   readonly shape: Shape
   readonly outsider: Machine
+  readonly #checkEvents: ReturnType<typeof createEventLaws>
 
   constructor(world: World, shape: Shape) {
     this.world = world
     this.shape = shape
     this.outsider = world.add('outsider')
+    this.#checkEvents = createEventLaws(world)
   }
 
   get members(): Member[] {
@@ -132,6 +135,7 @@ export class Fleet {
 
   #onReport(member: Member, report: Report): void {
     if (report.kind === 'served') this.#onServed(member, report.nodeId, report.proof)
+    else if (report.kind === 'for-event-laws') this.#checkEvents(member.machine.name, report.report)
     else if (report.kind === 'ended') this.#end(member, report)
     else if (report.kind === 'asks-for-token') void this.#bringToken(member.machine)
     else if (report.kind === 'task-stopped') this.#onTaskStopped(member)

@@ -1,7 +1,7 @@
 /** The names of the laws. `docs/contributing/simulation.md` states each law. */
 const SHARED_LAWS = ['eviction', 'identity', 'recovery', 'remedy', 'renewal'] as const
-/** Only a node of the blocks has a task that runs all the time. */
-export const LAWS_OF_BLOCKS = [...SHARED_LAWS, 'task'] as const
+/** Only a node of the blocks has a task that runs all the time, and only their events are checked. */
+export const LAWS_OF_BLOCKS = [...SHARED_LAWS, 'clean-events', 'logged-delivery', 'task'] as const
 /** Only a cluster has proofs and `status`, and only its manager learns from the nodes. */
 export const LAWS_OF_CLUSTER = [
   ...SHARED_LAWS,

@@ -36,7 +36,16 @@ export type Input =
   | { kind: 'token'; token: string }
   | { kind: 'call'; id: number; name: string; given: unknown[] }
 
+export type EventReport =
+  | { kind: 'block-event'; json: string }
+  /** A value leaves a manager. The fields are taken from the response. */
+  | { kind: 'value-sent'; nodeId: string; name: string; version: number; value: string }
+  | { kind: 'value-held'; nodeId: string; value: string }
+  /** A value, a token or a key is in use. */
+  | { kind: 'confidential'; text: string }
+
 export type Report =
+  | { kind: 'for-event-laws'; report: EventReport }
   | { kind: 'opened' | 'joined'; nodeId: string }
   | { kind: 'served'; nodeId: string; proof?: string }
   | { kind: 'asks-for-token' }

@@ -17,6 +17,16 @@ const { openJoinTokens } = await load('tokens/node')
 
 const reportFailure = (during, error) => report('event', { event: JSON.stringify({ during, ...failureOf(error) }) })
 
+const tellLaws = (kind, facts) => report('for-event-laws', { report: { kind, ...facts } })
+const onEvent = (event) => tellLaws('block-event', { json: JSON.stringify(event) })
+/** The last part of a token or an unlock key is the secret one. */
+function confidential(credential) {
+  tellLaws('confidential', { text: credential.split('-').at(-1) })
+  return credential
+}
+/** A bare number could be part of an event by chance. */
+const VALUE_PREFIX = 'the value '
+
 /** The ports of `serveHttps`, and of the routes that the program has written itself. */
 const [PORT, OWN_PORT] = [8443, 8080]
 const SECRETS_PATH = '/.leastwise/v1/secrets'
@@ -34,7 +44,11 @@ function serveOwnRoutes(me, port, routes) {
 }
 
 function reportSecrets(nodeId, answer) {
-  if (JSON.parse(answer || '{}').set !== undefined) report('served', { nodeId })
+  const { set } = JSON.parse(answer || '{}')
+  if (set === undefined) return answer
+  report('served', { nodeId })
+  for (const { name, valueVersion = 1, value } of JSON.parse(set).changes.flatMap(({ item }) => item.secret ?? []))
+    tellLaws('value-sent', { nodeId, name, version: valueVersion, value: atob(value) })
   return answer
 }
 
@@ -59,11 +73,12 @@ function onFailure(during, error) {
 
 export async function manager({ directory, database, unlockKey, lifetimeMs }) {
   const home = database === undefined ? { directory } : { store: (await import('./database.mjs')).blockStore(database) }
-  const ca = await openCa({ ...home, unlockKey, lifetimeMs })
+  const shared = { unlockKey: confidential(unlockKey), onEvent }
+  const ca = await openCa({ ...home, ...shared, lifetimeMs })
   const trustBundle = ca.rotateRoot === undefined ? ca.trustBundle : () => ca.trustBundle
-  const tokens = await openJoinTokens({ ...home, unlockKey, trustBundle })
-  const secrets = await openSecrets({ ...home, unlockKey, ca })
-  const me = await openIdentity({ directory, unlockKey, ca, onRenewalFailed: (error) => onFailure('renewal', error) })
+  const tokens = await openJoinTokens({ ...home, ...shared, trustBundle })
+  const secrets = await openSecrets({ ...home, ...shared, ca })
+  const me = await openIdentity({ directory, ...shared, ca, onRenewalFailed: (error) => onFailure('renewal', error) })
   serveMembers(me, { tokens, secrets })
   subscribe('http.server.request.start', watchSecretsRoute)
   serveOwnRoutes(me, OWN_PORT, {
@@ -82,9 +97,10 @@ export async function manager({ directory, database, unlockKey, lifetimeMs }) {
   return {
     evict: ca.evict,
     rotateRoot: ca.rotateRoot,
-    invite: async () => JSON.stringify([(await tokens.create({ role: 'worker', zone: 'pay' })).token, ca.trustBundle]),
+    invite: async () =>
+      JSON.stringify([confidential((await tokens.create({ role: 'worker', zone: 'pay' })).token), ca.trustBundle]),
     giveSecret: async (nodeId, value) => {
-      await secrets.put('card', value, { zones: ['pay'] })
+      await secrets.put('card', confidential(VALUE_PREFIX + value), { zones: ['pay'] })
       await secrets.grant({ taskId: `task-${nodeId}`, nodeId, files: { card: 'card' } })
     },
     close: async () => {
@@ -101,8 +117,14 @@ function runTasks(identity, ask, tmpfs, pauseMs) {
   let [last, wake] = ['/none', () => {}]
   const pause = (resolve) => setTimeout((wake = resolve), pauseMs())
   const clock = { now: Date.now, sleep: (ms, options) => (ms > 5000 ? sleep(ms, null, options) : new Promise(pause)) }
+  const read = () => {
+    const value = readFileSync(`${last}/card`, 'utf8')
+    tellLaws('value-held', { nodeId: identity.nodeId, value })
+    return value.slice(VALUE_PREFIX.length)
+  }
   const run = async ({ directory, signal }) => {
     last = directory
+    read()
     await once(signal, 'abort')
     report('task-stopped', {})
   }
@@ -110,7 +132,7 @@ function runTasks(identity, ask, tmpfs, pauseMs) {
   void ended.then(() => report('ended', { code: 'evicted' }))
   return () => {
     wake()
-    return readFileSync(`${last}/card`, 'utf8')
+    return read()
   }
 }
 
@@ -151,6 +173,7 @@ export async function node({ directory, managers: [host], token: invitation = '[
   const options = {
     directory,
     token,
+    onEvent,
     onRenewed: () => report('event', { event: '"renewed"' }),
     onRenewalFailed: (error) => fail('renewal', error),
   }
