@@ -67,6 +67,16 @@ describe('an external attacker whose CA is a second root of the port', () => {
   })
 })
 
+describe('a join at serveHttps', () => {
+  it('verifies the signature of its request once', async () => {
+    const { url, newToken } = await openServer()
+    const message = { token: await newToken(), csr: await newCsr() }
+    using verify = vi.spyOn(systemVerifier, 'verifyOnce')
+    expect(await call(url, 'join', ANONYMOUS, message)).toHaveProperty('certificate')
+    expect(verify).toHaveBeenCalledOnce()
+  })
+})
+
 describe('a server that has not yet heard of a root rotation', () => {
   it('admits a client of the new root, also with its own SNICallback, over gRPC, without SNI, and after the rotation', async () => {
     const ca = await memoryCa()

@@ -17,6 +17,9 @@ interface RequestOptions {
 /** The options of each CA that has warned of host names. */
 const warned = new WeakSet<RequestOptions>()
 
+/** `serveHttps` checks a request before `ca.sign` does. With the same object, its signature is verified once. */
+const parsed = new WeakSet<object>()
+
 /** Reads a request that the host has granted. It warns of the first request with host names, which the CA drops. */
 export async function readRequest(given: X509Input | Csr, options: RequestOptions): Promise<Csr> {
   const csr = await parseRequest(given, options)
@@ -39,11 +42,14 @@ export async function readRequest(given: X509Input | Csr, options: RequestOption
  * @throws TypeError if `csr` has a wrong type.
  */
 export async function parseRequest(csr: X509Input | Csr, { rsa }: RequestOptions): Promise<Csr> {
+  if (parsed.has(csr as Csr)) return csr as Csr
   const given = (Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input
   checkOption('ca.sign', 'csr', given, 'PEM, DER or an object of @peculiar/x509', TYPES)
   const pem = readPem('certificate request', given, 'csr')
   try {
-    return parseCsr(pem)
+    const request = parseCsr(pem)
+    parsed.add(request)
+    return request
   } catch (error) {
     // The library accepts BER and trailing bytes. So it gets no request that the strict parser has found malformed.
     if (!(error instanceof IdentityError && error.code === 'CSR_KEY_UNSUPPORTED')) throw error

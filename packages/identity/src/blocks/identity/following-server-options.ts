@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { createSecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
-import { keepClientChain, keepClientChains } from '../../node/tls/client-chains.ts'
+import type { ClientChains } from '../../node/tls/client-chains.ts'
 import type { HotTls } from '../../node/tls/hot-tls-types.ts'
 import { serverOf, sessionIdContextOf } from '../../node/tls/private-fields.ts'
 
@@ -24,7 +24,7 @@ const HIDES_SERVERS = 'bun' in process.versions || 'deno' in process.versions
  * listens, because it gets its connections from another server, is recognized in its first handshake with a server
  * name.
  */
-export function followingServerOptions(hot: HotTls): FollowingServerOptions {
+export function followingServerOptions(hot: HotTls, chains: ClientChains): FollowingServerOptions {
   // Sessions are never resumed, so this setting has no other effect.
   const sessionIdContext = randomBytes(16).toString('hex')
   const served = new WeakSet<Server>()
@@ -33,7 +33,7 @@ export function followingServerOptions(hot: HotTls): FollowingServerOptions {
     if (!(server instanceof Server) || served.has(server)) return false
     if (sessionIdContextOf(server) !== sessionIdContext) return false
     served.add(server)
-    keepClientChains(server)
+    chains.watchServer(server)
     const leave = hot.serve(server)
     server.once('close', () => {
       served.delete(server)
@@ -49,7 +49,7 @@ export function followingServerOptions(hot: HotTls): FollowingServerOptions {
       sessionIdContext,
       SNICallback(this: object | undefined, _name, done) {
         // This handshake may have begun before its server was recognized.
-        if (this instanceof TLSSocket) keepClientChain(this)
+        if (this instanceof TLSSocket) chains.watchSocket(this)
         const server = serverOf(this ?? {})
         // Bun and Deno may hide the server. Each handshake then gets the present certificate from here.
         const isHidden = !(server instanceof Server) || sessionIdContextOf(server) === undefined

@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream'
 import { type Clock, checkOption, checkOptions } from '@leastwise/base'
 import { type Emit, SECRETS_LINK, type SecretsLink } from '@leastwise/base/node'
 import { createStreamServer, type StreamServer } from '../../node/streams/stream-server.ts'
-import { keepClientChains } from '../../node/tls/client-chains.ts'
+import type { ClientChains } from '../../node/tls/client-chains.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/tls/hot-tls.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
 import type { Ca } from '../ca/ca-types.ts'
@@ -25,6 +25,7 @@ const STREAM_GRACE_MS = 3000
 
 interface ServerParts extends Pick<Identity, 'peerOf' | 'serverOptions'> {
   readonly ca: Ca | undefined
+  readonly chains: ClientChains
   readonly clock: Pick<Clock, 'now'>
   readonly current: () => Credentials
   readonly emit: Emit | undefined
@@ -81,7 +82,7 @@ export const serveHttpsWith =
     if (listener !== undefined) checkOption(CALL, 'listener', listener, 'a function', TYPES)
     const server = createServer({ ...parts.serverOptions(), handshakeTimeout: HANDSHAKE_TIMEOUT_MS }, listener)
     // A server that only accepts streams is not recognized by its `listen`.
-    keepClientChains(server)
+    parts.chains.watchServer(server)
     const clients = trackUnauthenticated()
     const shown = new WeakMap<Socket, string>()
     let isClosing = false

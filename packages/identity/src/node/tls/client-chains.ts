@@ -2,24 +2,31 @@
 // lead from a certificate of the new root to the root that a server still trusts. So they are read before.
 
 import type { Server, TLSSocket } from 'node:tls'
-import { keepIssuers } from './shown-by.ts'
+import type { Certificate } from '../../certificate/certificate.ts'
+import { readClientChain } from './shown-by.ts'
 
-const watched = new WeakSet<TLSSocket>()
-
-/** Keeps the chain that the client sends in this handshake. */
-export function keepClientChain(socket: TLSSocket): void {
-  if (watched.has(socket)) return
-  watched.add(socket)
-  socket.prependOnceListener('secure', () => keepIssuers(socket))
+/** Keeps the chains that clients send, for the path validation. Each call is idempotent. */
+export interface ClientChains {
+  /** Takes a socket during its handshake. */
+  readonly watchSocket: (socket: TLSSocket) => void
+  /** Only the event `keylog` gives every socket of a server during its handshake; see SECURITY.md. */
+  readonly watchServer: (server: Server) => void
 }
 
-function onKeyLine(this: Server, line: Buffer, socket: TLSSocket): void {
-  // The line has a session key. The host may log it, with a listener of its own or with `--tls-keylog`.
-  if (this.listenerCount('keylog') === 1 && socket.listenerCount('keylog') <= 1) line.fill(0)
-  keepClientChain(socket)
-}
-
-/** Keeps the chain of each client. Only `keylog` gives every socket during its handshake; see SECURITY.md. */
-export function keepClientChains(server: Server): void {
-  server.off('keylog', onKeyLine).prependListener('keylog', onKeyLine)
+export function keepClientChains(roots: () => readonly Certificate[]): ClientChains {
+  const watched = new WeakSet<TLSSocket>()
+  const watchSocket: ClientChains['watchSocket'] = (socket) => {
+    if (watched.has(socket)) return
+    watched.add(socket)
+    socket.prependOnceListener('secure', () => readClientChain(socket, roots().length === 1 ? roots()[0] : undefined))
+  }
+  function onKeyLine(this: Server, line: Buffer, socket: TLSSocket): void {
+    // The line has a session key. The host may log it, with a listener of its own or with `--tls-keylog`.
+    if (this.listenerCount('keylog') === 1 && socket.listenerCount('keylog') <= 1) line.fill(0)
+    watchSocket(socket)
+  }
+  return {
+    watchSocket,
+    watchServer: (server) => void server.off('keylog', onKeyLine).prependListener('keylog', onKeyLine),
+  }
 }

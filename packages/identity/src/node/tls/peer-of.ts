@@ -74,16 +74,20 @@ function issuersAbove(leaf: Certificate, known: readonly Certificate[]): readonl
  * Parses the certificate chain that a peer has presented, leaf first. If Node reports only the leaf, the chain is
  * completed from {@link PeerTrust.knownIssuers}. Only roots may follow the longest valid chain. They are left out,
  * because a path ends at a root of the verifier.
+ *
+ * @param roots - These are not parsed again.
  */
 export function presentedChain(
   first: DetailedPeerCertificate,
   knownIssuers: PeerTrust['knownIssuers'] = () => [],
+  roots: readonly Certificate[] = [],
 ): readonly Certificate[] {
   const chain: Certificate[] = []
   const seen = new Set<object>()
   // Node reports a root as its own issuer. So the loop ends at a certificate that it has seen already.
   for (let at: DetailedPeerCertificate | undefined = first; at !== undefined && !seen.has(at); at = issuerOf(at)) {
-    const certificate = parseCertificate(at.raw)
+    const { raw } = at
+    const certificate = roots.find(({ der }) => equalBytes(der, raw)) ?? parseCertificate(raw)
     const isBehindChain = seen.size >= MAX_CHAIN_CERTIFICATES
     if (seen.size >= MAX_PRESENTED || (isBehindChain && !isSelfIssued(certificate))) {
       throw new IdentityError(
@@ -143,10 +147,8 @@ export const provenChainOf = (socket: TLSSocket): readonly Certificate[] | null 
  * Returns the chain in the form that each connection keeps in memory. Roots are shared, and the leaf is parsed again on
  * demand.
  */
-const keptOf = (chain: readonly Certificate[], roots: readonly Certificate[]): readonly Certificate[] =>
-  chain.map((one, at) =>
-    at === 0 ? ownCertificate(one.der) : (roots.find(({ der }) => equalBytes(der, one.der)) ?? one),
-  )
+const keptOf = (chain: readonly Certificate[]): readonly Certificate[] =>
+  chain.map((one, at) => (at === 0 ? ownCertificate(one.der) : one))
 
 /**
  * Verifies the node at the other end of a TLS connection, and returns its identity. Use an {@link Authorizer} to decide
@@ -174,7 +176,7 @@ export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null
 
   const certificate = certificateOf(socket)
   if (certificate === null) return null
-  const chain = presentedChain(certificate, trust.knownIssuers)
+  const chain = presentedChain(certificate, trust.knownIssuers, roots)
   const peer = verifyPeerSync(chain, {
     ...trust,
     verifier: trust.verifier ?? systemVerifier,
@@ -184,6 +186,6 @@ export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null
   const all = [...chain, ...roots]
   const from = Math.max(...all.map(({ notBefore }) => notBefore))
   const to = Math.min(...all.map(({ notAfter }) => notAfter))
-  bound.set(socket, { chain: keptOf(chain, roots), roots, clusterId, trustDomain, from, to, peer })
+  bound.set(socket, { chain: keptOf(chain), roots, clusterId, trustDomain, from, to, peer })
   return peer
 }

@@ -1,4 +1,5 @@
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import type { Certificate } from '../../certificate/certificate.ts'
 
 type Shown = Partial<DetailedPeerCertificate> | null | undefined
 
@@ -11,6 +12,11 @@ const forget = (): void => {
   latest = null
 }
 
+function remember(socket: TLSSocket, certificate: Shown): void {
+  if (latest === null) process.nextTick(forget)
+  latest = { socket, certificate }
+}
+
 /**
  * Returns the certificate that the peer has presented, with its issuers. The result is an empty object if there is
  * none, and no object once the connection has closed. It is cached briefly: Node parses the whole chain on each call,
@@ -21,13 +27,31 @@ export function shownBy(socket: TLSSocket): Shown {
   const certificate = socket.getPeerCertificate(true) as Shown
   const issuer = sentIssuers.get(socket)
   if (issuer !== undefined && certificate?.raw !== undefined) certificate.issuerCertificate = issuer
-  if (latest === null) process.nextTick(forget)
-  latest = { socket, certificate }
+  remember(socket, certificate)
   return certificate
 }
 
-/** Lets {@link shownBy} return the present issuers also after Node has discarded them. A root is not worth its memory. */
-export function keepIssuers(socket: TLSSocket): void {
+/** A shorter key identifier could stand in a certificate by chance. */
+const MIN_KEY_ID_BYTES = 16
+
+/** This is no check. A certificate that only mentions the root fails the path validation. */
+const mentions = (leaf: Buffer, { subject, subjectKeyId }: Certificate): boolean =>
+  subjectKeyId !== null &&
+  subjectKeyId.length >= MIN_KEY_ID_BYTES &&
+  [subjectKeyId, subject.der].every((part) => leaf.indexOf(part) >= 0)
+
+/**
+ * Reads a client's chain, so that {@link shownBy} has it also after Node has discarded the issuers.
+ *
+ * @param onlyRoot - For a client of this root, only the leaf is read, which takes a third of the time.
+ */
+export function readClientChain(socket: TLSSocket, onlyRoot: Certificate | undefined): void {
+  const leaf = onlyRoot && (socket.getPeerCertificate() as Shown)
+  if (onlyRoot !== undefined && leaf?.raw !== undefined && mentions(leaf.raw, onlyRoot)) {
+    remember(socket, { ...leaf, issuerCertificate: { raw: onlyRoot.der } as DetailedPeerCertificate })
+    return
+  }
   const issuer = shownBy(socket)?.issuerCertificate
+  // Node reports a root as its own issuer. That is not worth its memory.
   if (issuer !== undefined && issuer.issuerCertificate !== issuer) sentIssuers.set(socket, issuer)
 }
