@@ -54,7 +54,9 @@ async function openProject(settings: NodeJS.ProcessEnv = {}) {
       child.kill('SIGTERM')
       return await exited
     }
-    onTestFinished(async () => void (await stop()), PATIENT.timeout)
+    onTestFinished(async () => {
+      await stop()
+    }, PATIENT.timeout)
     if (words.includes('node')) await expect.poll(() => output, PATIENT).toMatch(/^(ready|this is the node)/m)
     return stop
   }
