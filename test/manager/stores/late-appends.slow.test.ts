@@ -1,0 +1,52 @@
+import { EtcdLogError, type SharedLog } from '@leastwise/raftlog-etcd'
+import { describe, expect, it, vi } from 'vitest'
+import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
+import type { ClusterCommand } from '../../../packages/manager/src/state/cluster-state.ts'
+import { applyEntry } from '../../../packages/manager/src/state/validate-events.ts'
+import { createSharedLogCommitter } from '../../../packages/manager/src/stores/shared/shared-commits.ts'
+
+const CREATE: ClusterCommand = {
+  part: 'secrets',
+  command: { type: 'create', id: 'a'.repeat(25), name: 'db', value: Uint8Array.of(1), labels: {}, now: 1 },
+  now: 1,
+}
+
+/** Returns a committer whose first append has failed for this cause, with an unknown outcome. */
+async function afterFailure(cause: string) {
+  let index = 0n
+  const append = vi.fn(async (_entries: readonly Uint8Array[], { at }: { readonly at: bigint }) => ({
+    last: (index = at),
+  }))
+  const done = async (): Promise<void> => await Promise.resolve()
+  const waits = { upToDate: done, reached: done, beRemembered: done }
+  const commit = createSharedLogCommitter(
+    { append } as unknown as SharedLog,
+    { state: () => emptyCluster, index: () => index, broken: () => null, ...waits },
+    { beginWrite: undefined, signal: new AbortController().signal },
+  )
+  append.mockRejectedValueOnce(new EtcdLogError('APPEND_UNKNOWN', 'the store did not say', { cause: new Error(cause) }))
+  await expect(commit(() => [CREATE])).rejects.toThrowCode('APPEND_UNKNOWN')
+  return { commit, append: append.mockClear() }
+}
+
+describe('a command without events on a shared log', () => {
+  it('takes the index of an append that has timed out, with one empty entry', async () => {
+    const { commit, append } = await afterFailure('Query read timeout')
+    await commit(() => [])
+    await commit(() => [])
+    const written = append.mock.calls.map(([[entry], { at }]) => [at, applyEntry(emptyCluster, entry!).events])
+    expect(written).toEqual([[1n, []]])
+  })
+
+  it('fails if it cannot take that index', async () => {
+    const { commit, append } = await afterFailure('Query read timeout')
+    append.mockRejectedValue(new EtcdLogError('ETCD_UNREACHABLE', 'no route'))
+    await expect(commit(() => [])).rejects.toThrowCode('ETCD_UNREACHABLE')
+  })
+
+  it('writes nothing after a plain refusal of the database', async () => {
+    const { commit, append } = await afterFailure('database or disk is full')
+    await commit(() => [])
+    expect(append).not.toHaveBeenCalled()
+  })
+})
