@@ -50,7 +50,8 @@ export function scanDirectories(directories: readonly string[], needles: readonl
       return
     }
     if (!stat.isFile()) return
-    const content = readFileSync(path)
+    // On Windows, a lock is an empty file that no other process can open.
+    const content = stat.size === 0 ? Buffer.alloc(0) : readFileSync(path)
     files += 1
     bytes += content.length
     for (const { name, form } of forms) if (content.includes(form)) findings.push(`${name} in ${path}`)

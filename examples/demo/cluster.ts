@@ -33,6 +33,8 @@ export interface DemoCluster {
   readonly useEtcd: () => Promise<EtcdMembers>
   /** Starts a worker and waits until it has a session. */
   readonly startWorker: (name: string, address: string, token: string, more?: readonly string[]) => Promise<DemoWorker>
+  /** The same for the program `agent.ts`. */
+  readonly startAgent: (name: string, address: string, token: string) => Promise<DemoWorker>
   readonly dataOf: (name: string) => string
   readonly tokenFile: (token: string) => string
   /** Commands of the operator go to the manager of this data directory from now on. */
@@ -53,8 +55,16 @@ const errorOf = (answer: unknown): { readonly code: string; readonly message: st
     ? (answer.error as { code: string; message: string })
     : null
 
+async function waitForSession(data: string, worker: Running): Promise<DemoWorker> {
+  const joined = await worker.wait('joined')
+  await worker.wait('session')
+  return { data, process: worker, nodeId: String(joined['nodeId']) }
+}
+
 export function openCluster(): DemoCluster {
-  const directory = mkdtempSync(join(tmpdir(), 'leastwise-demo-'))
+  // The path of a socket has at most 103 bytes, and the temporary directory of macOS takes half of them.
+  const parent = process.platform !== 'win32' && tmpdir().length > 40 ? '/tmp' : tmpdir()
+  const directory = mkdtempSync(join(parent, 'leastwise-demo-'))
   // Tasks with users of their own leave their findings in here.
   chmodSync(directory, 0o711)
   const reports = join(directory, 'reports')
@@ -64,8 +74,8 @@ export function openCluster(): DemoCluster {
   const shares = ['--share', reports, '--share', dirname(process.execPath)]
   const managerData = join(directory, 'manager')
   const processes: Running[] = []
-  const run = (args: readonly string[]): Running => {
-    const process = start(args)
+  const run = (...given: Parameters<typeof start>): Running => {
+    const process = start(...given)
     processes.push(process)
     return process
   }
@@ -122,9 +132,14 @@ export function openCluster(): DemoCluster {
         ...shares,
         ...more,
       ])
-      const joined = await worker.wait('joined')
-      await worker.wait('session')
-      return { data, process: worker, nodeId: String(joined['nodeId']) }
+      return await waitForSession(data, worker)
+    },
+    startAgent: async (name, address, token) => {
+      const data = dataOf(name)
+      return await waitForSession(
+        data,
+        run([data, address], { JOIN_TOKEN: token }, join(import.meta.dirname, 'agent.js')),
+      )
     },
     operator: async <Answer>(args: readonly string[], input?: Uint8Array | string, data?: string) => {
       const { answer } = await operate(withData(args, data), input)
@@ -140,7 +155,7 @@ export function openCluster(): DemoCluster {
       // First politely: a worker takes its files off tmpfs before it goes.
       await Promise.all(processes.map(async (process) => await process.end()))
       await etcd?.close()
-      rmSync(directory, { recursive: true, force: true })
+      rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
     },
   }
 }

@@ -48,6 +48,7 @@ const scene: Scene = {
   managerToken: '',
   managers: [],
   workers: [],
+  missing: null,
   needles: [],
 }
 process.once('SIGINT', () => {
@@ -55,12 +56,19 @@ process.once('SIGINT', () => {
 })
 try {
   if (onEtcd) stage.fact('etcd', `three members, processes ${(await cluster.useEtcd()).pids.join(', ')}`)
-  for (const [at, { act, ...words }] of steps.entries())
-    await stage.step({ number: at + 1, ...words }, async () => {
+  let number = 0
+  for (const { withoutFiles, ...step } of steps) {
+    if (scene.missing !== null && withoutFiles === 'skip') continue
+    const { act, ...words } = scene.missing !== null && withoutFiles !== 'skip' ? { ...step, ...withoutFiles } : step
+    number += 1
+    await stage.step({ number, ...words }, async () => {
       await act(scene)
       if (given.certificates !== undefined && scene.workers.length > 0)
-        await keepCertificates(scene, given.certificates, `step-${at + 1}`)
+        await keepCertificates(scene, given.certificates, `step-${number}`)
     })
+  }
+  if (scene.missing !== null)
+    stage.note(`Not shown: secrets as files, and programs as tasks. That part of the demo needs ${scene.missing}.`)
   stage.close({ ok: true })
 } catch (error) {
   process.exitCode = 1

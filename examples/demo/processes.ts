@@ -29,9 +29,9 @@ export class ProcessFailed extends Error {
   override readonly name = 'ProcessFailed'
 }
 
-/** Starts `leastwise-orchestrator ARGS --json` as a process of its own. */
-export function start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Running {
-  const child: ChildProcess = spawn(process.execPath, [COMMAND, ...args, '--json'], {
+/** Starts `leastwise-orchestrator ARGS --json`, or another script, as a process of its own. */
+export function start(args: readonly string[], env: Readonly<Record<string, string>> = {}, script = COMMAND): Running {
+  const child: ChildProcess = spawn(process.execPath, [script, ...args, '--json'], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, ...env },
   })

@@ -17,6 +17,8 @@ export interface Scene {
   /** The managers beside the first one. */
   managers: readonly DemoManager[]
   workers: readonly DemoWorker[]
+  /** What the machine lacks to give secret files to programs. The step in which the workers join finds that out. */
+  missing: string | null
   /** Everything that must be found in no file at the end. */
   readonly needles: Needle[]
 }

@@ -5,7 +5,7 @@ import { callManager, type TaskAnswer } from '@leastwise/cluster/operator'
 import { memoryHolds } from './process-memory.ts'
 import { operate } from './processes.ts'
 import type { Scene } from './scene.ts'
-import { waitUntil } from './wait-until.ts'
+import { waitForEnd } from './step-4-deliver.ts'
 
 /** The demo needs no rescue, so the private half of this key was not kept. Make your own with `age-keygen`. */
 const RESCUE_KEY = 'age1nla7snh0p4tf09j7mmwuhtnxzc7nf4c23p3punprgakfmd5emqps2s0gs9'
@@ -38,10 +38,7 @@ export async function carrySealedSecret(
     stage.fact('sealed secret', 'this machine cannot isolate tasks, so a worker with a reader key starts no program')
   } else {
     const { id } = await run()
-    const { state } = await waitUntil('the end of the task', async () => {
-      const task = await cluster.operator<TaskAnswer>(['task', 'inspect', id])
-      return ['complete', 'failed', 'rejected'].includes(task.state) ? task : null
-    })
+    const { state } = await waitForEnd({ cluster }, id)
     stage.check('a signed task gets a sealed secret', state === 'complete')
     const output = JSON.stringify(await cluster.operator(['task', 'logs', id]))
     stage.check('its output stays at the worker', output.includes('stays at its node'))

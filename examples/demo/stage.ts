@@ -16,6 +16,8 @@ export interface Stage {
   readonly step: <T>(step: Step, act: () => Promise<T>) => Promise<T>
   /** Shows `name: value`, with `--verbose` or `--json`. */
   readonly fact: (name: string, value: Fact) => void
+  /** Shows a line that each reader must see. */
+  readonly note: (text: string) => void
   /** Something that must hold. */
   readonly check: (claim: string, holds: boolean) => void
   /** Something that must be refused; `code` is why it was. */
@@ -71,6 +73,10 @@ export function openStage(options: {
       machines({ fact: name, value })
       if (options.verbose)
         people(`     ${name.padEnd(18)} ${typeof value === 'string' ? value : JSON.stringify(value)}`)
+    },
+    note: (text) => {
+      machines({ note: text })
+      people(`\n${text}`)
     },
     check: demand,
     refused: (what, code, expected) => {

@@ -1,18 +1,20 @@
 import type { NodeAnswer } from '@leastwise/cluster/operator'
 import { formatDuration } from '@leastwise/cluster/operator'
-import { type Scene, workerAt } from './scene.ts'
+import type { Scene } from './scene.ts'
+import { findMissing } from './secret-values.ts'
 import { comesTrue } from './wait-until.ts'
 
 /** Workers join: CA checked against the token first; node id, role, lifetime, next renewal. */
 export async function join(scene: Scene): Promise<void> {
   const { stage, cluster } = scene
-  scene.workers = await Promise.all(
-    ['worker-1', 'worker-2', 'worker-3'].map(
-      async (name, at) =>
-        // The first one has a service of its own for the others.
-        await cluster.startWorker(name, scene.address, scene.workerToken, at === 0 ? ['--serve', '127.0.0.1:0'] : []),
-    ),
-  )
+  const [one, two] = await Promise.all([
+    // The first one has a service of its own for the others.
+    cluster.startWorker('worker-1', scene.address, scene.workerToken, ['--serve', '127.0.0.1:0']),
+    cluster.startWorker('worker-2', scene.address, scene.workerToken),
+  ])
+  scene.missing = await findMissing(scene, one)
+  const startThird = scene.missing === null ? cluster.startWorker : cluster.startAgent
+  scene.workers = [one, two, await startThird('worker-3', scene.address, scene.workerToken)]
   for (const [at, { process, nodeId }] of scene.workers.entries()) {
     const joined = await process.wait('joined')
     const scheduled = await process.wait('renewal-scheduled')
@@ -26,7 +28,7 @@ export async function join(scene: Scene): Promise<void> {
     const point = (Number(scheduled['when']) - Number(joined['notBefore'])) / life
     stage.check(`worker ${at + 1} renews between 50 % and 80 % of its certificate's life`, point >= 0.5 && point <= 0.8)
   }
-  const { isolation, kind } = await workerAt(scene, 0).process.wait('delivery')
+  const { isolation, kind } = await one.process.wait('delivery')
   stage.fact('delivery', `${String(kind)}, tasks kept apart by ${String(isolation)}`)
   const areAllReady = async (): Promise<boolean> => {
     const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { SecretAnswer, TaskAnswer } from '@leastwise/cluster/operator'
+import { callManager, type SecretAnswer, type TaskAnswer } from '@leastwise/cluster/operator'
 import { memoryHolds } from './process-memory.ts'
 import { type Scene, workerAt } from './scene.ts'
 import { LOOK_AND_STAY, type TaskReport } from './task-script.ts'
@@ -40,6 +40,25 @@ export async function startLooking(
   return { task, report }
 }
 
+export async function waitForEnd({ cluster }: Pick<Scene, 'cluster'>, id: string): Promise<TaskAnswer> {
+  return await waitUntil('the end of a task', async () => {
+    const task: TaskAnswer = await callManager(cluster.managerData, { path: 'task/inspect', body: { task: id } })
+    return ['complete', 'failed', 'rejected'].includes(task.state) ? task : null
+  })
+}
+
+export async function checkUnassigned(scene: Scene, workers: readonly number[]): Promise<void> {
+  for (const at of workers) {
+    const { wait, announced } = workerAt(scene, at).process
+    await wait('assigned')
+    const sets = announced.filter((line) => line.event === 'assigned')
+    scene.stage.check(
+      `worker ${at + 1} was assigned no secret`,
+      sets.every((line) => line['secrets'] === 0),
+    )
+  }
+}
+
 /** A secret reaches exactly the node and the task that were granted it. */
 export async function deliver(scene: Scene): Promise<void> {
   const { stage } = scene
@@ -62,14 +81,7 @@ export async function deliver(scene: Scene): Promise<void> {
   )
   stage.check('it is the only file there', first.report.files.length === 1)
 
-  for (const [name, worker] of [
-    ['worker 2', two],
-    ['worker 3', three],
-  ] as const) {
-    await worker.process.wait('assigned')
-    const sets = worker.process.announced.filter((line) => line.event === 'assigned')
-    stage.check(`${name} was assigned no secret`, sets.length > 0 && sets.every((line) => line['secrets'] === 0))
-  }
+  await checkUnassigned(scene, [1, 2])
   const needle = Buffer.from(value.subarray('db-password:'.length, -1))
   const held = memoryHolds(one.process.pid, needle)
   if (held === true) {

@@ -2,7 +2,7 @@ import type { NodeAnswer } from '@leastwise/cluster/operator'
 import type { Scene } from './scene.ts'
 import { waitUntil } from './wait-until.ts'
 
-/** Every node renews with a new key while its stream stays open. */
+/** Every node renews with a new key and stays connected. */
 export async function renew(scene: Scene): Promise<void> {
   const { stage, cluster } = scene
   const before = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
@@ -18,12 +18,13 @@ export async function renew(scene: Scene): Promise<void> {
   })
   for (const [at, { nodeId, process }] of scene.workers.entries()) {
     const renewed = await process.wait('renewed')
+    // Some seconds after a renewal, a node moves its session to a connection with the new certificate, without a gap.
     const later = process.announced.slice(seen[at])
     stage.check(
-      `worker ${at + 1} has a new certificate for a new key, and kept its session`,
+      `worker ${at + 1} has a new certificate for a new key, and was never disconnected`,
       serialOf(after, nodeId) === renewed['serial'] &&
         serialOf(before, nodeId) !== serialOf(after, nodeId) &&
-        !later.some((line) => line.event === 'disconnected' || line.event === 'session'),
+        !later.some((line) => line.event === 'disconnected'),
     )
   }
   stage.check(

@@ -4,8 +4,7 @@ import { callManager, type TaskAnswer } from '@leastwise/cluster/operator'
 import { operate } from './processes.ts'
 import type { Scene } from './scene.ts'
 import { carrySealedSecret } from './sealed-secret.ts'
-import { createSecret } from './step-4-deliver.ts'
-import { waitUntil } from './wait-until.ts'
+import { createSecret, waitForEnd } from './step-4-deliver.ts'
 
 const HELLO = ['/bin/echo', 'hello']
 const OLD = ['/bin/echo', 'old']
@@ -51,10 +50,7 @@ export async function contain(scene: Scene): Promise<void> {
     await callManager(cluster.managerData, { path, body })
   const outcome = async (command: readonly string[], ...secrets: readonly string[]): Promise<string> => {
     const { id } = await ask('task/run', { node: worker.nodeId, command, secrets })
-    const { state, message } = await waitUntil('the end of a task', async () => {
-      const task = await ask('task/inspect', { task: id })
-      return ['complete', 'failed', 'rejected'].includes(task.state) ? task : null
-    })
+    const { state, message } = await waitForEnd(scene, id)
     return state === 'rejected' ? (message.match(/[A-Z]+(?:_[A-Z]+)+/g) ?? []).slice(1).join(' ') : state
   }
   stage.check(

@@ -16,7 +16,7 @@ const CUT_WITHIN_MS = 4_000
 
 /** A node is removed: stream cut, certificate refused, secrets gone, work moved. */
 export async function remove(scene: Scene): Promise<void> {
-  const { stage, cluster } = scene
+  const { stage } = scene
   const worker = workerAt(scene, 2)
   const value = await createSecret(scene, 'api-key')
   const { task } = await startLooking(scene, worker.nodeId, ['source=api-key'], ['api-key'])
@@ -26,6 +26,15 @@ export async function remove(scene: Scene): Promise<void> {
     readdirSync(root).includes(task.id) && value.length > 0,
   )
   const checkMove = await startService(scene)
+  const begun = await evict(scene)
+  stage.check('its place on tmpfs is gone', await comesTrue(() => !existsSync(root)))
+  await checkMove(worker.nodeId, begun)
+}
+
+/** Evicts worker 3, and checks that it has lost all access. Returns the time of the command. */
+export async function evict(scene: Scene): Promise<number> {
+  const { stage, cluster } = scene
+  const worker = workerAt(scene, 2)
   const credentials = await loadCredentials(await openKeyFile(join(worker.data, 'node.key')))
   if (credentials === null) throw new Error('worker 3 has no credentials')
   const neighbour = workerAt(scene, 0)
@@ -57,7 +66,6 @@ export async function remove(scene: Scene): Promise<void> {
   stage.refused('worker 3 at the server of worker 1', String(refusal['code']), ['PEER_EVICTED'])
   const wiped = await worker.process.wait('wiped')
   stage.check('it wiped its secrets: none in its hold, no file left', wiped['held'] === 0 && wiped['files'] === 0)
-  stage.check('its place on tmpfs is gone', await comesTrue(() => !existsSync(root)))
 
   using link = openManagerLink(scene.address, { kind: 'identity', credentials })
   const attempts = [
@@ -80,5 +88,5 @@ export async function remove(scene: Scene): Promise<void> {
   for (const [what, act] of attempts) stage.refused(`the removed node, ${what}`, await refusalOf(act), ['PEER_EVICTED'])
   const nodes = await cluster.operator<readonly NodeAnswer[]>(['node', 'ls'])
   stage.check('the manager lists it no more', !nodes.some((node) => node.id === worker.nodeId))
-  await checkMove(worker.nodeId, begun)
+  return begun
 }

@@ -12,10 +12,11 @@ export async function scan(scene: Scene): Promise<void> {
   const roots = await Promise.all(
     [0, 1].map(async (at) => String((await workerAt(scene, at).process.wait('delivery'))['root'])),
   )
-  stage.check(
-    'the tasks ended and their files are gone',
-    await comesTrue(() => roots.every((root) => readdirSync(root).length === 0)),
-  )
+  if (scene.missing === null)
+    stage.check(
+      'the tasks ended and their files are gone',
+      await comesTrue(() => roots.every((root) => readdirSync(root).length === 0)),
+    )
 
   const more = [...scene.managers.map(({ data }) => data), cluster.dataOf('etcd')].filter(existsSync)
   const directories = [cluster.managerData, ...more, ...scene.workers.map(({ data }) => data)]

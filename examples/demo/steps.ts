@@ -1,4 +1,5 @@
 import type { Scene } from './scene.ts'
+import { deliverValue, removeAgent } from './secret-values.ts'
 import { failOver, joinManagers } from './several-managers.ts'
 import type { Step } from './stage.ts'
 import { found } from './step-1-found.ts'
@@ -13,11 +14,13 @@ import { scan } from './step-9-scan.ts'
 
 interface DemoStep extends Omit<Step, 'number'> {
   readonly act: (scene: Scene) => Promise<void>
+  /** What differs on a machine that cannot give secret files to programs. */
+  readonly withoutFiles?: Pick<DemoStep, 'act' | 'happens'> | 'skip'
 }
 
 export const STEPS: readonly DemoStep[] = [
   {
-    title: 'A manager founds a cluster',
+    title: 'A manager bootstraps a cluster',
     happens: 'The manager makes a certificate authority (CA), and join tokens that contain its digest.',
     stops: 'This stops a man in the middle: no other CA fits a token.',
     act: found,
@@ -39,10 +42,11 @@ export const STEPS: readonly DemoStep[] = [
     happens: 'One task on one worker gets a password, as a file in memory.',
     stops: 'This stops a malicious worker: a machine that does not run the task never gets the value.',
     act: deliver,
+    withoutFiles: { happens: 'One function on one worker gets a password, as a value in memory.', act: deliverValue },
   },
   {
     title: 'All nodes renew their certificates',
-    happens: 'Each node gets a certificate for a new key, and its connection stays open.',
+    happens: 'Each node gets a certificate for a new key, and stays connected.',
     stops: 'This stops a thief of an old key: the managers refuse it once the node has used the new one.',
     act: renew,
   },
@@ -51,18 +55,20 @@ export const STEPS: readonly DemoStep[] = [
     happens: 'Workers run only the work that operators have signed, and open a secret that the manager cannot read.',
     stops: 'This stops a malicious manager from starting its own commands there, and from reading that secret.',
     act: contain,
+    withoutFiles: 'skip',
   },
   {
-    title: 'The manager is locked, and crashes',
+    title: 'A manager with autolock crashes',
     happens: 'The manager is killed while it writes, starts locked, and has each acknowledged write after the unlock.',
     stops: 'This stops a thief of its disk, who has no unlock key.',
     act: lock,
   },
   {
-    title: 'A worker is removed',
+    title: 'A worker is evicted',
     happens: 'The worker loses its connections and wipes its secrets, and its work moves to another worker.',
     stops: 'This stops a malicious worker: managers and other nodes refuse its certificate from now on.',
     act: remove,
+    withoutFiles: { happens: 'The worker loses its connections, and wipes its secrets.', act: removeAgent },
   },
   {
     title: 'No secret is on a disk',
@@ -84,6 +90,7 @@ const FAIL_OVER: DemoStep = {
   happens: 'Another manager takes over, a new secret still arrives, and the dead manager is removed.',
   stops: "This stops a thief of that manager's disk from reading what is written from now on.",
   act: failOver,
+  withoutFiles: 'skip',
 }
 
 /** The steps with `--engine etcd`. */
