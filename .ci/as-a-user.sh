@@ -61,3 +61,16 @@ use_installs() {
 
 # Only root can become another user.
 on_oldest() { if [ "$(id -u)" -eq 0 ]; then as_a_newcomer "$@"; else on_node "$OLDEST" "$@"; fi; }
+
+# on_machine container|macos VERSION COMMAND...: in the newcomer's clone. These machines have no network, so it is built first.
+on_machine() {
+  local root=$PWD
+  if [ "$(id -u)" -ne 0 ]; then
+    echo 'only root can set up another machine'
+    return 1
+  fi
+  as_a_newcomer node tools/setup.mjs examples && PATH="$work/node/$2/bin:$PATH" "$root/.ci/machine" "$1" "${@:3}"
+}
+
+# whole_demo PREFIX...: fails if the demo leaves out a part, as it does where tasks cannot start.
+whole_demo() { "$@" npm run demo | awk '{ print } /^Not shown:/ { partial = 1 } END { exit partial }'; }

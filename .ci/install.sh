@@ -1,7 +1,7 @@
 # Installs what the tests need. What cannot be had is said, and the tests that need it are skipped and listed.
 # shellcheck shell=bash disable=SC2154
 
-PEERS=(redis-server libsqlite3-dev age busybox-static curl chromium docker.io golang-cfssl softhsm2 etcd-server etcd-client openssl iproute2 util-linux strace swtpm tpm2-tools notary docker-registry postgresql libnss-wrapper mariadb-server-core mariadb-client-core pgbouncer nginx-light caddy haproxy jq faketime tinyproxy-bin wine wine64 zsh)
+PEERS=(openssh-client python3 redis-server libsqlite3-dev age busybox-static curl chromium docker.io golang-cfssl softhsm2 etcd-server etcd-client openssl iproute2 util-linux strace swtpm tpm2-tools notary docker-registry postgresql libnss-wrapper mariadb-server-core mariadb-client-core pgbouncer nginx-light caddy haproxy jq faketime tinyproxy-bin wine wine64 zsh)
 # Those that Debian has not, from conda-forge.
 CONDA_PEERS=(vault=2.0.1 cosign=3.0.4 kubernetes-server=1.34.3 kubernetes-client=1.34.3 traefik=3.7.1 mongodb=8.3.7)
 
@@ -35,12 +35,19 @@ install_peers() {
   done
 }
 
-install_conda_peers() {
-  if command -v micromamba >/dev/null && micromamba create -y -q -p "$work/conda" --override-channels -c conda-forge "${CONDA_PEERS[@]}"; then
-    echo "peers: ${CONDA_PEERS[*]}"
+# install_from_conda DIRECTORY PACKAGE...
+install_from_conda() {
+  if command -v micromamba >/dev/null && micromamba create -y -q -p "$work/$1" --override-channels -c conda-forge "${@:2}"; then
+    echo "peers: ${*:2}"
   else
-    echo "peers: ${CONDA_PEERS[*]} cannot be had without micromamba and conda-forge, their tests are skipped"
+    echo "peers: ${*:2} cannot be had without micromamba and conda-forge, their tests are skipped"
   fi
+}
+
+install_conda_peers() {
+  install_from_conda conda "${CONDA_PEERS[@]}"
+  # The version of Debian 11, for the tests of tasks. It must not be on the PATH.
+  install_from_conda util-linux util-linux=2.36
 }
 
 # The one native addon of the tests (PKCS#11); scripts of packages are off otherwise.

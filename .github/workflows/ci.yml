@@ -1,4 +1,5 @@
-# Runs the tiers of .ci/run. This workflow is checked with actionlint, and has not run on GitHub yet.
+# Runs the tiers of .ci/run, and the commands of the README on three systems.
+# This workflow is checked with actionlint, and has not run on GitHub yet.
 name: CI
 
 on:
@@ -23,7 +24,7 @@ jobs:
     # The peers are Debian's packages. Their tests make namespaces and mounts, and start a Docker daemon.
     container:
       image: node:20-bookworm
-      options: --privileged --init
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
         with:
@@ -33,7 +34,30 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Allow user namespaces, which Ubuntu's kernel denies to ordinary users
+        run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: .ci/run ${TIER:+"$TIER"}
         env:
           TIER: ${{ github.event_name == 'schedule' && 'rest' || inputs.tier }}
           CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+
+  # What a new user types, on machines that nobody has prepared. No real macOS or Windows has run these commands yet.
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm run demo
+      - run: npm test
+        if: ${{ !cancelled() }}
+      - run: npm run package
+        if: ${{ !cancelled() }}
