@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Worker } from 'node:worker_threads'
 import { cpuMs, memoryKb } from '../process-use.ts'
 import { type Area, valueRow } from '../row.ts'
 import { createKeys } from './client.ts'
@@ -14,16 +15,9 @@ const LEAST_PROGRESS = 0.01
 /** A worker of release 0.8 gives up each handshake after this time, also with only one server. */
 const FORMER_HANDSHAKE_MS = 10_000
 
-/** Stops the server while it is above its quota, as a cgroup does. This needs no privilege. */
-function limitCpu({ cpu, pid }: FleetSide): Disposable {
-  let [creditMs, usedMs, at] = [0, cpu(), performance.now()]
-  const timer = setInterval(() => {
-    const [used, now] = [cpu(), performance.now()]
-    creditMs = Math.min(creditMs + CORES * (now - at) - (used - usedMs), CORES * 1000)
-    ;[usedMs, at] = [used, now]
-    process.kill(pid(), creditMs < 0 ? 'SIGSTOP' : 'SIGCONT')
-  }, 50)
-  return { [Symbol.dispose]: () => clearInterval(timer) }
+function limitCpu({ pid }: FleetSide): AsyncDisposable {
+  const thread = new Worker(new URL('quota.js', import.meta.url), { workerData: { pid: pid(), cores: CORES } })
+  return { [Symbol.asyncDispose]: async () => void (await thread.terminate()) }
 }
 
 async function* measureReturn(side: FleetSide, mostMissing?: number) {
@@ -31,7 +25,7 @@ async function* measureReturn(side: FleetSide, mostMissing?: number) {
   await side[Symbol.asyncDispose]()
   await side.start()
   const [before, began] = [side.cpu(), performance.now()]
-  using _quota = limitCpu(side)
+  await using _quota = limitCpu(side)
   using fleet = runFleets([side], 5000)
   const countBack = (): number => side.workers.filter(({ value }) => value === VALUE).length
   for (const samples = [0]; countBack() < WORKERS; await sleep(500)) {
