@@ -38,6 +38,8 @@ export function runFleets(sides: readonly FleetSide[], spreadMs = 0): Disposable
 }
 
 export async function untilAll({ name, workers }: FleetSide, isDone: (worker: Worker) => boolean): Promise<void> {
-  for (const end = performance.now() + 300_000; !workers.every(isDone); await sleep(20))
+  for (const end = performance.now() + 300_000; !workers.every(isDone); ) {
     if (performance.now() > end) throw new Error(`some workers of ${name} are still missing after five minutes`)
+    await sleep(20)
+  }
 }

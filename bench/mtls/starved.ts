@@ -17,7 +17,11 @@ const FORMER_HANDSHAKE_MS = 10_000
 
 function limitCpu({ pid }: FleetSide): AsyncDisposable {
   const thread = new Worker(new URL('quota.js', import.meta.url), { workerData: { pid: pid(), cores: CORES } })
-  return { [Symbol.asyncDispose]: async () => void (await thread.terminate()) }
+  return {
+    [Symbol.asyncDispose]: async () => {
+      await thread.terminate()
+    },
+  }
 }
 
 async function* measureReturn(side: FleetSide, mostMissing?: number) {
@@ -28,7 +32,8 @@ async function* measureReturn(side: FleetSide, mostMissing?: number) {
   await using _quota = limitCpu(side)
   using fleet = runFleets([side], 5000)
   const countBack = (): number => side.workers.filter(({ value }) => value === VALUE).length
-  for (const samples = [0]; countBack() < WORKERS; await sleep(500)) {
+  for (const samples = [0]; countBack() < WORKERS; ) {
+    await sleep(500)
     if (performance.now() - began < samples.length * SAMPLE_MS) continue
     samples.push(countBack())
     console.error(`bench: ${side.name}: ${countBack()} workers are back`)

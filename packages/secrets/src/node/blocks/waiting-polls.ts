@@ -63,7 +63,10 @@ export function createWaitingPolls(parts: ServerParts): WaitingPolls {
     if (announced !== newest()) announce()
   }
   const announce = (): void => {
-    if (pause !== undefined) return wake([...waiting.keys()].filter((nodeId) => watch?.isEvicted?.(nodeId) !== false))
+    if (pause !== undefined) {
+      wake([...waiting.keys()].filter((nodeId) => watch?.isEvicted?.(nodeId) !== false))
+      return
+    }
     announced = newest()
     // The timer keeps the process alive, because the deadlines of a manual clock do not.
     if (waiting.size > MAX_UNPACED_NODES)
