@@ -1,0 +1,227 @@
+"""Usage: LEASTWISE_TOKEN=TOKEN python3 worker.py STATE_DIRECTORY TMPFS_DIRECTORY https://HOST:PORT..."""
+import base64
+import hashlib
+import http.client
+import json
+import os
+import random
+import re
+import shutil
+import signal
+import socket
+import ssl
+import sys
+import time
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from cryptography import x509
+
+from formats import Certificate, certificates, create_csr, der, key_link, load_key, new_key, require, verify_list
+
+Json = dict[str, Any]
+
+
+class Refused(Exception):
+    """A verified server has answered 403 with this code."""
+
+
+def write(path: Path, data: bytes, temporary: Path) -> None:
+    """Replaces a file in one step, so that no reader sees half of it, even after a crash."""
+    with open(temporary, "wb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    temporary.replace(path)
+    directory = os.open(path.parent, os.O_RDONLY)
+    os.fsync(directory)
+    os.close(directory)
+
+
+class Worker:
+    def __init__(self, directory: Path, tmpfs: Path, urls: list[str]) -> None:
+        self.file, self.tmpfs, self.urls = directory / "state.json", tmpfs, urls
+        self.tag, self.applied, self.confirmed_at = "", False, 0.0
+        self.secrets: dict[str, Json] = {}
+        directory.mkdir(parents=True, exist_ok=True)
+        self.state: Json = {"chain": "", "next_key": "", "evicted": {}, "sequence": 0, "valid_until": 0}
+        self.save(**(json.loads(self.file.read_text()) if self.file.exists() else {}))
+
+    def save(self, **changes: Any) -> None:
+        state, temporary = self.state | changes, self.file.with_suffix(".new")
+        if state != self.state:
+            write(self.file, json.dumps(state).encode(), temporary)
+            if changes.get("chain"):  # The module ssl reads a key only from a file.
+                write(self.file.with_name("tls.pem"), (state["chain"] + state["key"]).encode(), temporary)
+            self.state = state
+
+    @property
+    def leaf(self) -> Certificate:
+        return certificates(self.state["chain"])[0]
+
+    def check_server(self) -> None:
+        require(self.server.role == "swarm-manager", "the server is no manager")
+        require(not self.state["chain"] or self.server.cluster == self.leaf.cluster, "the server is of another cluster")
+        require(not self.state["evicted"].keys() & {self.server.node, self.server.serial}, "the server is evicted")
+
+    def post(self, route: str, body: Json, as_member: bool = True) -> Json:
+        url, context = urlsplit(self.urls[0]), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        if route == "trust":
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        else:  # Since Python 3.13, create_default_context would refuse an imported root without a key usage.
+            context.load_verify_locations(cadata=self.state["roots"])
+        if as_member:
+            context.load_cert_chain(self.file.with_name("tls.pem"))
+        with closing(http.client.HTTPConnection(url.netloc)) as connection:
+            plain = socket.create_connection((url.hostname, url.port or 443), timeout=30)
+            connection.sock = context.wrap_socket(plain, server_hostname="swarm-manager")
+            if route != "trust":
+                self.server = Certificate(ssl.DER_cert_to_PEM_cert(connection.sock.getpeercert(True)))
+                self.check_server()
+            connection.request("POST", f"/.leastwise/v1/{route}", json.dumps(body))
+            response = connection.getresponse()
+            content = response.read(65536 if route == "trust" else None)
+        if response.status == 403 and route != "trust":
+            code = json.loads(content)["code"]
+            if code in ("PEER_EVICTED", "NODE_EVICTED") and self.state["chain"]:
+                self.stop_evicted()
+            raise Refused(code)
+        require(response.status == 200, f"the server has answered {response.status}")
+        return json.loads(content)
+
+    def stop_evicted(self) -> None:
+        print("evicted")
+        sys.exit(3)
+
+    def join(self, token: str) -> None:
+        if not re.fullmatch(r"SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}", token):
+            sys.exit("The first start needs a join token in LEASTWISE_TOKEN.")
+        root = self.post("trust", {}, as_member=False)["trustBundle"]
+        digest = int(hashlib.sha256(root.encode()).hexdigest(), 16)
+        require(digest == int(token.split("-")[2], 36), "the root does not match the token")
+        key = self.state["next_key"] or new_key()
+        self.save(roots=root, next_key=key, csr=self.state.get("csr") or create_csr(key))  # A retry needs this text.
+        self.accept_chain(self.post("join", {"csr": self.state["csr"], "token": token}, as_member=False)["certificate"])
+        print("joined as", self.leaf.node)
+
+    def accept_chain(self, text: str) -> None:
+        chain, key, now = certificates(text), self.state["next_key"], time.time()
+        leaf, former = chain[0], self.leaf if self.state["chain"] else chain[0]
+        require(der(leaf.key) == der(load_key(key).public_key()), "the certificate has another key")
+        require(re.fullmatch(r"[0-9a-z]{25}", leaf.node), "the certificate has no node id")
+        require((leaf.cluster, leaf.node) == (former.cluster, former.node), "the certificate has another id")
+        require(all(issuer.issued(each) for each, issuer in zip(chain, chain[1:])), "the chain is broken")
+        require(any(root.issued(chain[-1]) for root in certificates(self.state["roots"])), "the chain has another root")
+        self.save(chain=text, key=key, next_key="", csr="", renew_at=now + random.uniform(0.5, 0.8) * (leaf.end - now))
+
+    def renew_if_due(self) -> None:
+        leaf, roots, now = self.leaf, certificates(self.state["roots"]), time.time()
+        has_old_root = len(roots) == 2 and not roots[1].issued(leaf)
+        if now >= self.state["renew_at"] or has_old_root or leaf.serial in self.state["evicted"]:
+            key, name = self.state["next_key"] or new_key(), ""
+            self.save(next_key=key)  # The CA may certify it although the response is lost.
+            if now >= leaf.end:
+                name = f"returns {leaf.node} {int(now * 1000)} {key_link(leaf, self.state['key'], key)};"
+            self.accept_chain(self.post("renew", {"csr": create_csr(key, name)}, as_member=not name)["certificate"])
+            self.confirmed_at = 0
+            print("renewed after the expiry" if name else "renewed")
+        if len(roots) == 2 and now >= self.confirmed_at + 3600:
+            name = "uses " + roots[1].extension(x509.SubjectKeyIdentifier).digest.hex()
+            self.post("renew", {"csr": create_csr(self.state["key"], name)})
+            self.confirmed_at = now
+            print("confirmed the new root")
+
+    def accept_list(self, text: str) -> None:
+        state, roots, now = self.state, certificates(self.state["roots"]), time.time()
+        sequence, valid_until, evicted, announced = verify_list(text, self.leaf.cluster, roots, now)
+        require(sequence >= state["sequence"] or valid_until > state["valid_until"], "the list is outdated")
+        evicted |= {name: until for name, until in state["evicted"].items() if until > max(now, evicted.get(name, 0))}
+        if self.leaf.node in evicted:
+            self.stop_evicted()
+        self.save(evicted=evicted, sequence=sequence, valid_until=max(valid_until, state["valid_until"]))
+        if len(announced) == 3:
+            old, new, cross = announced
+            is_root = new.issued(new) and new.extension(x509.BasicConstraints).ca
+            is_copy = (cross.x509.subject, der(cross.key)) == (new.x509.subject, der(new.key))
+            is_signed = old.pem in state["roots"] and old.issued(cross) and cross.start <= now <= cross.end
+            if is_root and is_copy and is_signed:
+                self.save(roots=old.pem + new.pem)
+        elif len(roots) == 2 and [root.pem for root in announced] == [roots[1].pem] and roots[1].issued(self.leaf):
+            self.save(roots=roots[1].pem)
+            print("dropped the old root")
+
+    def accept_set(self, items: list[Json]) -> None:
+        """Writes each value to TMPFS/NODE/TASK/FILE, and removes all other files of this node."""
+        sent = {item["secret"]["id"]: item["secret"] for item in items if item["kind"] == "secret"}
+        secrets = {  # A restored server may send an older value.
+            secret_id: max(new, self.secrets.get(secret_id, new), key=lambda secret: secret.get("valueVersion", 1))
+            for secret_id, new in sent.items()
+        }
+        top, files = self.tmpfs / self.leaf.node, {}
+        for task in (item["task"] for item in items if item["kind"] == "task"):
+            require(re.fullmatch(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,127}", task["taskId"]), "a task has an unsafe id")
+            for reference in task["references"]:
+                name, value = reference["target"], secrets[reference["secretId"]]["value"]
+                require(re.fullmatch(r'(?!\.\.?$)[^/,"\x00-\x1f\x7f]+', name), "a file has an unsafe name")
+                files[top / task["taskId"] / name] = base64.b64decode(value + "=" * (-len(value) % 4))
+        for path in set(top.glob("*/*")) - files.keys():
+            path.unlink()
+        for path in set(top.glob("[!.]*")) - {file.parent for file in files}:
+            path.rmdir()
+        for path, value in files.items():
+            if not path.exists() or path.read_bytes() != value:
+                path.parent.mkdir(parents=True, exist_ok=True)
+                write(path, value, top / ".new")
+                print("wrote", path)
+        self.secrets, self.applied = secrets, secrets == sent
+
+    def poll(self) -> None:
+        response = self.post("secrets", {"after": self.tag, "applied": self.applied})
+        require(response["nodeId"] == self.leaf.node, "the response is for another node")
+        self.accept_list(response["evictions"])
+        self.check_server()  # The list may evict its own sender.
+        if response["tag"] is None:  # A restored CA lacks this node.
+            self.save(renew_at=0)
+        elif "set" in response:
+            self.accept_set([change["item"] for change in json.loads(response["set"])["changes"]])
+        if response["tag"] in (None, self.tag):
+            time.sleep(1)
+        self.tag = response["tag"] or self.tag
+
+    def run(self, token: str) -> None:
+        pause = 1
+        while True:
+            try:
+                if not self.state["chain"]:
+                    self.join(token)
+                try:
+                    self.renew_if_due()
+                except Exception as error:  # While the certificate is valid, secrets and lists must still arrive.
+                    require(time.time() < self.leaf.end, f"the certificate has expired: {error}")
+                    print(f"{self.urls[0]}: no renewal: {error}", file=sys.stderr)
+                self.poll()
+                pause = 1
+            except Exception as error:  # Only its eviction stops a worker that has joined.
+                if isinstance(error, Refused) and not self.state["chain"] and str(error) != "ROUTE_UNKNOWN":
+                    sys.exit(f"The server has refused the join: {error}")
+                print(f"{self.urls[0]}: {error}", file=sys.stderr)
+                self.urls.append(self.urls.pop(0))
+                time.sleep(random.uniform(pause / 2, pause))
+                pause = min(2 * pause, 5)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 4 or not all(re.match(r"https://[^/:]", url) for url in sys.argv[3:]):
+        sys.exit(__doc__)
+    os.umask(0o077)
+    sys.stdout.reconfigure(line_buffering=True)
+    for stop in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(stop, lambda *_: sys.exit(0))
+    worker = Worker(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3:])
+    try:
+        worker.run(os.environ.pop("LEASTWISE_TOKEN", "").strip())
+    finally:
+        if worker.state["chain"]:
+            shutil.rmtree(worker.tmpfs / worker.leaf.node, ignore_errors=True)
