@@ -25,6 +25,8 @@ ${table(
   ],
 )}
 
+With \`--filter\`, a command lists only what matches one value of each name. The flag may be repeated.
+
 A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise token create worker)\` works. The advice on it goes to standard error.
 
 The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.
@@ -39,7 +41,7 @@ if (told.status !== 0) throw new Error(told.stderr)
 const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`
 
 /** Fewer shared options than this are explained again, unless the command has no others. */
-const MIN_SHARED_OPTIONS = 3
+const MIN_SHARED_OPTIONS = 2
 
 /** The rows in the table of each command so far. */
 const tables = new Map()
@@ -51,8 +53,7 @@ function findLargestShare(options) {
     shared: options.filter((option) => rows.some((row) => row.join() === option.join())),
   }))
   const [largest] = shares.sort((left, right) => right.shared.length - left.shared.length)
-  const needed = Math.max(2, Math.min(MIN_SHARED_OPTIONS, options.length))
-  return largest?.shared.length >= needed ? largest : undefined
+  return largest?.shared.length >= Math.max(1, Math.min(MIN_SHARED_OPTIONS, options.length)) ? largest : undefined
 }
 
 /** An option is explained at the first command that has it. Later commands link to that command. */
@@ -70,12 +71,28 @@ function describeOptions(command, options) {
   return [...(rows.length === 0 ? [] : [table(['option', 'what it means'], rows)]), ...links]
 }
 
+/** Leaves out each optional flag that the list of options repeats. A usage that only repeats the heading is left out. */
+function describeUsage(name, usage, options) {
+  if (usage === name) return []
+  const forms = options.flatMap(([option, meaning]) =>
+    meaning.includes('may be repeated') ? [` [${option} ...]`] : [` [${option}]`],
+  )
+  const depthAt = (index) => usage.slice(0, index).split('[').length - usage.slice(0, index).split(']').length
+  const repeated = forms.filter((form) => usage.includes(form) && depthAt(usage.indexOf(form)) === 0)
+  const others = ' [OPTION ...]'
+  const short = repeated.reduce((text, form) => text.replace(form, text.includes(others) ? '' : others), usage)
+  return [`\`\`\`\nleastwise ${repeated.length < 2 || usage.includes(` | ${name} `) ? usage : short}\n\`\`\``]
+}
+
 const sections = JSON.parse(told.stdout).map(({ name, usage, summary, more, options = [] }) =>
   [
     `## ${name}`,
-    `\`\`\`\nleastwise ${usage}\n\`\`\``,
+    ...describeUsage(name, usage, options),
     [sentence(summary), ...(more === undefined ? [] : [more])].join(' '),
-    ...describeOptions(name, options),
+    ...describeOptions(
+      name,
+      options.filter(([option]) => !option.startsWith('--filter ')),
+    ),
   ].join('\n\n'),
 )
 const others = ['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.js'].map((path) => {
