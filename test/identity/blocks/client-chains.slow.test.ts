@@ -1,6 +1,7 @@
+import { once } from 'node:events'
 import type { RequestListener } from 'node:http'
 import { createServer } from 'node:https'
-import { createSecureContext, type TLSSocket, type TlsOptions } from 'node:tls'
+import { createSecureContext, TLSSocket, type TlsOptions } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { errorCodeOf } from '@leastwise/base'
 import {
@@ -11,10 +12,11 @@ import {
   systemDigest,
   systemRandom,
   systemVerifier,
-} from '@leastwise/identity/node'
-import { type ClusterId, createCsr, issueCertificate, type NodeId } from '@leastwise/identity/parts'
+} from '@leastwise/identity/node/parts'
+import { type ClusterId, createCsr, issueCertificate, type NodeId, parseCertificate } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
 import { testCluster } from '../../support/test-authority.ts'
+import { authorityKeyId, CA, forge, LEAF, subjectKeyId, twinOf } from '../support/forge.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { ANONYMOUS, call, openServer } from './protocol/support.ts'
 import { ask, followUntil, listen, memoryCa, newCsr, testMachine } from './support.ts'
@@ -25,7 +27,9 @@ const tellRole =
     try {
       response.end(me.peerOf(request).role)
     } catch (error) {
-      response.end(`${errorCodeOf(error)}, TLS says ${(request.socket as TLSSocket).authorized}`)
+      response.end(
+        `${errorCodeOf(error)}, TLS says ${request.socket instanceof TLSSocket && request.socket.authorized}`,
+      )
     }
   }
 
@@ -52,6 +56,24 @@ describe('an external attacker whose CA is a second root of the port', () => {
       done(null, createSecureContext({ ...own, ca: root }))
     const url = await listen(createServer({ ...own, SNICallback }, tellRole(me)))
     expect(await ask(url, client)).toBe('PEER_UNTRUSTED, TLS says true')
+  })
+
+  it('does not pass with a root that copies the name and the key identifier of ours', async () => {
+    const [{ me, server, url }, signer] = [await openServer(), createNodeKey()]
+    const [ours, manager] = [parseCertificate(me.trustBundle), parseCertificate(me.certificate)]
+    const signed = { issuer: ours.subject.der, signer }
+    const keyId = ours.subjectKeyId!
+    const root = await forge({
+      ...twinOf(ours),
+      ...signed,
+      publicKey: signer.publicKey,
+      extensions: [...CA, subjectKeyId(keyId)],
+    })
+    const leaf = await forge({ ...twinOf(manager), ...signed, extensions: [...LEAF, authorityKeyId(keyId)] })
+    server.setSecureContext({ ...me.serverOptions(), ca: parseCertificate(root).pem })
+    const accepted = once(server, 'secureConnection') as Promise<[TLSSocket]>
+    const client = { ...ANONYMOUS, key: me.tls().key, cert: parseCertificate(leaf).pem }
+    expect([await ask(url, client), (await accepted)[0].authorized]).toEqual(['{"code":"PEER_UNTRUSTED"}', true])
   })
 
   it('gets no secret and no certificate of a worker where setSecureContext adds that root', async () => {

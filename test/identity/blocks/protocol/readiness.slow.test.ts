@@ -17,7 +17,6 @@ async function openWatchedServer() {
   const store: Store = {
     read: async (...call) => await first(call[0]).then(async () => await inner.read(...call)),
     append: async (...call) => await first(call[0]).then(async () => await inner.append(...call)),
-    trim: inner.trim,
   }
   const shared = { store, clock, onEvent, unlockKey: generateUnlockKey() }
   const ca = closedAtEnd(await openCa({ ...shared, lifetimeMs: 3_600_000 }))

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { errorCodeOf } from '@leastwise/base'
 import type { Emit } from '@leastwise/base/node'
 import { provenNodeOf } from '../../node/tls/peer-of.ts'
@@ -11,7 +11,10 @@ interface Client {
 }
 
 /** Returns what an event says of a refused client. Nothing in it is the client's own claim. */
-export const describeClient = (socket: Socket): Client => ({ from: socket.remoteAddress, nodeId: provenNodeOf(socket) })
+export const describeClient = (socket: Duplex & { readonly remoteAddress?: string | undefined }): Client => ({
+  from: socket.remoteAddress,
+  nodeId: provenNodeOf(socket),
+})
 
 function clientOf(request: unknown): Client {
   try {

@@ -1,6 +1,5 @@
 // Only types come from `node:http`. An import of its values would load the WebSocket client of Node.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { asError, type Clock, errorCodeOf } from '@leastwise/base'
@@ -63,7 +62,7 @@ function send(to: Duplex | ServerResponse, status: number, body: string, isLast:
 }
 
 function describeRefusal(to: Duplex | ServerResponse, code: string, error: unknown): Parameters<Emit>[0] {
-  const [socket, path] = isResponse(to) ? [to.req.socket, to.req.url] : [to as Socket]
+  const [socket, path] = isResponse(to) ? [to.req.socket, to.req.url] : [to]
   const event = path === `${ROUTES_PATH}join` ? 'join-refused' : 'peer-refused'
   return { event, code, ...describeClient(socket), tokenId: tokenIdIn(error) }
 }
