@@ -11,9 +11,13 @@ it('ReturnType of a call that opens a block keeps the type of release 0.7, so a 
   expectTypeOf<ReturnType<typeof openRaftStorage>>().toEqualTypeOf<Promise<RaftStorage>>()
 })
 
-it('the function renew of openIdentity may name the identity that the call returns', () => {
+it('renew and onEvent of openIdentity may name the identity that the call returns', () => {
   const program = async (open: typeof openIdentity, post: (...fields: string[]) => Promise<string>) => {
-    const me = await open({ directory: 'worker', renew: async (csr) => await post(me.nodeId, csr) })
+    const me = await open({
+      directory: 'worker',
+      renew: async (csr) => await post(me.nodeId, csr),
+      onEvent: async ({ event }) => await post(me.nodeId, event),
+    })
     return me
   }
   expectTypeOf(program).returns.resolves.not.toBeAny()
