@@ -25,6 +25,8 @@ ${table(
   ],
 )}
 
+The \`trust\` commands take \`--json\` too. So do \`manager\`, \`worker\`, \`restore\`, \`console\`, \`proof\` and \`operator request\`, which then print one object a line.
+
 With \`--filter\`, a command lists only what matches one value of each name. The flag may be repeated.
 
 A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise token create worker)\` works. The advice on it goes to standard error.
@@ -42,6 +44,8 @@ const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`
 
 /** Fewer shared options than this are explained again, unless the command has no others. */
 const MIN_SHARED_OPTIONS = 2
+
+const EXPLAINED_IN_INTRO = /^--(filter |json$)/
 
 /** The rows in the table of each command so far. */
 const tables = new Map()
@@ -91,7 +95,7 @@ const sections = JSON.parse(told.stdout).map(({ name, usage, summary, more, opti
     [sentence(summary), ...(more === undefined ? [] : [more])].join(' '),
     ...describeOptions(
       name,
-      options.filter(([option]) => !option.startsWith('--filter ')),
+      options.filter(([option]) => !EXPLAINED_IN_INTRO.test(option)),
     ),
   ].join('\n\n'),
 )

@@ -23,7 +23,7 @@ for await (const event of manager.events()) {
 - \`events()\` of a manager or a node gives the recent events first, then each new one until it is closed. \`{ signal }\` ends it earlier.
 - \`onEvent\` of \`openManager\`, \`openAgent\` and \`openNode\` hears the same events, also while they open.
 - The diagnostics channels \`leastwise:manager\` and \`leastwise:node\` carry them, too.
-- \`leastwise events\` prints those of a manager, and with \`--follow\` each new one. With \`--json\` each is one object a line.
+- [\`leastwise events\`](command-line.md#events) prints those of a manager.
 - \`leastwise manager\` and \`worker\` print them, with \`--json\` as one object a line. They alone print \`stopped\` at their end, and at its first start \`leastwise-orchestrator manager\` prints \`join-token\` with a token for each role.
 
 Instants are milliseconds since 1970. A fact with \`?\` may be missing.
@@ -37,7 +37,7 @@ const METRICS = `## Metrics
 response.setHeader('content-type', 'text/plain; version=0.0.4').end(manager.metrics())
 \`\`\`
 
-\`leastwise metrics\` prints the same, for example for the textfile collector of node_exporter. [Status](../operations/status.md#alert-on-conditions) has the alerts.
+\`leastwise metrics\` prints the same. [Status](../operations/status.md#alert-on-conditions) has the alerts.
 `
 
 const SECTIONS = {

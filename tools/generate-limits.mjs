@@ -22,6 +22,8 @@ const SECTIONS = [
 
 /** Only an implementer of the protocol needs these limits, so they have a page for contributors. */
 const PROTOCOL = 'Node protocol'
+/** The same page has the limits of other protocols and of stored formats. */
+const FORMATS = 'Formats'
 
 /** The files of each package. */
 const packages = PACKAGES.map((name) => {
@@ -52,7 +54,7 @@ const rows = packages
         /\/\/ Limit \((.+?)\): (.+)\n *(?:export )?(?:const )?(\w+)(?:: number)?(?: =|:) (.+?),?\n/g,
       ),
     ].map(([, section, row, name, expression]) => {
-      if (![...SECTIONS, PROTOCOL].includes(section)) throw new Error(`no such section: ${section}`)
+      if (![...SECTIONS, PROTOCOL, FORMATS].includes(section)) throw new Error(`no such section: ${section}`)
       return { section, row: row.includes('$') ? row.replace('$', show(valueOf(expression, files), name)) : row }
     }),
   )
@@ -67,7 +69,7 @@ const page = `<!-- npm run generate makes this page from the constants in the pa
 
 # Limits
 
-What is within these limits can also be stored, sent and restored. What is above one is refused by the code in the last column, and [errors](errors.md) says what to do then. The node protocol has [further limits](../contributing/formats/protocol-limits.md).
+What is within these limits can also be stored, sent and restored. What is above one is refused by the code in the last column, and [errors](errors.md) says what to do then. Protocols and stored formats have [further limits](../contributing/formats/protocol-limits.md).
 
 ${tables.join('\n\n')}
 `
@@ -82,5 +84,9 @@ writePage(
 These limits hold for [the node protocol](wire-protocol.md), and for the transports of nodes and operators. The manual has [the numbers of connections](../../reference/limits.md#connections-to-a-manager).
 
 ${tableOf(PROTOCOL)}
+
+## Other protocols, and stored formats
+
+${tableOf(FORMATS)}
 `,
 )

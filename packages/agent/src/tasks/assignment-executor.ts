@@ -81,7 +81,7 @@ const desiredActionOf = ({ desiredState }: Task): 'end' | 'run' | 'wait' => {
 }
 
 /** Small groups let the manager store the results of one group while the worker starts the next group. */
-// Limit (Secrets and tasks): function tasks whose starts a worker records together | $ | the next ones wait
+// Limit (Formats): function tasks whose starts a worker records together | $ | the next ones wait
 const MAX_STARTS_TOGETHER = 16
 
 /**

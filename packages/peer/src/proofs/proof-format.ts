@@ -58,7 +58,7 @@ export interface ProofClaims {
 /** A time ticket of a verifier, and the milliseconds from its arrival at the signer to the signing. */
 export type TicketDate = readonly [ticket: string, sinceMs: number]
 
-// Limit (Proofs of requests): time tickets in a proof | $ | the oldest is dropped
+// Limit (Formats): time tickets in a proof | $ | the oldest is dropped
 export const MAX_PROOF_TICKETS = 12
 
 export const EMPTY_CONTENT_DIGEST = hash('sha256', '', 'base64url')

@@ -9,7 +9,7 @@ export const MAX_CLOCK_AHEAD_MS = 5000
 // Limit (Proofs of requests): age of a proof for a request with a body | $ unless lowered | `PROOF_EXPIRED`
 export const MAX_UPLOAD_AGE_MS = 900_000
 
-// Limit (Proofs of requests): step back of a verifier's clock for which it remembers used proofs | $ | `PROOF_REPLAYED`
+// Limit (Formats): step back of a verifier's clock for which it remembers used proofs | $ | `PROOF_REPLAYED`
 export const MAX_REMEMBERED_STEP_MS = 900_000
 
 const METHODS_WITH_BODY: ReadonlySet<string> = new Set(['PATCH', 'POST', 'PUT'])

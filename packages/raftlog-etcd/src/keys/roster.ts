@@ -18,7 +18,7 @@ import {
 // Limit (A log of your own): members of a log in etcd | $ | `RangeError`
 export const MAX_MEMBERS = 64
 /** Most marks of earlier data keys that a roster carries: a pin may be that many rotations old. */
-// Limit (A log of your own): changes of the data key in etcd that a pin survives | $ | `ROSTER_NOT_AUTHENTIC`
+// Limit (Formats): changes of the data key in etcd that a pin survives | $ | `ROSTER_NOT_AUTHENTIC`
 export const MAX_VOUCHES = 64
 
 const DEK_BYTES = 32

@@ -48,7 +48,7 @@ export interface Endpoint extends Disposable {
 }
 
 /** Largest answer: some of the largest frames, or four chunks of a snapshot. */
-// Limit (A log of your own): answer of etcd | $ | the call fails
+// Limit (Formats): answer of etcd | $ | the call fails
 const MAX_ANSWER_BYTES: number = 16 * 1024 * 1024
 /** Time for one call, or to connect, unless something else is asked for. */
 // Limit (A log of your own): call to one member of etcd | $, or `callTimeoutMs` | the next member is asked

@@ -57,7 +57,7 @@ export interface OpenKeyring {
 }
 
 /** The maximum size of a wrapped key, in bytes. It has room for the answer of a key management service. */
-// Limit (The log): wrapped data key | $ | `KEEPER_WRAPPING_TOO_LARGE`
+// Limit (Formats): wrapped data key | $ | `KEEPER_WRAPPING_TOO_LARGE`
 export const MAX_WRAPPED_BYTES = 4096
 
 const MAGIC = 0x4c574b52 // "LWKR"

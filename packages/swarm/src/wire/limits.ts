@@ -21,7 +21,7 @@ export const MAX_CHALLENGE_BYTES = 256
 export const MAX_RECOVERY_EVIDENCE_BYTES = 32_768
 
 /** The size of the signed eviction lists that a node offers to a restored manager, in bytes. */
-// Limit (Members): signed lists of evictions that a node keeps for a restore | $ | the oldest are dropped
+// Limit (Formats): signed lists of evictions that a node keeps for a restore | $ | the oldest are dropped
 export const MAX_OFFERED_LIST_BYTES = 1_048_576
 
 /**

@@ -10,9 +10,9 @@ import { encodeListRoots } from '../list-roots.ts'
 //   because a restored CA can repeat it
 // - hour | the hour of signing since 1970, in 6 hex digits. So the mark of an unchanged list changes once an hour
 
-// Limit (Members): changes of the list of `openCa` that a machine may miss | $ | it gets the whole list, as after each start
+// Limit (Formats): changes of the list of `openCa` that a machine may miss | $ | it gets the whole list, as after each start
 const KEPT_LISTS = 1024
-// Limit (Members): evictions of `openCa` that a machine may miss | $ | it gets the whole list
+// Limit (Formats): evictions of `openCa` that a machine may miss | $ | it gets the whole list
 const KEPT_ENTRIES = 4096
 
 const HASH_LENGTH = 12

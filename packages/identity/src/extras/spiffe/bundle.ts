@@ -40,7 +40,7 @@ export const MAX_SPIFFE_BUNDLE_ROOTS = 128
 export const MAX_SPIFFE_BUNDLE_BYTES: number = 512 * 1024
 
 // The maximum number of keys in a bundle. It leaves ample room for the keys of both X509-SVIDs and JWT-SVIDs.
-// Limit (Certificates): keys of a SPIFFE bundle, also those that are ignored | $ | `SPIFFE_BUNDLE_TOO_LARGE`
+// Limit (Formats): keys of a SPIFFE bundle, also those that are ignored | $ | `SPIFFE_BUNDLE_TOO_LARGE`
 const MAX_KEYS = 512
 const MAX_SEQUENCE = 2n ** 64n - 1n
 // The longest refresh hint is ten years. A longer hint would have no practical meaning.

@@ -17,7 +17,7 @@ import { buildSuspensionCommands, isSuspended } from '../approval-reason.ts'
 import { isKnownId, isUnremoved, type RemovalReport } from './judge-lists.ts'
 import { buildReusedTokenCommands, withSuspensionRecord } from './suspension.ts'
 
-// Limit (Members): marks of restores, up to which the reported removal of an unknown id is stored | $ | it is kept until a restart
+// Limit (Formats): marks of restores, up to which the reported removal of an unknown id is stored | $ | it is kept until a restart
 const MAX_MARKS = 20_000
 
 /** The removal of a manager or an operator has further effects, so an operator decides on it. */

@@ -11,7 +11,7 @@ import type { Caller } from '../caller-check.ts'
 
 type Credential = OperatorRemoval['credentials'][number]
 
-// Limit (Members): names in the chain of a credential's makers | $ | the most distant ones are left out
+// Limit (Formats): names in the chain of a credential's makers | $ | the most distant ones are left out
 const MAX_MAKER_NAMES = 64
 
 /** Returns the record of the caller's certificate or join rule. Its makers may hold the caller's key. */

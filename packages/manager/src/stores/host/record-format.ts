@@ -20,7 +20,7 @@ const CHECKSUM_BYTES = 16
 const LF = 0x0a
 
 /** The most bytes of values in one record. Four parts hold a full chunk of a snapshot. */
-// Limit (The log): values in one record that a manager writes to a `store` | $ | larger ones go in parts
+// Limit (Formats): values in one record that a manager writes to a `store` | $ | larger ones go in parts
 export const PART_BYTES: number = 260 * 1024
 
 /** The value of `upload` in a step that holds its value itself. */

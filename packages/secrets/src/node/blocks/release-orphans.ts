@@ -8,7 +8,7 @@ import type { SecretsState } from './secrets-state.ts'
 import type { ServerParts } from './server-parts.ts'
 
 /** More releases in one commit would stall the event loop. */
-// Limit (Secrets and tasks): grants of evicted nodes that one write releases | $ | more writes follow. A permanent node that merely expires keeps its grants
+// Limit (Formats): grants of evicted nodes that one write releases | $ | more writes follow. A permanent node that merely expires keeps its grants
 const TASKS_PER_COMMIT = 512
 /** A search reads all nodes with tasks. So among many nodes, the evictions of some time share one search. */
 const NODES_PER_MS_OF_PAUSE = 16

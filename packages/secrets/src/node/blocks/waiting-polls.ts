@@ -1,11 +1,11 @@
 import { createDeadline, type JoinedSignal, onAbort, readMonotonic } from '@leastwise/base'
 import type { ServerParts } from './server-parts.ts'
 
-// Limit (Secrets and tasks): wait of `secrets.assignments` for a change | $ | it answers without a change. Calls that begin in the same second end together
+// Limit (Formats): wait of `secrets.assignments` for a change | $ | it answers without a change. Calls that begin in the same second end together
 const WAIT_MS = 10_000
 /** The polls that begin within this time share a deadline, and so one read of each store. */
 const SHARE_MS = 1000
-// Limit (Secrets and tasks): waiting calls of `secrets.assignments` for one node | $ | a further call answers at once
+// Limit (Formats): waiting calls of `secrets.assignments` for one node | $ | a further call answers at once
 const MAX_WAITING_CALLS = 4
 /** A new list costs one response for each node. So in a large fleet, the evictions of some time share that response. */
 // Limit (Secrets and tasks): waiting workers that get each list of evictions at once | $ | the next list waits 2 ms for each worker, and at most until the poll ends
