@@ -24,6 +24,7 @@ describe('values of another realm', () => {
     ['new Set()', 'Set'],
     ['new Date()', 'Date'],
     ['new (class extends Map {})()', null],
+    [`Object.defineProperty(Map.prototype, 'constructor', { get: () => Map }), new Map()`, 'Map'],
     ['new (class Date {})()', null],
     ['Object.create({ constructor: Object })', null],
     ['Object.create(null)', null],

@@ -25,7 +25,8 @@ const BUILT_IN = /^function (Date|Map|Object|Set)\(\) \{\s+\[native code\]\s+\}$
 const known = new WeakMap<object, PlainClass | null>()
 
 function classWith(prototype: object): PlainClass | null {
-  const maker: unknown = Object.getOwnPropertyDescriptor(prototype, 'constructor')?.value
+  // Under `node --frozen-intrinsics`, this property is a getter.
+  const maker: unknown = Reflect.get(prototype, 'constructor')
   if (typeof maker !== 'function' || maker.prototype !== prototype) return null
   return (BUILT_IN.exec(Function.prototype.toString.call(maker))?.[1] ?? null) as PlainClass | null
 }

@@ -1,4 +1,5 @@
 import { checkClientSettings } from '@leastwise/base'
+import { emitWarning } from '@leastwise/base/node'
 import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'
 import type { Dialer } from './hot-tls-types.ts'
 import type { DialSettings } from './stock-settings.ts'
@@ -34,7 +35,7 @@ function checkRuntime(call: string, { Agent }: UndiciModule<unknown>): void {
   if (!('dispatch' in (Agent.prototype as object)))
     throw new TypeError(`${call}: Bun's own undici ignores a dispatcher, and would check no server; use node:https`)
   if (!hasWarned)
-    process.emitWarning(
+    emitWarning(
       `The global fetch of this runtime ignores ${call}, and then checks no server; use undici.fetch or node:https.`,
       { code: 'LEASTWISE_DISPATCHER' },
     )
