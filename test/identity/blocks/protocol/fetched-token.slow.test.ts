@@ -49,6 +49,30 @@ describe('a function as the token of openIdentity', () => {
     await expect(join({ token: () => JWT, trustBundle: url })).rejects.toThrow('trustBundle must be the root in PEM')
   })
 
+  it('lets a machine restart with both roots as trustBundle, during a rotation and after it', async () => {
+    const { ca, join, newToken } = await openServer()
+    const [own, old] = [{ store: memoryStore(), token: async () => await newToken() }, ca.trustBundle]
+    const { nodeId, close } = await join({ ...own, trustBundle: old })
+    await close()
+    await ca.rotateRoot()
+    const trustBundle = `${old}${ca.nextRoot}`
+    const during = await join({ ...own, trustBundle })
+    await until('one root', () => ca.nextRoot === null)
+    await during.updateEvictions(await ca.evictions())
+    await during.close()
+    expect([during.nodeId, (await join({ ...own, trustBundle })).nodeId]).toEqual([nodeId, nodeId])
+  })
+
+  it('lets an expired machine with both roots as trustBundle join again after a rotation that it has missed', async () => {
+    const [{ ca, join, newToken, own, nodeId }, warnings] = [await withExpiredWorker(), watchWarnings()]
+    const old = ca.trustBundle
+    await ca.evict(nodeId)
+    await ca.rotateRoot()
+    await until('one root', () => ca.nextRoot === null)
+    await join({ store: own, token: async () => await newToken(), trustBundle: old + ca.trustBundle })
+    expect(warnings()).toContainEqual(expect.stringContaining(`${nodeId} had expired, so the machine has joined`))
+  })
+
   it('is called again after a minute without a result, until the signal aborts', async () => {
     const [clock, stop, signals] = [createManualClock(), new AbortController(), [] as AbortSignal[]]
     const opening = openIdentity({

@@ -8,7 +8,7 @@ import { isOutage } from '../protocol/server-list.ts'
 import { openReceivedEvictions } from './identity-evictions.ts'
 import type { IdentityFile } from './identity-file.ts'
 import type { JoiningIdentityOptions, OpenIdentity } from './identity-types.ts'
-import { identityOfAnotherCa, type Joining, joinAndSave, namesAnotherCa, saveJoined } from './join.ts'
+import { identityOfAnotherCa, type Joining, joinAndSave, saveJoined, unknownRootsIn } from './join.ts'
 import { runIdentity, type ServerAtUrl } from './running-identity.ts'
 
 /** What the option `url` puts in the place of the host's functions. */
@@ -46,7 +46,7 @@ export async function openByJoin(block: Block, file: IdentityFile, options: Opti
   if (stored === null) return await run(await joinAndSave(await prepareJoin(), file, clock))
   const hasToken = (options.token ?? options.prepareJoin) !== undefined
   const mayJoin = hasToken && options.join !== undefined && options.trustBundle !== undefined
-  const hasOtherRoot = namesAnotherCa(options, stored, formerRoots)
+  const hasOtherRoot = unknownRootsIn(options, stored, formerRoots) === 'all'
   // An expired machine may have missed a root rotation. The cluster id of its next certificate shows that.
   if (hasOtherRoot && !(mayJoin && clock.now() > stored.notAfter)) throw identityOfAnotherCa()
 
@@ -73,7 +73,7 @@ export async function openByJoin(block: Block, file: IdentityFile, options: Opti
     if (options.prepareJoin !== undefined && isOutage(cause)) throw error
     // Only a fetched token can tell a man in the middle from a root rotation that the machine has missed.
     const joining = await prepareJoin()
-    if (hasUrl && !namesAnotherCa(joining, stored, formerRoots) && !isRefusal(cause)) throw error
+    if (hasUrl && unknownRootsIn(joining, stored, formerRoots) === 'none' && !isRefusal(cause)) throw error
     const joined = await joinAgain(error, joining)
     emitWarning(`the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`)
     return await run(joined)
