@@ -92,3 +92,15 @@ it("secrets.grants lacks an evicted node's task while its release fails, and the
   await secrets.list()
   expect(all('task-ended')).toMatchObject([{ taskId: 'job', state: 'orphaned' }])
 })
+
+it('secrets.grants reads the evictions of other processes, and also answers while the CA is down', async () => {
+  const { ca, evict, grant, granted } = await openBesideMockCa()
+  await grant('job', 'stolen')
+  ca.node.mockRejectedValueOnce(new Error('down'))
+  expect(await granted()).toEqual(['job'])
+  ca.node.mockImplementationOnce(async () => {
+    evict('stolen')
+    return null
+  })
+  expect(await granted()).toEqual([])
+})
