@@ -29,6 +29,11 @@ describe.each([
     expect(size).toBe('plum-\npepper\n'.length)
   })
 
+  it('never stores only a part of a long line', async () => {
+    const { screen, size } = await type(`${'x'.repeat(5000)}\r\x04`)
+    expect([size, screen.includes('cuts a line')]).toEqual(preload === '' ? [undefined, true] : [5001, false])
+  })
+
   it('stores nothing after Ctrl-C, and restores the echo', async () => {
     const { screen, size } = await type('plum-\rpep\x03')
     expect(screen).not.toContain('plum-')
