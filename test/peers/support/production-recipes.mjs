@@ -18,7 +18,8 @@ const ca = await openCa(shared)
 const { trustBundle } = ca
 const tokens = await openJoinTokens({ ...shared, trustBundle })
 const secrets = await openSecrets({ ...shared, ca })
-const me = await openIdentity({ ...shared, ca })
+const events = new Set()
+const me = await openIdentity({ ...shared, ca, onEvent: ({ event }) => events.add(event) })
 
 const [platform, stranger, used] = [await generateKeyPair('ES256'), await generateKeyPair('ES256'), new Set()]
 const isFirstUse = (id) => !used.has(id) && Boolean(used.add(id))
@@ -50,6 +51,7 @@ stopping.abort()
 await ended
 await identity.close()
 while (online().size > 0) await pause(20)
+assert.deepEqual([...events], ['node-joined', 'join-refused'])
 
 server.close()
 for (const block of [me, secrets, tokens, ca]) await block.close()
