@@ -8,8 +8,10 @@ const idleMs = () => performance.eventLoopUtilization().idle
 export default class Progress {
   /** The time of the last report of each running file. */
   #running = new Map()
-  #workers = []
-  #onProcess = ({ process }) => this.#workers.push(process)
+  /** The time of the last message of each worker. It also sends one for each module that it imports. */
+  #workers = new Map()
+  #onProcess = ({ process: worker }) =>
+    worker.on('message', () => this.#workers.set(worker, idleMs())).once('close', () => this.#workers.delete(worker))
   #timers = []
   #files = 0
   #tests = 0
@@ -61,10 +63,11 @@ export default class Progress {
   #endIfHung() {
     for (const { module, since } of this.#running.values()) {
       const { name, testTimeout } = module.project.config
+      const silentMs = idleMs() - Math.max(since, Math.min(...this.#workers.values()))
       // The timeout of Vitest comes first, because it names the test. A debugger switches both off.
-      if (!name.startsWith('quick') || testTimeout === 0 || idleMs() - since < testTimeout + this.intervalMs) continue
+      if (!name.startsWith('quick') || testTimeout === 0 || silentMs < testTimeout + this.intervalMs) continue
       console.error(`\n FAIL  ${module.relativeModuleId} hangs: it has reported nothing for ${testTimeout / 1000} s`)
-      for (const worker of this.#workers) worker.kill('SIGKILL')
+      for (const worker of this.#workers.keys()) worker.kill('SIGKILL')
       process.exit(1)
     }
   }
