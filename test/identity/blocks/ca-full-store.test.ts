@@ -27,6 +27,7 @@ describe('a CA whose database takes no write', () => {
     coded('ER_RECORD_FILE_FULL', "The table 'block_records' is full"),
     coded('ERR_SQLITE_ERROR', 'database or disk is full'),
     new Error("OOM command not allowed when used memory > 'maxmemory'"),
+    new Error('MISCONF Errors writing to the AOF file: No space left on device'),
   ])('gives nodes and lists, but no CRL, after a restart and hours later: %s', async (error) => {
     const { store, clock, restart, nodeId } = await caWithNode()
     store.append.mockRejectedValue(error)

@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { generateKeyPairSync } from 'node:crypto'
 import { systemClock } from '@leastwise/base/node'
 import type { Store } from '@leastwise/identity/node'
 import { memoryAnchor } from '@leastwise/raftlog/parts'
@@ -23,6 +24,31 @@ function hurry(): void {
     () => ranMs + 10 * (performance.now() - ranMs),
   )
   onTestFinished(() => void vi.restoreAllMocks())
+}
+
+/** Lets the appends of a change time out. Returns a function that lets the last of them reach the database. */
+async function timeOut(
+  { store, real }: ReturnType<typeof setUp>,
+  change: () => Promise<unknown>,
+  firstFailure = 'Query read timeout',
+): Promise<() => Promise<void>> {
+  const late: Parameters<Store['append']>[] = []
+  const isChange = (record: Uint8Array): boolean => Buffer.from(record).includes('/head')
+  store.append.mockImplementation(async (...call) => {
+    if (isChange(call[2])) late.push(call)
+    if (late.length === 0) return await real.append(...call)
+    throw new Error(late.length === 1 ? firstFailure : 'Query read timeout')
+  })
+  hurry()
+  await expect(change()).rejects.toThrowCode('APPEND_UNKNOWN')
+  // A heartbeat would take the index of the late record.
+  store.append.mockImplementation(
+    async (...call) => await (isChange(call[2]) ? real.append(...call) : Promise.reject(new Error('no route'))),
+  )
+  return async () => {
+    await real.append(...late.at(-1)!)
+    store.append.mockImplementation(real.append)
+  }
 }
 
 describe('a manager in the database of its host', () => {
@@ -144,6 +170,33 @@ describe('a manager in the database of its host', () => {
     })
     await manager.secrets.remove('db')
     expect(secretNames(await open())).toEqual([])
+  })
+
+  it.each(['Query read timeout', 'cannot execute INSERT in a read-only transaction'])(
+    'keeps a secret that is created again after its removal has timed out, with the first failure: %s',
+    async (first) => {
+      const table = setUp()
+      const [manager, secret] = [await table.open(), { name: 'db', value: 'heron' }]
+      await manager.secrets.create(secret)
+      const arrive = await timeOut(table, async () => await manager.secrets.remove('db'), first)
+      await manager.secrets.create(secret)
+      await arrive()
+      await manager.sync()
+      expect(secretNames(manager)).toEqual(['db'])
+    },
+  )
+
+  it('gets no join rule from a late write after a removal has found none', async () => {
+    const table = setUp()
+    const manager = await table.open()
+    const jwk = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ format: 'jwk' })
+    const keys = JSON.stringify({ keys: [{ ...jwk, kid: 'one' }] })
+    const rule = { name: 'ci', issuer: 'https://issuer.example', claims: { sub: 'job' }, zone: 'ci', keys }
+    const arrive = await timeOut(table, async () => await manager.joinRules.create(rule))
+    await expect(manager.joinRules.remove('ci')).rejects.toThrowCode('JOIN_RULE_UNKNOWN')
+    await arrive()
+    await manager.sync()
+    expect(manager.joinRules.list()).toEqual([])
   })
 
   it('keeps its node, and refuses wrong calls, while the database is full', async () => {

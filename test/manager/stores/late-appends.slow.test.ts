@@ -19,14 +19,14 @@ async function afterFailure(cause: string) {
   }))
   const done = async (): Promise<void> => await Promise.resolve()
   const waits = { upToDate: done, reached: done, beRemembered: done }
-  const commit = createSharedLogCommitter(
+  const { commit, fence } = createSharedLogCommitter(
     { append } as unknown as SharedLog,
     { state: () => emptyCluster, index: () => index, broken: () => null, ...waits },
     { beginWrite: undefined, signal: new AbortController().signal },
   )
   append.mockRejectedValueOnce(new EtcdLogError('APPEND_UNKNOWN', 'the store did not say', { cause: new Error(cause) }))
   await expect(commit(() => [CREATE])).rejects.toThrowCode('APPEND_UNKNOWN')
-  return { commit, append: append.mockClear() }
+  return { commit, fence, append: append.mockClear() }
 }
 
 describe('a command without events on a shared log', () => {
@@ -44,8 +44,13 @@ describe('a command without events on a shared log', () => {
     await expect(commit(() => [])).rejects.toThrowCode('ETCD_UNREACHABLE')
   })
 
-  it('writes nothing after a plain refusal of the database', async () => {
-    const { commit, append } = await afterFailure('database or disk is full')
+  it.each([
+    'database or disk is full',
+    'NOREPLICAS Not enough good replicas to write.',
+    'MISCONF Redis is configured to save RDB snapshots',
+  ])('writes nothing after a plain refusal of the database: %s', async (cause) => {
+    const { commit, fence, append } = await afterFailure(cause)
+    await fence()
     await commit(() => [])
     expect(append).not.toHaveBeenCalled()
   })

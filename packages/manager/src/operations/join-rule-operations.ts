@@ -183,6 +183,7 @@ export function createJoinRuleHandlers(context: OperationContext): readonly Oper
       )
     }),
     defineHandler(removeJoinRule, async ({ name }) => {
+      if (lookUpEntry(store.state().joinRules.rules, name) === null) await store.fence?.()
       const { joinRules } = store.state()
       const nodes = countJoinRuleNodes(joinRules, name)
       if (lookUpEntry(joinRules.rules, name) === null && nodes === 0)

@@ -116,6 +116,7 @@ export function createServiceHandlers(context: OperationContext): readonly Opera
     }),
     defineHandler(updateService, async (changes) => {
       const { name } = changes
+      if (findService(store.state().services, name) === null) await store.fence?.()
       // The changes are merged with the stored service and parsed before the commit. If the service has changed by the
       // time of the commit, the loop repeats these steps.
       for (;;) {

@@ -19,7 +19,7 @@ import { systemRandom } from '@leastwise/tokens/node/internal'
 import { findNode } from '../nodes/find-node.ts'
 import type { FetchedTaskSecrets } from '../secrets/sources/take-values.ts'
 import type { ClusterState } from '../state/cluster-state.ts'
-import { findTask, TASK_STATES, type TaskRecord } from '../state/parts/task-list.ts'
+import { findTask, TASK_STATES, type TaskIdempotencyKey, type TaskRecord } from '../state/parts/task-list.ts'
 import { checkRequestedNode, chooseNode } from '../tasks/choose-node.ts'
 import { buildTaskCreationCommands } from '../tasks/creation-commands.ts'
 import { findTaskByPrefix } from '../tasks/find-task.ts'
@@ -62,6 +62,12 @@ function createNodeChooser(
   }
 }
 
+/** Returns the task of a repeated request. A removal that has failed can then no longer arrive. */
+async function findEarlierTask({ store }: OperationContext, key: TaskIdempotencyKey): Promise<TaskRecord | null> {
+  await store.fence?.()
+  return findTaskOfRepeatedRequest(store.state().tasks, key)
+}
+
 export function createTaskOperationHandlers(context: OperationContext): readonly OperationHandler[] {
   const { store, now, sleep, presence, logs, sources, waitForFunctions } = context
   const awaited = (task: TaskRecord): TaskWithNodeState => toTaskWithNodeState(context, task)
@@ -69,7 +75,7 @@ export function createTaskOperationHandlers(context: OperationContext): readonly
   const run = async (request: TaskRequest): Promise<TaskWithNodeState> => {
     const parsed = await parseTask(refuseMaskedCopy(store, request))
     const key = parseTaskIdempotencyKey(request, parsed)
-    const earlier = findTaskOfRepeatedRequest(store.state().tasks, key)
+    const earlier = key === null ? null : await findEarlierTask(context, key)
     if (earlier !== null) return awaited(earlier)
     await prepareTaskKeys(context, parsed)
     const id = createId(systemRandom)

@@ -108,6 +108,7 @@ export async function createSecretOrReuseIdentical(
   const reach = parseRequestedRestrictions(request)
   const find = (): CreatedSecret | null => (keepsSame ? findIdenticalSecret(parts.store.state(), request, reach) : null)
   try {
+    if (find() !== null) await parts.store.fence?.()
     return find() ?? (await commitNewSecret(parts, request, reach))
   } catch (error) {
     if (!keepsSame || errorCodeOf(error) !== 'SECRET_EXISTS') throw error

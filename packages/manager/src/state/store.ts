@@ -8,7 +8,13 @@ import { createListWriter } from './log/plain-data.ts'
 import { applyEntry, decodeClusterSnapshot } from './validate-events.ts'
 
 /** The cluster's state and the only way to change it. */
-export type ClusterStore = LogStore<ClusterState, ClusterCommand, ClusterEvent>
+export interface ClusterStore extends LogStore<ClusterState, ClusterCommand, ClusterEvent> {
+  /**
+   * Makes sure that no failed commit arrives later in a shared log. Each commit does that too. So only a change that
+   * may end without a commit must call it, before it reads the state.
+   */
+  readonly fence?: () => Promise<void>
+}
 
 /** After this many bytes of a snapshot, the writer yields to the event loop. */
 const BYTES_PER_EVENT_LOOP_TURN = 1024 * 1024

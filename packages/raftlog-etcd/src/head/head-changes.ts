@@ -1,4 +1,4 @@
-import { createBackoff } from '@leastwise/base'
+import { createBackoff, isRefusedWrite } from '@leastwise/base'
 import { EtcdLogError } from '../errors.ts'
 import type { Compare, Operation, TxnRequest } from '../etcd/etcd.ts'
 import type { Roster } from '../keys/roster.ts'
@@ -46,6 +46,9 @@ const silent = ({ parts }: LogView, cause: unknown): EtcdLogError =>
 const wasNotApplied = (error: unknown): boolean => error instanceof EtcdLogError && error.notApplied === true
 
 const isUnreachable = (error: unknown): boolean => error instanceof EtcdLogError && error.code === 'ETCD_UNREACHABLE'
+
+/** Keeps the first failure. But a plain refusal must not hide a later attempt that may still be stored. */
+const chooseCause = (first: unknown, next: unknown): unknown => (first === null || isRefusedWrite(first) ? next : first)
 
 /** Pauses that double; asks whether the patience is over. */
 function pauses({ parts: { clock, patienceMs } }: LogView, signal: AbortSignal): () => Promise<boolean> {
@@ -118,7 +121,7 @@ async function change(
         continue
       }
       if (!isUnreachable(error) && !(lost !== null && error !== full && isRefusal(error))) throw error
-      if (sent !== null && !wasNotApplied(error)) lost ??= error
+      if (sent !== null && !wasNotApplied(error)) lost = chooseCause(lost, error)
       if (!(await pause())) throw lost === null ? error : silent(view, lost)
     }
   }

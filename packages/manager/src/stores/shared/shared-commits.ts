@@ -1,4 +1,4 @@
-import { isRefusedWrite } from '@leastwise/base/node'
+import { isRefusedWrite } from '@leastwise/base'
 import { MAX_FRAME_ENTRIES } from '@leastwise/raftlog/internal'
 import { EtcdLogError, MAX_SHARED_APPEND_BYTES, type SharedLog, type WriteTurn } from '@leastwise/raftlog-etcd'
 import { decideCluster, evolveCluster } from '../../state/cluster-decider.ts'
@@ -90,14 +90,14 @@ function decideAll(
 }
 
 /**
- * Returns the `commit` function of a shared store. That function turns batches of commands into events, and appends the
+ * Returns `commit` and `fence` of a shared store. `commit` turns batches of commands into events, and appends the
  * events to the log.
  */
 export function createSharedLogCommitter(
   log: SharedLog,
   reader: SharedLogReader,
   { beginWrite, signal }: { readonly beginWrite: (() => WriteTurn) | undefined; readonly signal: AbortSignal },
-): ClusterStore['commit'] {
+): Required<Pick<ClusterStore, 'commit' | 'fence'>> {
   const { upToDate, reached, beRemembered } = reader
   const queue: Waiting[] = []
   let working = false
@@ -159,7 +159,7 @@ export function createSharedLogCommitter(
     working = false
   }
 
-  return async (plan) =>
+  const commit: ClusterStore['commit'] = async (plan) =>
     await new Promise<ClusterState>((resolve, reject) => {
       const broken = reader.broken()
       if (broken !== null) {
@@ -169,4 +169,8 @@ export function createSharedLogCommitter(
       queue.push({ plan, resolve, reject })
       void work()
     })
+  const fence = async (): Promise<void> => {
+    if (doubtfulIndex > reader.index()) await commit(() => [])
+  }
+  return { commit, fence }
 }

@@ -166,7 +166,7 @@ export async function openSharedStore(
       await reached(atLeast)
       return await encodeClusterSnapshot(durable, durableIndex, log.lastTerm)
     },
-    commit: createSharedLogCommitter(
+    ...createSharedLogCommitter(
       log,
       {
         state: () => durable,

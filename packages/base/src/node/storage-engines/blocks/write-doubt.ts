@@ -1,5 +1,5 @@
+import { isRefusedWrite } from '../../../failure-reason.ts'
 import type { Emit } from './block-events.ts'
-import { isRefusedWrite } from './failure-reason.ts'
 import type { StoreReader } from './store-reader.ts'
 
 /** Tracks a failed change that the database may still store, such as one that has timed out. */

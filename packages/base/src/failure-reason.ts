@@ -9,9 +9,11 @@ const QUERY =
 /** The codes of PostgreSQL, MariaDB, MongoDB and the system for a lack of room. */
 const FULL_CODES = /^(?:53100|ER_RECORD_FILE_FULL|ER_DISK_FULL|14031|ENOSPC|EDQUOT)$/
 /** Redis and `node:sqlite` have no such code. */
-const FULL_PHRASES = /OOM command not allowed|database or disk is full/
+const FULL_PHRASES =
+  /OOM command not allowed|database or disk is full|MISCONF Errors writing to the AOF file: No space left/
 /** PostgreSQL may translate its messages, so its codes for "read-only" and "denied" are listed too. */
-const REFUSED = /\b(?:is full|no space|ENOSPC|EDQUOT|OOM|read.?only|denied|not authorized|NOPERM|25006|42501)\b/i
+const REFUSED =
+  /\b(?:is full|no space|ENOSPC|EDQUOT|OOM|read.?only|denied|not authorized|NOPERM|NOREPLICAS|MISCONF|25006|42501)\b/i
 const UNANSWERED = /timed?.?out|connection|socket|ECONN|EPIPE/i
 
 type Failure = Readonly<Partial<Record<'cause' | 'code' | 'errors' | 'message' | 'original', unknown>>>
