@@ -349,28 +349,33 @@ describePeer('mongoStore on a single server', needs('mongod'), () => {
     await expectEvictionSurvives(async () => mongoStore((await connect('killed')).db), server.crash)
   })
 
-  it('acknowledges an append only after the journal is flushed', async () => {
+  it('acknowledges and shows an append only after the journal is flushed', async () => {
     const { db } = await connect('held')
     const [store, configureFailPoint] = [mongoStore(db), 'pauseJournalFlusherBeforeFlush']
     const { count } = (await db.admin().command({ configureFailPoint, mode: 'alwaysOn' })) as { count: number }
     await db.admin().command({ waitForFailPoint: configureFailPoint, timesEntered: count + 1, maxTimeMS: 60_000 })
+    await store.read('a', 0)
     const appending = store.append('a', 0, RECORD)
-    await until('the write', async () => (await store.read('a', 0)).length === 1)
-    const early = await Promise.race([appending, new Promise((resolve) => setTimeout(resolve, 300, 'waits'))])
+    // The first read of a store waits for no flush.
+    await until('the write', async () => (await mongoStore(db).read('a', 0)).length === 1)
+    const reading = store.read('a', 0)
+    const early = await Promise.race([appending, reading, new Promise((resolve) => setTimeout(resolve, 300, 'waits'))])
     await db.admin().command({ configureFailPoint, mode: 'off' })
-    expect([early, await appending]).toEqual(['waits', true])
+    expect([early, await appending, (await reading).length]).toEqual(['waits', true, 1])
   })
 
   it('waits for a connection of Mongoose, and keeps its own settings on it', async () => {
     const [connection, sent] = [createMongoose(), [] as object[]]
     const store = mongoStore(connection)
     const early = store.read('a', 0)
-    await connection.openUri(`${server.url}/mongoose?w=0&readConcernLevel=local`, { monitorCommands: true })
+    await connection.openUri(`${server.url}/mongoose?w=0&readConcernLevel=available`, { monitorCommands: true })
     expect(await early).toEqual([])
     connection.getClient().on('commandStarted', ({ command }) => sent.push(command))
     for (const index of [0, 1]) await store.append('a', index, RECORD)
     expect(sent.find((command) => 'insert' in command)).toMatchObject({ writeConcern: { w: 'majority', j: true } })
-    expect(sent.find((command) => 'find' in command)).toMatchObject({ readConcern: { level: 'majority' } })
+    await mongoStore(connection).read('a', 1)
+    const concerns = ['local', 'local', 'majority'].map((level) => ({ readConcern: { level } }))
+    expect(sent.filter((command) => 'find' in command)).toMatchObject(concerns)
   })
 })
 
