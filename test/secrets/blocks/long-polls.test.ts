@@ -51,6 +51,15 @@ describe('the long polls of an idle fleet', () => {
     expect((await polls).map(({ tasks }) => tasks)).toEqual([{ n1: { key: 'one' } }, undefined])
   })
 
+  it('do not wait for a node that the CA lacks, or that has missed an eviction', async () => {
+    const { poll, tag, pollAll, missing, evict } = await setUp()
+    missing.add('n1')
+    expect((await poll('n1', { after: tag })).tasks).toBeUndefined()
+    evict('gone')
+    const { got } = await pollAll(0, ['n2'])
+    await expect.poll(() => got).toEqual(['1'])
+  })
+
   it('fail at once while the store is down, so that the worker tries another server', async () => {
     const { secrets, poll, tag, read } = await setUp()
     read.mockRejectedValue(new Error('down'))

@@ -56,9 +56,10 @@ describe('the readiness route of serveHttps', () => {
     async (why) => {
       const { ca, me, url, clock, breakStore, warnings } = await openWatchedServer()
       await ca.sign(await newCsr(), newGrant('manager'))
+      const { expiresAt } = (await ca.node(me.nodeId))!
       breakStore('identity')
       if (why === 'evicted') await ca.evict(me.nodeId)
-      else await (why === 'demoted' ? ca.setRole(me.nodeId, 'worker') : clock.advance(2 * 3_600_000))
+      else await (why === 'demoted' ? ca.setRole(me.nodeId, 'worker') : clock.advance(expiresAt + 1 - clock.now()))
       expect(await probe(url)).toBe('503 {}')
       expect(warnings()).toContainEqual(expect.stringMatching(`serveHttps cannot answer: .*${why}`))
     },
