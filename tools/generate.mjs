@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-const GENERATORS = ['proto', 'aliases', 'events', 'limits', 'tables', 'errors', 'command-page', 'api']
+const GENERATORS = ['proto', 'aliases', 'events', 'limits', 'tables', 'scope', 'errors', 'command-page', 'api']
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { check: { type: 'boolean' } } })
 const unknown = positionals.filter((name) => !GENERATORS.includes(name))

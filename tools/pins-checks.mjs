@@ -4,26 +4,11 @@ import { dirname, join } from 'node:path'
 import { parseAst } from 'rolldown/parseAst'
 import { EXEMPT } from './pins-exempt.mjs'
 
-/** The rows of the report: files and folders below `packages`. A file that stands here counts in an exempt folder too. */
+/**
+ * The rows of the report outside the audit scope: files and folders below `packages`.
+ * A file that stands here counts in an exempt folder too.
+ */
 export const AREAS = {
-  certificates: ['identity/src/verifying', 'identity/src/issuing', 'identity/src/certificate/issuer-rules.ts'],
-  blocks: [
-    'identity/src/blocks',
-    ...['aes-box', 'record-parts'].map((name) => `base/src/node/storage-engines/blocks/${name}.ts`),
-  ],
-  tls: ['identity/src/node/tls'],
-  evictions: ['identity/src/eviction'],
-  tokens: ['tokens/src'],
-  secrets: ['secrets/src'],
-  log: [
-    'raftlog/src/format',
-    'raftlog/src/keys',
-    'raftlog/src/node/journal',
-    ...['cipher-suite', 'log-recovery', 'reopenable-log'].map((name) => `raftlog/src/node/${name}.ts`),
-    ...['directory-scan', 'frame-walk', 'replay', 'sealed-file', 'segment-walk', 'snapshot-file', 'torn-tail'].map(
-      (name) => `raftlog/src/files/${name}.ts`,
-    ),
-  ],
   proofs: ['peer/src/proofs'],
   'join rules': ['manager/src/nodes/join-rules', 'manager/src/state/parts/identity/join-rules.ts'],
   rights: [
@@ -190,7 +175,7 @@ export function findChecks(code, file) {
 export function areaOf(file) {
   const areaWith = (isPlace) => Object.keys(AREAS).find((area) => AREAS[area].some(isPlace))
   const named = areaWith((place) => file === place)
-  if (named !== undefined || Object.hasOwn(EXEMPT, dirname(file))) return named
+  if (named !== undefined || Object.hasOwn(EXEMPT, file) || Object.hasOwn(EXEMPT, dirname(file))) return named
   return areaWith((place) => file.startsWith(`${place}/`)) ?? 'other'
 }
 

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { findScope, UNITS } from './audit-scope.mjs'
 import { AREAS, areaOf, findAllChecks, findLostPlaces } from './pins-checks.mjs'
 import { RECORDS, ROOT, readRecords, writeRecord } from './pins-records.mjs'
 import { isNoticed, runTrials } from './pins-trials.mjs'
@@ -30,6 +31,7 @@ function recordTests(testFiles) {
 }
 
 const { testFiles, parts, isFiringEnough } = readArguments()
+const scope = await findScope()
 const found = findAllChecks(join(ROOT, 'packages'))
 const all = found.filter(({ file }) => areaOf(file) !== undefined)
 const checks = all.filter(({ id }) => parts?.some((part) => id.includes(part)) ?? true)
@@ -38,6 +40,8 @@ const problems = [...reasons.keys()]
   .filter((listed) => !all.some(({ id }) => id === listed))
   .map((listed) => `${EXCEPTIONS} lists a check that does not exist: ${listed}`)
 for (const place of findLostPlaces(join(ROOT, 'packages'))) problems.push(`a listed place does not exist: ${place}`)
+for (const file of scope.keys())
+  if (areaOf(file) === undefined) problems.push(`a file of the audit scope is exempt: ${file}`)
 if (reasons.size * 10 > all.length) problems.push(`${EXCEPTIONS} lists more than one check in ten`)
 if (checks.length === 0) problems.push('no check has this text in its name')
 
@@ -60,13 +64,18 @@ const passes = ({ id }) => !reasons.has(id) && (isFiringEnough ? fired.has(id) :
 for (const check of checks.filter((one) => !passes(one) && !reasons.has(one.id)))
   problems.push(`${fired.has(check.id) ? 'no test notices' : 'no test fires'} line ${check.line} of ${check.id}`)
 for (const problem of problems) console.log(`pins: FAILED: ${problem}`)
-for (const area of [...Object.keys(AREAS), 'all']) {
-  const own = checks.filter(({ file }) => area === 'all' || areaOf(file) === area)
+
+function report(title, includes) {
+  const own = checks.filter(({ file }) => includes(file))
+  const passed = `${isFiringEnough ? 'fired' : 'killed'} ${own.filter(passes).length}`
   const listed = own.filter(({ id }) => reasons.has(id)).length
-  const verb = isFiringEnough ? 'fire' : 'are pinned'
-  if (own.length > 0)
-    console.log(`pins: ${area}: ${own.filter(passes).length} of ${own.length} checks ${verb}; exceptions: ${listed}`)
+  if (own.length > 0) console.log(`pins: ${title}: checks ${own.length}, ${passed}, exceptions ${listed}`)
 }
-console.log(`pins: outside: ${found.length - all.length} checks of exempt folders do not count`)
+
+for (const unit of Object.keys(UNITS)) report(`  ${unit}`, (file) => scope.get(file) === unit)
+report('the whole scope', (file) => scope.has(file))
+for (const area of Object.keys(AREAS)) report(`  ${area}`, (file) => !scope.has(file) && areaOf(file) === area)
+report('the manager and other code', (file) => !scope.has(file))
+console.log(`pins: exempt, outside the scope: checks ${found.length - all.length}`)
 // A test that failed with a check off may have left a server behind.
 process.exit(problems.length === 0 ? 0 : 1)

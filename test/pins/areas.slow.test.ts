@@ -1,0 +1,59 @@
+import { fileURLToPath } from 'node:url'
+import { describe, expect, it } from 'vitest'
+
+const tool = async <T>(name: string): Promise<T> =>
+  (await import(new URL(`../../tools/${name}.mjs`, import.meta.url).href)) as T
+const { EXEMPT } = await tool<{ EXEMPT: Record<string, string> }>('pins-exempt')
+const { areaOf, findLostPlaces } = await tool<{
+  areaOf: (file: string) => string | undefined
+  findLostPlaces: (packages: string) => string[]
+}>('pins-checks')
+const { findScope, UNITS } = await tool<{ findScope: () => Promise<Map<string, string>>; UNITS: object }>('audit-scope')
+const scope = await findScope()
+const lostPlacesIn = (path: string): string[] => findLostPlaces(fileURLToPath(new URL(path, import.meta.url)))
+
+describe('the code that `npm run test:mutation` counts', () => {
+  it.each([
+    ['a new package', 'new/src/a.ts', 'other'],
+    ['a new folder in an exempt folder', 'cli/src/new/a.ts', 'other'],
+    ['a new folder in an area', 'peer/src/proofs/new/a.ts', 'proofs'],
+    ['a named file in an exempt folder', 'manager/src/nodes/identify.ts', 'rights'],
+  ])('includes %s', (_, file, area) => expect(areaOf(file)).toBe(area))
+
+  it.each(['cli/src/a.ts', 'secrets/src/extras/templates/a.ts'])('excludes %s, whose folder is exempt', (file) =>
+    expect(areaOf(file)).toBeUndefined(),
+  )
+
+  it('excludes an exempt file, but not its neighbours', () => {
+    expect(['base/src/strict-json.ts', 'base/src/new.ts'].map(areaOf)).toEqual([undefined, 'other'])
+  })
+
+  it('has a reason for each exemption', () => {
+    expect(Object.entries(EXEMPT).filter(([, reason]) => !/^[A-Z].* .*\.$/.test(reason))).toEqual([])
+  })
+
+  it('names only places that exist', () => {
+    expect(lostPlacesIn('../../packages')).toEqual([])
+    expect(lostPlacesIn('fixtures')).toEqual(expect.arrayContaining(['cli/src', 'peer/src/proofs']))
+  })
+})
+
+describe('the audit scope', () => {
+  it('has no exempt file', () => expect([...scope.keys()].filter((file) => areaOf(file) === undefined)).toEqual([]))
+
+  it('has no empty unit', () => expect(new Set(scope.values())).toEqual(new Set(Object.keys(UNITS))))
+
+  it.each([
+    ['a parser', 'identity/src/der/reader.ts', 'X.509'],
+    ['shared code of base', 'base/src/base64.ts', 'encrypted state, codecs'],
+    [
+      'code that loads on demand',
+      'base/src/node/storage-engines/stores/engines/sql-store.ts',
+      'optional: database adapters',
+    ],
+  ])('includes %s', (_, file, unit) => expect(scope.get(file)).toBe(unit))
+
+  it.each(['identity/src/parts.ts', 'raftlog/src/memory-log.ts'])('excludes %s, which the blocks do not run', (file) =>
+    expect(scope.has(file)).toBe(false),
+  )
+})
