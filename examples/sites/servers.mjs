@@ -2,6 +2,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { openCa, openIdentity } from 'leastwise/identity/node'
 import { openSecrets } from 'leastwise/secrets/node'
 import { openJoinTokens } from 'leastwise/tokens/node'
@@ -67,7 +68,7 @@ async function runUplink(options, onMessage, signal) {
 
 /** Returns a function that starts, updates and stops services. The hub chooses no name, no node and no local secret. */
 function createReconciler({ ca, secrets }, services, report) {
-  const storedInputs = new Map()
+  const [storedInputs, checked] = [new Map(), new Set()]
 
   async function stop(taskId) {
     await secrets.release(taskId)
@@ -79,10 +80,18 @@ function createReconciler({ ca, secrets }, services, report) {
       await secrets.put(name, input, { zones: ['work'] })
       storedInputs.set(name, input)
     }
-    if (secret?.users.length > 0) return
+    const files = { ...services[taskId], input: name }
+    if (secret?.users.length > 0) {
+      if (checked.has(taskId)) return
+      // A grant from before this start may have files that the allowlist no longer has.
+      const granted = (await secrets.grants()).find((grant) => grant.taskId === taskId)
+      if (!isDeepStrictEqual({ ...granted?.files }, files)) await secrets.release(taskId)
+      checked.add(taskId)
+      return
+    }
     // Your scheduler chooses here.
     const node = (await ca.nodes()).find(({ zone, expiresAt }) => zone === 'work' && expiresAt > Date.now())
-    if (node) await secrets.grant({ taskId, nodeId: node.nodeId, files: { ...services[taskId], input: name } })
+    if (node) await secrets.grant({ taskId, nodeId: node.nodeId, files })
   }
 
   return async (desired) => {
@@ -104,7 +113,7 @@ function createReconciler({ ca, secrets }, services, report) {
 
 /**
  * `services` is the site's allowlist. It maps each service that the hub may start to its files of local secrets.
- * `uplink` has the options of `openIdentity` for the hub, and `pollMs`. `log` gets each new problem.
+ * `uplink` has the options of `openIdentity` for the hub, except functions, and `pollMs`. `log` gets each new problem.
  */
 export async function openSite({ uplink, services, log = console.error, ...options }) {
   const site = await openCluster(options)

@@ -9,10 +9,13 @@ const MAX_LENGTH = 65_536
 
 process.on('disconnect', () => process.exit())
 const [{ pollMs = 5000, ...options }] = await once(process, 'message')
+// The message is JSON, and a token or key from `readFileSync` is a Buffer.
+for (const [name, value] of Object.entries(options)) if (value?.type === 'Buffer') options[name] = Buffer.from(value)
+const urls = [options.url].flat()
 
 /** Returns the desired state as pairs of a service and its input. */
 async function fetchInputs(identity) {
-  const request = get(options.url, { ...identity.clientOptions(), signal: AbortSignal.timeout(30_000) })
+  const request = get(urls[0], { ...identity.clientOptions(), signal: AbortSignal.timeout(30_000) })
   request.on('error', () => undefined) // After the headers, the response reports it.
   const [response] = await once(request, 'response')
   let body = ''
@@ -31,6 +34,7 @@ for (;;) {
     identity ??= await openIdentity(options)
     process.send({ inputs: await fetchInputs(identity) })
   } catch (error) {
+    urls.push(urls.shift())
     // The message of a SyntaxError quotes the response, which may have secrets.
     process.send({ problem: error instanceof SyntaxError ? 'the response is no JSON' : error.message.slice(0, 500) })
   }

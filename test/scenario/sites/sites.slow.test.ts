@@ -112,6 +112,26 @@ describe('a site that misbehaves with all its keys', requires('tmpfs'), () => {
   })
 })
 
+describe('a site that restarts with other options', requires('tmpfs'), () => {
+  it('takes a secret from a running service if the allowlist no longer has it', async () => {
+    const site = await addSite(await addHub(), 'west')
+    await site.close()
+    const reopened = await site.reopen({ services: { backup: {} } })
+    await until('the next start of the service', () => site.started.length === 2)
+    expect(await readSecrets(reopened, site.worker.clientOptions())).toEqual(['west-licence'])
+  })
+
+  it('accepts a token as bytes and a list of URLs, and keeps its service running', async () => {
+    const hub = await addHub()
+    const site = await addSite(hub, 'west')
+    await site.close()
+    await hub.deploy('west', { backup: 'next' })
+    await site.reopen({ uplink: { ...site.uplink, url: [hub.url], token: Buffer.from(site.uplink.token) } })
+    await until('the new input', () => site.read('input') === 'next')
+    expect(site.started).toEqual(['backup'])
+  })
+})
+
 describe('a hub that misbehaves with all its keys', requires('tmpfs'), () => {
   async function openHubAndSite() {
     const hub = await addHub(caOptions)
