@@ -28,8 +28,11 @@ class Refused(Exception):
     """A verified server has answered 403 with this code."""
 
 
-def write(path: Path, data: bytes, temporary: Path) -> None:
+def write(path: Path, data: bytes, temporary: Path) -> bool:
     """Replaces a file in one step, so that no reader sees half of it, even after a crash."""
+    if path.exists() and path.read_bytes() == data:
+        return False
+    path.parent.mkdir(parents=True, exist_ok=True)
     with open(temporary, "wb") as file:
         file.write(data)
         file.flush()
@@ -38,24 +41,24 @@ def write(path: Path, data: bytes, temporary: Path) -> None:
     directory = os.open(path.parent, os.O_RDONLY)
     os.fsync(directory)
     os.close(directory)
+    return True
 
 
 class Worker:
     def __init__(self, directory: Path, tmpfs: Path, urls: list[str]) -> None:
         self.file, self.tmpfs, self.urls = directory / "state.json", tmpfs, urls
-        self.tag, self.applied, self.confirmed_at = "", False, 0.0
+        self.tag, self.is_current, self.applied, self.confirmed_at = "", False, False, 0.0
         self.secrets: dict[str, Json] = {}
-        directory.mkdir(parents=True, exist_ok=True)
+        self.files: dict[Path, bytes] = {}
         self.state: Json = {"chain": "", "next_key": "", "evicted": {}, "sequence": 0, "valid_until": 0}
         self.save(**(json.loads(self.file.read_text()) if self.file.exists() else {}))
 
     def save(self, **changes: Any) -> None:
         state, temporary = self.state | changes, self.file.with_suffix(".new")
-        if state != self.state:
-            write(self.file, json.dumps(state).encode(), temporary)
-            if changes.get("chain"):  # The module ssl reads a key only from a file.
-                write(self.file.with_name("tls.pem"), (state["chain"] + state["key"]).encode(), temporary)
-            self.state = state
+        write(self.file, json.dumps(state).encode(), temporary)
+        if changes.get("chain"):  # The module ssl reads a key only from a file.
+            write(self.file.with_name("tls.pem"), (state["chain"] + state["key"]).encode(), temporary)
+        self.state = state
 
     @property
     def leaf(self) -> Certificate:
@@ -140,12 +143,19 @@ class Worker:
         evicted |= {name: until for name, until in state["evicted"].items() if until > max(now, evicted.get(name, 0))}
         if self.leaf.node in evicted:
             self.stop_evicted()
-        self.save(evicted=evicted, sequence=sequence, valid_until=max(valid_until, state["valid_until"]))
+        state.update(evicted=evicted, sequence=sequence, valid_until=max(valid_until, state["valid_until"]))
+        try:
+            self.save()
+            self.follow_roots(roots, announced, now)
+        except OSError as error:  # On a full disk, the evictions still count, and secrets must still arrive.
+            print(f"{self.file}: {error}", file=sys.stderr)
+
+    def follow_roots(self, roots: list[Certificate], announced: list[Certificate], now: float) -> None:
         if len(announced) == 3:
             old, new, cross = announced
             is_root = new.issued(new) and new.extension(x509.BasicConstraints).ca
             is_copy = (cross.x509.subject, der(cross.key)) == (new.x509.subject, der(new.key))
-            is_signed = old.pem in state["roots"] and old.issued(cross) and cross.start <= now <= cross.end
+            is_signed = old.pem in self.state["roots"] and old.issued(cross) and cross.start <= now <= cross.end
             if is_root and is_copy and is_signed:
                 self.save(roots=old.pem + new.pem)
         elif len(roots) == 2 and [root.pem for root in announced] == [roots[1].pem] and roots[1].issued(self.leaf):
@@ -153,7 +163,7 @@ class Worker:
             print("dropped the old root")
 
     def accept_set(self, items: list[Json]) -> None:
-        """Writes each value to TMPFS/NODE/TASK/FILE, and removes all other files of this node."""
+        """Gives each value the path TMPFS/NODE/TASK/FILE, and removes all other files of this node."""
         sent = {item["secret"]["id"]: item["secret"] for item in items if item["kind"] == "secret"}
         secrets = {  # A restored server may send an older value.
             secret_id: max(new, self.secrets.get(secret_id, new), key=lambda secret: secret.get("valueVersion", 1))
@@ -170,12 +180,19 @@ class Worker:
             path.unlink()
         for path in set(top.glob("[!.]*")) - {file.parent for file in files}:
             path.rmdir()
-        for path, value in files.items():
-            if not path.exists() or path.read_bytes() != value:
-                path.parent.mkdir(parents=True, exist_ok=True)
-                write(path, value, top / ".new")
-                print("wrote", path)
-        self.secrets, self.applied = secrets, secrets == sent
+        self.secrets, self.files, self.is_current = secrets, files, secrets == sent
+
+    def write_files(self) -> None:
+        """Also restores files that another program has removed. A file without room does not block the others."""
+        self.applied, temporary = self.is_current, self.tmpfs / self.leaf.node / ".new"
+        for path, value in self.files.items():
+            try:
+                if write(path, value, temporary):
+                    print("wrote", path)
+            except OSError as error:
+                self.applied = False
+                print(f"{path}: {error}", file=sys.stderr)
+                temporary.unlink(missing_ok=True)
 
     def poll(self) -> None:
         response = self.post("secrets", {"after": self.tag, "applied": self.applied})
@@ -186,6 +203,7 @@ class Worker:
             self.save(renew_at=0)
         elif "set" in response:
             self.accept_set([change["item"] for change in json.loads(response["set"])["changes"]])
+        self.write_files()
         if response["tag"] in (None, self.tag):
             time.sleep(1)
         self.tag = response["tag"] or self.tag
@@ -219,6 +237,8 @@ if __name__ == "__main__":
     sys.stdout.reconfigure(line_buffering=True)
     for stop in (signal.SIGINT, signal.SIGTERM):
         signal.signal(stop, lambda *_: sys.exit(0))
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it.
+        signal.signal(signal.SIGHUP, lambda *_: sys.exit(0))
     worker = Worker(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3:])
     try:
         worker.run(os.environ.pop("LEASTWISE_TOKEN", "").strip())

@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { basename, join } from 'node:path'
 import { createCsr } from '@leastwise/identity'
@@ -137,6 +137,35 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
     await startWorker(worker.directory, [server.url]).prints('Connection refused')
     server.restart()
     await worker.receives('after the restart')
+  })
+
+  it('receives secrets and restarts on a full disk, and removes its files when its terminal closes', async () => {
+    const server = await openServer()
+    const worker = await joinWorker(server)
+    symlinkSync('/dev/full', join(worker.directory, 'state/state.new'))
+    await openRogue(server.ca, 'worker')
+    await server.ca.evict(ROGUE_ID)
+    await worker.prints('No space left')
+    await worker.receives('on a full disk')
+    expect(await worker.kill('SIGHUP')).toBe(0)
+    expect(existsSync(worker.file)).toBe(false)
+    startWorker(worker.directory, [server.url])
+    await worker.receives('after the restart')
+  })
+
+  it('writes the other files if one has no room, and restores a removed file at its next poll', async () => {
+    const server = await openServer()
+    const worker = await joinWorker(server)
+    symlinkSync('/dev/full', join(worker.file, '../../.new'))
+    await server.secrets.grant({ taskId: 'pair', nodeId: worker.nodeId, files: { a: 'db', b: 'db' } })
+    await worker.prints('pair/a: [Errno 28]')
+    await worker.prints('pair/b\n')
+    rmSync(worker.file)
+    // An eviction ends the poll, and changes no secret.
+    await openRogue(server.ca, 'worker')
+    await server.ca.evict(ROGUE_ID)
+    await worker.prints('pair/a\n')
+    await expect.poll(() => readFileSync(worker.file, 'utf8'), PATIENT).toBe('first')
   })
 
   it('renews with a fresh key after a change of its role, and before its certificate expires', async () => {
