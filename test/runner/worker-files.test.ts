@@ -6,6 +6,7 @@ import {
   warnOfReplaceableWorkerFiles,
   warnOfSharedWorkerFiles,
 } from '../../packages/runner/src/programs/worker-files.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 /** A home directory with a token, and the link `link` to that directory. */
@@ -39,6 +40,16 @@ describe('the files of a worker in a shared directory', () => {
     expect(listWorkerFilesToHide([token], [home], [home])).toEqual([])
     expect(listWorkerFilesToHide([], [cache], [])).toEqual([])
     expect(existsSync(cache)).toBe(false)
+  })
+
+  it('include credentials below /usr, which each task sees without a share', requires('Linux'), () => {
+    const { home, token } = createHome()
+    // A test cannot write there, so a path that each system has stands for the token.
+    const inUsr = '/usr/share'
+    symlinkSync(inUsr, join(home, 'linked'))
+    for (const path of [inUsr, join(home, 'linked')])
+      expect(listWorkerFilesToHide([path, token, '/usr/no-token'], ['/'], [])).toEqual([inUsr])
+    expect(listWorkerFilesToHide([inUsr], ['/'], [inUsr])).toEqual([])
   })
 
   it('include the cache below XDG_CACHE_HOME, and a loop of links is skipped', () => {
