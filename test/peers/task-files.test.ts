@@ -24,6 +24,12 @@ describePeer('the files of a task', needs('ip'), () => {
       expect([outputs, warnings]).toEqual([{ writer: 'tmpfs\n700', reader: '1', given: '/srv' }, []])
     })
 
+    it('reach a program that hides the whole tmpfs, on a worker with the umask 077 and no /run/secrets', async () => {
+      const job = { script: `${SECRET} >~/copy; cat ~/copy`, hide: ['/dev/shm'] }
+      const { outputs } = await runJobs({ setup: 'mount -t tmpfs -o ro test /run; umask 077' }, { job })
+      expect(outputs).toEqual({ job: 'otter' })
+    })
+
     it('reach a program whose account cannot be made', async () => {
       const { outputs } = await runJobs({ setup: 'replace chown /usr/bin/false' }, { job: { script: SECRET } })
       expect(outputs).toEqual({ job: 'otter' })

@@ -91,8 +91,9 @@ describe('tasks', requires('mount', 'user namespaces'), () => {
     })
 
     it('work for a user that /etc/passwd lacks', async () => {
-      const { outputs } = await runJobs({ setup, rights: asUser(54_321) }, { ssh, git })
-      expect(outputs).toEqual({ ssh: 'connecttimeout 7', git: 'job' })
+      const author = { script: 'git -c user.email=job@example.org var GIT_AUTHOR_IDENT | cut -d " " -f 1' }
+      const { outputs } = await runJobs({ setup, rights: asUser(54_321) }, { ssh, git, author })
+      expect(outputs).toEqual({ ssh: 'connecttimeout 7', git: 'job', author: 'leastwise-task' })
     })
 
     it('have a passwd entry on the ready-made worker under root, whose HOME stays /', async () => {

@@ -47,9 +47,12 @@ const hideSideFiles = (cover: string): string => `for each in ${SIDE_SUFFIXES.jo
   [ ! -f "$1$each" ] || [ -L "$1$each" ] || "$mount" -n --bind ${cover} "$1$each" 2>/dev/null || :
 done`
 
-/** Prints `/etc/passwd` with an entry for the task. `grep` ends a last line that has no line feed. */
+/**
+ * Prints `/etc/passwd` with an entry for the task. `grep` ends a last line that has no line feed. git refuses to commit
+ * for a user without a full name.
+ */
 const printPasswd = (ids: string, home: string): string =>
-  `{ grep -a '' /etc/passwd && printf '%s\\n' "leastwise-task:x:${ids}::${home}:/bin/sh"; }`
+  `{ grep -a '' /etc/passwd && printf '%s\\n' "leastwise-task:x:${ids}:leastwise-task:${home}:/bin/sh"; }`
 
 /**
  * Gives the user `$ids` a passwd entry and the directory `$home`. Tools copy secrets into their home, so both are on a
@@ -88,7 +91,7 @@ while [ "$hidden" -gt 0 ]; do
   shift
   hidden=$((hidden - 1))
 done
-mkdir -p "$place"
+[ -d "$place" ] || (umask 022 && mkdir -p "$place")
 "$mount" -n --no-canonicalize --bind "/proc/self/fd/$spare" "$place"
 "$mount" -n -o remount,bind,ro,nosuid,nodev,noexec "$place"`
 export const OPEN_VIEW: string = [OPEN, ADD_ACCOUNT, RUN].join('\n')
