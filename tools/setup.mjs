@@ -2,7 +2,7 @@
 // output. Plain JavaScript without dependencies, because it runs before there are any.
 //
 //   node tools/setup.mjs                 install and build everything
-//   node tools/setup.mjs examples bench  install, and build only these projects and what they refer to
+//   node tools/setup.mjs examples bench  install, and build only the packages and these projects
 //   node tools/setup.mjs --bundles       install, and build only the JavaScript of the packages, for the quick tests
 
 import { spawnSync } from 'node:child_process'
@@ -198,7 +198,7 @@ function stamps() {
 
 function built() {
   // Each build makes the bundles.
-  const known = Object.entries(stamps()).filter(([name]) => areBundlesEnough || name === target)
+  const known = Object.entries(stamps()).filter(([name]) => areBundlesEnough || name === target || name === 'all')
   if (known.length === 0) return false
   const now = { inputs: digest(inputFiles()), outputs: digest(outputFiles()) }
   return known.some(([, stamp]) => stamp.inputs === now.inputs && stamp.outputs === now.outputs)
@@ -233,7 +233,8 @@ function build() {
   const inputs = digest(inputFiles()) // before, so that what is edited meanwhile counts as not built yet
   mendOutputs()
   const tsc = join(root, 'node_modules', 'typescript-native', 'bin', 'tsc')
-  if (!areBundlesEnough) run('the build (tsc -b)', [process.execPath, tsc, '-b', ...projects])
+  const chosen = projects.length === 0 ? [] : [...projects, ...PACKAGES.map((name) => `packages/${name}`)]
+  if (!areBundlesEnough) run('the build (tsc -b)', [process.execPath, tsc, '-b', ...chosen])
   run('the build (bundles)', [process.execPath, bundler])
   const fresh = `${stampFile}.${process.pid}`
   writeFileSync(fresh, JSON.stringify({ ...stamps(), [target]: { inputs, outputs: digest(outputFiles()) } }))
