@@ -3,13 +3,17 @@ const fs = require('node:fs')
 const { syncBuiltinESMExports } = require('node:module')
 
 const APFS = 26
+const ABSENT = ['/dev/full', '/dev/shm', '/proc']
 // These choose their native code by the platform.
 const isBuildTool = /\/(npm|npm-cli\.js|tsc|vitest(\.mjs)?|tools\/[\w-]+\.mjs)$/.test(process.argv[1] ?? '')
 
 if (!isBuildTool) {
-  const { existsSync, statfsSync } = fs
+  const { statfsSync } = fs
   Object.defineProperty(process, 'platform', { value: 'darwin' })
-  fs.existsSync = (path) => !['/dev/full', '/dev/shm', '/proc'].includes(path) && existsSync(path)
+  for (const name of ['existsSync', 'readdirSync']) {
+    const call = fs[name]
+    fs[name] = (path, ...rest) => call(ABSENT.includes(path) ? `/absent${path}` : path, ...rest)
+  }
   fs.statfsSync = (...given) => ({ ...statfsSync(...given), type: APFS })
   syncBuiltinESMExports()
 }

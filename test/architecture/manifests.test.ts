@@ -1,7 +1,6 @@
-import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join } from 'node:path/posix'
 import { describe, expect, it } from 'vitest'
-import { has, PACKAGES, ROLES, ROOT, readManifest, readText } from './repository.ts'
+import { has, PACKAGES, pathsBelow, ROLES, readManifest, readText } from './repository.ts'
 
 const OLDEST = [20, 19, 0] as const
 
@@ -114,7 +113,7 @@ describe('the entry points', () => {
 })
 
 it('the package cluster holds only the entry points and the testbed', () => {
-  const files = readdirSync(join(ROOT, 'packages/cluster/src'), { recursive: true, encoding: 'utf8' })
+  const files = pathsBelow('packages/cluster/src')
   expect(files.filter((file) => file.includes('.') && !/^testing\/|index\.ts$/.test(file)).toSorted()).toEqual([
     'bin.js',
     'journal.ts',

@@ -1,5 +1,4 @@
-import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join } from 'node:path/posix'
 import * as cluster from '@leastwise/cluster'
 import * as etcd from '@leastwise/cluster/etcd'
 import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/parts'
@@ -7,7 +6,7 @@ import { acceptRolledBackLog } from '@leastwise/raftlog/parts'
 import { allowClearText } from '@leastwise/raftlog-etcd/node'
 import ts from 'typescript'
 import { describe, expect, it } from 'vitest'
-import { PACKAGES, readText } from './repository.ts'
+import { PACKAGES, pathsBelow, readText } from './repository.ts'
 
 describe('the package leastwise', () => {
   it('has the types of each entry point for "moduleResolution": "node", which ignores exports', () => {
@@ -28,9 +27,8 @@ describe('the package leastwise', () => {
   })
 
   it('does not use import.meta, which Jest cannot convert to CommonJS', () => {
-    const packages = join(import.meta.dirname, '..', '..', 'packages')
     const sources = PACKAGES.flatMap((name) =>
-      readdirSync(join(packages, name, 'src'), { recursive: true, encoding: 'utf8' })
+      pathsBelow(`packages/${name}/src`)
         .filter((path) => path.endsWith('.ts'))
         .map((path) => join('packages', name, 'src', path)),
     )

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join, posix, resolve } from 'node:path'
+import { join, posix, resolve, sep } from 'node:path'
 
 export const ROOT: string = resolve(import.meta.dirname, '../..')
 
@@ -18,6 +18,11 @@ export interface Manifest {
 }
 
 export const readText = (...path: readonly string[]): string => readFileSync(join(ROOT, ...path), 'utf8')
+/** The paths of all files and folders below a folder of the repository, with slashes, and without hidden ones. */
+export const pathsBelow = (folder: string): string[] =>
+  readdirSync(resolve(ROOT, folder), { recursive: true, encoding: 'utf8' })
+    .map((path) => path.replaceAll(sep, '/'))
+    .filter((path) => !/(^|\/)\./.test(path))
 export const has = (...path: readonly string[]): boolean => existsSync(join(ROOT, ...path))
 export const readManifest = (...path: readonly string[]): Manifest =>
   JSON.parse(readText(...path, 'package.json')) as Manifest

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceAtomically } from '@leastwise/base/node'
 import { expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 function oldFile() {
@@ -11,7 +12,7 @@ function oldFile() {
   return { directory, path, temporary: `${path}.tmp` }
 }
 
-it('a replaced file has all pieces and is private', async () => {
+it('a replaced file has all pieces and is private', requires('POSIX'), async () => {
   const { directory, path, temporary } = oldFile()
   await replaceAtomically(path, temporary, [Buffer.from('n'), Buffer.from('ew')])
   expect([readFileSync(path, 'utf8'), statSync(path).mode & 0o777]).toEqual(['new', 0o600])

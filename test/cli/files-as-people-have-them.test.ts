@@ -71,7 +71,7 @@ describe('the PIN of an HSM', () => {
 })
 
 describe('a data directory that is a symbolic link', () => {
-  it('accepts a symbolic link to a directory', () => {
+  it('accepts a symbolic link to a directory', requires('POSIX'), () => {
     const [home, link] = [tempDir(), join(tempDir(), 'link')]
     symlinkSync(home, link)
     expect(() => prepareDataDirectory(link)).not.toThrow()
@@ -80,7 +80,7 @@ describe('a data directory that is a symbolic link', () => {
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_OPEN')
   })
 
-  it('refuses a symbolic link to a missing directory with DATA_DIRECTORY_MISSING', () => {
+  it('refuses a symbolic link to a missing directory with DATA_DIRECTORY_MISSING', requires('POSIX'), () => {
     const link = join(tempDir(), 'link')
     symlinkSync('/nowhere/at/all', link)
     expect(() => prepareDataDirectory(link)).toThrowCode('DATA_DIRECTORY_MISSING')

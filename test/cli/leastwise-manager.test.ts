@@ -8,13 +8,15 @@ const PATIENCE = { timeout: 30_000, interval: 20 }
 it('"leastwise manager" creates a cluster but no join token, and prints the command to run next, even when the manager is locked', async () => {
   await using sandbox = new Sandbox()
   const data = sandbox.path('manager')
+  // A path on Windows has backslashes.
+  const quoted = data.includes('\\') ? `'${data}'` : data
   const start = () => sandbox.start(['manager', '--data', data, '--listen', '127.0.0.1:0'], { inWords: true })
   const leastwise = async (words: readonly string[], input = ''): Promise<string> =>
     answerOf(await operate([...words, '--data', data], input, 'leastwise'), (text) => text)
 
   const first = start()
   await vi.waitFor(() => {
-    expect(first.stdout()).toContain(`export LEASTWISE_DATA=${data}\n  leastwise token create worker`)
+    expect(first.stdout()).toContain(`export LEASTWISE_DATA=${quoted}\n  leastwise token create worker`)
   }, PATIENCE)
   expect(first.stdout()).not.toContain('SWMTKN')
   expect(JSON.parse(await leastwise(['token', 'ls', '--json']))).toEqual([])
@@ -29,7 +31,7 @@ it('"leastwise manager" creates a cluster but no join token, and prints the comm
   await first.kill('SIGTERM')
   const second = start()
   await vi.waitFor(() => {
-    expect(second.stdout()).toContain(`leastwise unlock --data ${data} <`)
+    expect(second.stdout()).toContain(`leastwise unlock --data ${quoted} <`)
   }, PATIENCE)
   expect(await leastwise(['status'])).toMatch(/^! The manager is locked\./)
   expect(await leastwise(['unlock'], unlockKey)).toBe('unlocked, ready\n')

@@ -2,12 +2,13 @@ import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { readSharedDirectories } from '../../packages/cli/src/flags/shared-directories.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const given = (...share: readonly string[]) => ({ options: { share }, positionals: [], rest: [] })
 
 describe('--share', () => {
-  it('resolves directories to their real paths', () => {
+  it('resolves directories to their real paths', requires('symlinks'), () => {
     const home = realpathSync(tempDir())
     mkdirSync(join(home, 'a'))
     symlinkSync('a', join(home, 'link'))
@@ -18,7 +19,7 @@ describe('--share', () => {
     ])
   })
 
-  it('refuses a path that is not a directory, and any path that resolves to /', () => {
+  it('refuses a path that is not a directory, and any path that resolves to /', requires('POSIX'), () => {
     const home = tempDir()
     writeFileSync(join(home, 'file'), '')
     symlinkSync('/', join(home, 'all'))

@@ -6,6 +6,7 @@ import { createTestbed } from '@leastwise/cluster/testing'
 import { createConsole } from '@leastwise/console'
 import { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { requires } from '../support/probes.ts'
 
 const bed = createTestbed()
 let manager: Manager
@@ -82,7 +83,7 @@ describe('createConsole', () => {
     }
   })
 
-  it('serves node:http below its path only', async () => {
+  it('serves node:http below its path only', requires('fetch'), async () => {
     const authorize = ({ headers }: IncomingMessage): boolean => headers.cookie === 'admin=yes'
     const origin = await serve(createConsole({ manager, path: '/fleet/', authorize }))
     const statusOf = async (path: string, cookie = 'admin=yes'): Promise<number> =>
@@ -94,7 +95,7 @@ describe('createConsole', () => {
       expect(await statusOf(path), path).toBe(404)
   })
 
-  it("leaves other paths to the server's other listeners", async () => {
+  it("leaves other paths to the server's other listeners", requires('fetch'), async () => {
     const origin = await serve(createConsole({ manager, path: '/fleet', authorize: allow }), ({ url }, response) => {
       if (url === '/own') setTimeout(() => response.end('own'), 10)
     })

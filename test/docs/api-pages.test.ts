@@ -1,10 +1,11 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
+import { pathsBelow } from '../architecture/repository.ts'
 
 const DIRECTORY = resolve(import.meta.dirname, '../../docs/api')
 const read = (page: string): string => readFileSync(join(DIRECTORY, page), 'utf8')
-const pages = readdirSync(DIRECTORY, { recursive: true, encoding: 'utf8' }).filter((page) => page.endsWith('.md'))
+const pages = pathsBelow(DIRECTORY).filter((page) => page.endsWith('.md'))
 
 it.each([
   ['calls/runWithSecrets.md', 'command: readonly [string, ...string[]]'],

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { openPageShell } from './page-shell.ts'
 import { runPage } from './run-page.ts'
 import { matchesShown } from './shown-output.ts'
@@ -10,7 +11,7 @@ async function run(...parts: readonly string[]): Promise<string> {
   return await runPage(shell, parts.join(''))
 }
 
-describe('the run of a page', () => {
+describe('the run of a page', requires('bash'), () => {
   it('writes files, and runs hidden and shown commands in one shell', async () => {
     const printed = await run(
       block('text notes/a.txt', "it's $5"),

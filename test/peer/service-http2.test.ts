@@ -130,7 +130,7 @@ describe('services between nodes over HTTP/2', () => {
     await expect
       .poll(() => refusals, { timeout: 20_000 })
       .toContainEqual(expect.objectContaining({ code: 'PEER_EVICTED' }))
-    expect(callers).toEqual([null])
+    await expect.poll(() => callers).toEqual([null])
   })
 
   it('closing a gRPC server does not wait for clients that keep their connections open', async () => {

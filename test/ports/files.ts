@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { Files } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 
 /** The contract of every {@link Files}. */
 export function filesContract(name: string, setUp: () => { readonly files: Files; readonly directory: string }): void {
@@ -14,7 +15,7 @@ export function filesContract(name: string, setUp: () => { readonly files: Files
   }
 
   describe(`files: ${name}`, () => {
-    it('creates a file that only its owner can access, and reads it back', async () => {
+    it('creates a file that only its owner can access, and reads it back', requires('POSIX'), async () => {
       const { files, directory } = setUp()
       const path = join(directory, 'a')
       await create(files, path)

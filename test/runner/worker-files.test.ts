@@ -27,7 +27,7 @@ function createHome() {
   return { root, home, link, cache: join(home, '.cache/leastwise'), token: join(home, 'token'), warnings }
 }
 
-describe('the files of a worker in a shared directory', () => {
+describe('the files of a worker in a shared directory', requires('POSIX'), () => {
   it('are hidden at their real places, and a missing cache is created', () => {
     const { link, cache, token } = createHome()
     expect(listWorkerFilesToHide([join(link, 'token'), join(link, 'none')], [link], [])).toEqual([cache, token])

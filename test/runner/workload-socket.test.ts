@@ -8,6 +8,7 @@ import { status } from '@grpc/grpc-js'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openWorkloadSocket } from '../../packages/runner/src/identity/workload-socket.ts'
 import { connectWorkload, fieldOf } from '../cluster/support/workload-client.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 
@@ -49,7 +50,7 @@ function serve() {
   return { ...connectWorkload(`unix://${path}`), path, listeners, close }
 }
 
-describe('the socket of the Workload API', () => {
+describe('the socket of the Workload API', requires('POSIX'), () => {
   it('returns the claims of a valid JWT', async () => {
     expect(
       toJson(StructSchema, fromBinary(StructSchema, fieldOf(await serve().validate('vault', signJwt()), 2))),

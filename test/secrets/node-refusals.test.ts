@@ -180,7 +180,7 @@ describe('the start of a task', () => {
     expect(() => planIsolation(lacking, { ...request, user })).toThrow('the program mount is missing')
   })
 
-  it('without root is refused if the task could not see its command', () => {
+  it('without root is refused if the task could not see its command', requires('POSIX'), () => {
     const plan = (share: string[]) =>
       planIsolation({ ...capabilities, root: false }, { ...request, command: '/home/app/run', share })
     expect(() => plan(['/home/ap'])).toThrow('share its directory')

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { planIsolation, startTask } from '@leastwise/secrets/node/parts'
 import { expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 import { isRoot } from './tmpfs-root.ts'
 
 /** Whether a process is running. A zombie does not count. */
@@ -15,7 +16,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-it('a background process of a task is killed when the task ends', async () => {
+it('a background process of a task is killed when the task ends', requires('POSIX'), async () => {
   const capabilities = {
     root: isRoot,
     levels: ['directory'],

@@ -7,6 +7,7 @@ import {
   TASK_USER_RANGE,
 } from '@leastwise/secrets/node/parts'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
 
 const programs = { unshare: '/usr/bin/unshare', setpriv: '/usr/bin/setpriv', mount: '/usr/bin/mount', sh: '/bin/sh' }
 const asRoot: IsolationCapabilities = {
@@ -33,7 +34,7 @@ describe('planIsolation', () => {
     expect(planIsolation({ ...asUser, levels: ['directory'] }, request).level).toBe('directory')
   })
 
-  it('starts the command directly as the user of the task at level uid', () => {
+  it('starts the command directly as the user of the task at level uid', requires('POSIX'), () => {
     expect(planIsolation(asRoot, { ...request, user, level: 'uid', cwd: '/srv' })).toEqual({
       level: 'uid',
       command: 'cmd',
@@ -45,7 +46,7 @@ describe('planIsolation', () => {
     })
   })
 
-  it('names the directory in the environment at every level', () => {
+  it('names the directory in the environment at every level', requires('POSIX'), () => {
     expect(planIsolation(asRoot, { ...request, user })).toMatchObject({
       secretsDirectory: '/run/secrets',
       env: { LEASTWISE_CARRIED_2: 'LEASTWISE_SECRETS_DIR=/run/secrets' },

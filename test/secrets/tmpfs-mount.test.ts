@@ -40,7 +40,7 @@ import {
 } from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { fullMountContract, secretMountContract } from '../ports/secret-mount.ts'
-import { requires } from '../support/probes.ts'
+import { machineHas, requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { bytesOf } from './catalogue-driver.ts'
 import { freshRoot, isRoot, lookAt } from './tmpfs-root.ts'
@@ -67,7 +67,8 @@ const underTest = (root: string) => ({
   look: (taskId: string) => lookAt(root, taskId),
   count: () => readdirSync(root).length,
 })
-const onDisk = statfsSync('/').type === statfsSync('/tmp').type && statfsSync('/tmp').type !== 0x01021994
+const onDisk =
+  machineHas('Linux') && statfsSync('/').type === statfsSync('/tmp').type && statfsSync('/tmp').type !== 0x01021994
 
 describe('a mount on a real tmpfs', requires('tmpfs'), () => {
   secretMountContract('openTmpfsMount', () => underTest(freshRoot()))

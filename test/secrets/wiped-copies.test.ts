@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { encodeAnswer } from '../../packages/secrets/src/node/blocks/answer.ts'
 import { decideSecrets, INITIAL_SECRETS } from '../../packages/secrets/src/node/blocks/secrets-state.ts'
 import { holdsExactly } from '../../packages/secrets/src/node/placed-files.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { watchBuffers } from '../support/watched-buffers.ts'
 
@@ -18,7 +19,7 @@ describe('a value stays in no other buffer', () => {
     expect(copiesOf(bytes)).toEqual([])
   })
 
-  it('after it is compared with its file', async () => {
+  it('after it is compared with its file', requires('POSIX'), async () => {
     const directory = tempDir()
     writeFileSync(join(directory, 'a'), bytes, { mode: 0o400 })
     const file = { name: 'a', value, mode: 0o400, uid: null, gid: null }

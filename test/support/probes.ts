@@ -16,6 +16,8 @@ const TMPFS_MAGIC = 0x01021994
 const AS_NOBODY = 'setpriv --reuid=65534 --regid=65534 --clear-groups'
 const IN_NAMESPACES = '--mount --pid --fork --kill-child --mount-proc mount -t tmpfs probe /tmp'
 const IN_USER_NAMESPACE = `unshare --user --map-current-user --keep-caps unshare --map-root-user ${IN_NAMESPACES}`
+const FETCH = `const server = http.createServer(() => process.exit(0))
+server.listen(0, '127.0.0.1', () => fetch('http://127.0.0.1:' + server.address().port))`
 
 /** Whether a command succeeds, and prints the expected text. */
 function runs(line: string, expected = /^/): boolean {
@@ -41,6 +43,9 @@ const PROBES = {
   Linux: (): boolean => process.platform === 'linux',
   /** File modes, signals, Unix sockets and `/bin/sh`, which Windows lacks. */
   POSIX: (): boolean => process.platform !== 'win32',
+  /** Under Wine, Node's `fetch` cannot connect. */
+  fetch: (): boolean =>
+    machineHas('POSIX') || spawnSync(process.execPath, ['-e', FETCH], { timeout: 30_000 }).status === 0,
   symlinks: canLink,
   IPv6: (): boolean => Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1')),
   /** Secrets as files. */

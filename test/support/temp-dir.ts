@@ -7,7 +7,12 @@ import { onTestFinished } from 'vitest'
 export function tempDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'leastwise-test-'))
   onTestFinished(() => {
-    rmSync(dir, { recursive: true, force: true })
+    try {
+      rmSync(dir, { recursive: true, force: true })
+    } catch (error) {
+      // Windows does not remove a directory with an open file, as a test of a crash leaves it.
+      if (process.platform !== 'win32') throw error
+    }
   })
   return dir
 }

@@ -12,6 +12,7 @@ import { openImageKey } from '../../packages/trust/src/node/images/image-key.ts'
 import { resolveImage } from '../../packages/trust/src/node/images/index.ts'
 import { serverCertificate } from '../cluster/support/external-ca-support.ts'
 import { manifestOf, sha256Of } from '../support/image-registry.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { testCluster } from '../support/test-authority.ts'
 
@@ -42,12 +43,16 @@ function writeCertificates(host: string, files: Readonly<Record<string, string>>
 }
 
 describe("Docker's certs.d", () => {
-  it('a CA counts for its own registry only, and an error names the file that is missing', async () => {
-    const [host, other] = [await serve((_, to) => to.end(MANIFEST)), await serve((_, to) => to.end(MANIFEST))]
-    writeCertificates(host, { 'company.crt': ca, 'empty.crt': '', 'keyless.cert': ca })
-    expect(await resolveImage(`${host}/app:1`)).toMatchObject({ sha256: sha256Of(MANIFEST) })
-    await expect(resolveImage(`${other}/app:1`)).rejects.toThrow(`/etc/docker/certs.d/${other}/ca.crt`)
-  })
+  it(
+    'a CA counts for its own registry only, and an error names the file that is missing',
+    requires('POSIX'),
+    async () => {
+      const [host, other] = [await serve((_, to) => to.end(MANIFEST)), await serve((_, to) => to.end(MANIFEST))]
+      writeCertificates(host, { 'company.crt': ca, 'empty.crt': '', 'keyless.cert': ca })
+      expect(await resolveImage(`${host}/app:1`)).toMatchObject({ sha256: sha256Of(MANIFEST) })
+      await expect(resolveImage(`${other}/app:1`)).rejects.toThrow(`/etc/docker/certs.d/${other}/ca.crt`)
+    },
+  )
 
   it('a request is sent again if the registry has closed the idle connection', async () => {
     const used = new WeakSet()

@@ -17,6 +17,7 @@ import {
   systemTrust,
 } from '../../packages/trust/src/node/index.ts'
 import { manifestOf, sha256Of, startRegistry } from '../support/image-registry.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 const command = ['/opt/shop']
@@ -57,32 +58,36 @@ it('a stored repository of release 0.3 admits its functions, images and exact fi
 })
 
 describe('the publisher', () => {
-  it('writes a form that release 0.2 refuses to read exactly if that release would not check all of the work', async () => {
-    const [{ publisher, trust }, { host }] = [await openRepository(), await startRegistry({ 1: manifestOf(1) })]
-    const older = {
-      plain: { command, may: { secrets: ['*'] } },
-      empty: { command, secrets: {}, templates: {}, env: {} },
-    }
-    const newer = {
-      ...Object.fromEntries(
-        Object.entries<unknown>({ ...fields }).map(([name, value]) => [name, { command, [name]: value }]),
-      ),
-      handler: { handler: 'bill' },
-      image: { image: `${host}/app:1` },
-    }
-    await publisher.sign({ ...older, ...newer })
-    const repository = await trust.refresh()
-    // Release 0.2 refuses a statement with any other member.
-    const isReadable = (name: string): boolean => {
-      const statement = (findTarget(repository, name, Date.now())[0]!.custom as JsonObject).get(
-        'leastwise',
-      ) as JsonObject
-      return [...statement.keys()].every((member) => ['command', 'files', 'kind', 'may', 'signed'].includes(member))
-    }
-    expect(Object.keys({ ...older, ...newer }).filter(isReadable)).toEqual(Object.keys(older))
-  })
+  it(
+    'writes a form that release 0.2 refuses to read exactly if that release would not check all of the work',
+    requires('fetch'),
+    async () => {
+      const [{ publisher, trust }, { host }] = [await openRepository(), await startRegistry({ 1: manifestOf(1) })]
+      const older = {
+        plain: { command, may: { secrets: ['*'] } },
+        empty: { command, secrets: {}, templates: {}, env: {} },
+      }
+      const newer = {
+        ...Object.fromEntries(
+          Object.entries<unknown>({ ...fields }).map(([name, value]) => [name, { command, [name]: value }]),
+        ),
+        handler: { handler: 'bill' },
+        image: { image: `${host}/app:1` },
+      }
+      await publisher.sign({ ...older, ...newer })
+      const repository = await trust.refresh()
+      // Release 0.2 refuses a statement with any other member.
+      const isReadable = (name: string): boolean => {
+        const statement = (findTarget(repository, name, Date.now())[0]!.custom as JsonObject).get(
+          'leastwise',
+        ) as JsonObject
+        return [...statement.keys()].every((member) => ['command', 'files', 'kind', 'may', 'signed'].includes(member))
+      }
+      expect(Object.keys({ ...older, ...newer }).filter(isReadable)).toEqual(Object.keys(older))
+    },
+  )
 
-  it('lists the work of all roles in the form that signs it again', async () => {
+  it('lists the work of all roles in the form that signs it again', requires('fetch'), async () => {
     const [{ publisher }, { host }] = [await openRepository(), await startRegistry({ 1: manifestOf(1) })]
     const work = {
       'app:1': { image: { sha256: sha256Of(manifestOf(1)), length: 3 }, command: ['sh'] },

@@ -32,7 +32,7 @@ describe('metadata in a directory', () => {
     expect(await source.fetch('targets/releases.json/x', 10)).toBeNull()
   })
 
-  it('is nothing outside of that directory, and nothing that never ends', async () => {
+  it('is nothing outside of that directory, and nothing that never ends', requires('POSIX'), async () => {
     const directory = tempDir()
     const inner = join(directory, 'inner')
     mkdirSync(inner)
@@ -81,7 +81,7 @@ describe('metadata in a tar file', requires('GNU tar'), () => {
   })
 })
 
-describe('metadata of a server', () => {
+describe('metadata of a server', requires('fetch'), () => {
   it('lies below its URL', async () => {
     const url = await serve((request, response) => response.end(request.url))
     expect(text(await httpSource(url).fetch('1.root.json', 100))).toBe('/v2/name/_trust/tuf/1.root.json')

@@ -14,6 +14,7 @@ import { watchForRestores } from '../../../packages/agent/src/directory/owed-off
 import { deleteSignedLists, openSignedLists } from '../../../packages/agent/src/directory/signed-lists.ts'
 import { isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
 import { readOfferedLists } from '../../../packages/swarm/src/node/client/session/eviction-offers.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import facts from '../../vectors/cluster/returning-node/facts.json' with { type: 'json' }
 
@@ -97,7 +98,7 @@ describe('the signed lists of evictions in the directory of a node', () => {
     expect(lists.isOwed()).toBe(false)
   })
 
-  it('are not written through a symbolic link', async () => {
+  it('are not written through a symbolic link', requires('POSIX'), async () => {
     const directory = tempDir()
     writeFileSync(join(directory, 'other'), '')
     symlinkSync('other', join(directory, 'evictions.signed'))

@@ -4,6 +4,7 @@ import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { openChannel } from '../../../packages/agent/src/processes/channel.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { isWiped, watchBuffers } from '../../support/watched-buffers.ts'
 
@@ -12,7 +13,7 @@ interface Messages {
   readonly received: { readonly value: Uint8Array }
 }
 
-it('a secret that one process of a node sends to another stays in no frame', async () => {
+it('a secret that one process of a node sends to another stays in no frame', requires('POSIX'), async () => {
   const [path, value, chunks] = [join(tempDir(), 's'), new Uint8Array(randomBytes(32)), [] as Buffer[]]
   const server = createServer().listen(path)
   onTestFinished(() => void server.close())

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
-describe("the secret files of a worker's tasks", () => {
+describe("the secret files of a worker's tasks", requires('POSIX'), () => {
   it("a worker keeps running if a removed task's secret files cannot be wiped, and wipes the files later", async () => {
     const { apply, files, stuck, saw } = await startExecutor()
     await apply(secret(new Uint8Array([1])), task('t1', ['/bin/sleep', '1000']), task('t2', ['/bin/sleep', '1000']))

@@ -1,11 +1,12 @@
 import type { AssignmentChange } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
+import { requires } from '../../support/probes.ts'
 
 const rejected = (code: string): unknown =>
   expect.objectContaining({ state: 'rejected', error: expect.stringMatching(`^${code}: `) as unknown })
 
-describe('a task whose secrets are restricted to certain zones and services', () => {
+describe('a task whose secrets are restricted to certain zones and services', requires('POSIX'), () => {
   const given = (id: string, reach: string, serviceName = ''): AssignmentChange => {
     const change = task(id, ['/bin/sh', '-c', ':'], 'assigned', { 'leastwise.reach': reach })
     if (change.action !== 'update' || change.item.kind !== 'task') throw new TypeError('expected a task')

@@ -1,6 +1,7 @@
 import type { AssignmentChange, Task } from '@leastwise/swarm'
 import { expect, it } from 'vitest'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
 const SLEEP = ['/bin/sleep', '60']
@@ -13,7 +14,7 @@ const wanted = (id: string, changes: Partial<Task>): AssignmentChange => {
 }
 const value = () => secret(new Uint8Array([1]))
 
-it('a task that should no longer run is stopped and reported as shut down', async () => {
+it('a task that should no longer run is stopped and reported as shut down', requires('POSIX'), async () => {
   const { apply, saw, endOf } = await startExecutor()
   await apply(value(), wanted('t1', {}))
   await saw('task-started', 't1')
@@ -21,20 +22,24 @@ it('a task that should no longer run is stopped and reported as shut down', asyn
   expect(await endOf('t1')).toMatchObject({ state: 'shutdown' })
 })
 
-it('a worker starts a task only when the desired state is "running", and never starts a finished task', async () => {
-  const { announced, told, apply, saw, endOf } = await startExecutor()
-  await apply(
-    value(),
-    wanted('next', { desiredState: 'ready' }),
-    wanted('never', { desiredState: 'shutdown' }),
-    wanted('old', { state: 'failed', desiredState: 'shutdown' }),
-  )
-  await until('ready', () => told.some(({ taskId, state }) => taskId === 'next' && state === 'ready'))
-  expect(await endOf('never')).toMatchObject({ state: 'shutdown' })
-  await apply(wanted('next', { state: 'ready', desiredState: 'running' }))
-  await saw('task-started', 'next')
-  expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
-})
+it(
+  'a worker starts a task only when the desired state is "running", and never starts a finished task',
+  requires('POSIX'),
+  async () => {
+    const { announced, told, apply, saw, endOf } = await startExecutor()
+    await apply(
+      value(),
+      wanted('next', { desiredState: 'ready' }),
+      wanted('never', { desiredState: 'shutdown' }),
+      wanted('old', { state: 'failed', desiredState: 'shutdown' }),
+    )
+    await until('ready', () => told.some(({ taskId, state }) => taskId === 'next' && state === 'ready'))
+    expect(await endOf('never')).toMatchObject({ state: 'shutdown' })
+    await apply(wanted('next', { state: 'ready', desiredState: 'running' }))
+    await saw('task-started', 'next')
+    expect(announced.filter(({ event }) => event === 'task-started')).toHaveLength(1)
+  },
+)
 
 it('a worker rejects a task with unsupported restrictions, and names those restrictions in the error', async () => {
   const { apply, endOf } = await startExecutor()

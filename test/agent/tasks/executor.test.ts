@@ -9,24 +9,28 @@ import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
-it("a restarted worker runs a task if the previous process stopped while recording the task's start", async () => {
-  const data = tempDir()
-  const history = await openTaskHistory(data)
-  let stopped: Promise<void> | null = null
-  const begin = async (taskId: string): Promise<void> => {
-    await history.begin(taskId)
-    stopped = first.stop()
-  }
-  const first = await startExecutor(tempDir(), { history: { ...history, begin } })
-  await first.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/sh', '-c', ':']))
-  await until('the stop', () => stopped !== null)
-  await first.stop()
-  await history.close()
-  expect(first.told).toEqual([])
-  const next = await startExecutor(data)
-  await next.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/sh', '-c', ':']))
-  expect(await next.endOf('t1')).toMatchObject({ state: 'complete' })
-})
+it(
+  "a restarted worker runs a task if the previous process stopped while recording the task's start",
+  requires('POSIX'),
+  async () => {
+    const data = tempDir()
+    const history = await openTaskHistory(data)
+    let stopped: Promise<void> | null = null
+    const begin = async (taskId: string): Promise<void> => {
+      await history.begin(taskId)
+      stopped = first.stop()
+    }
+    const first = await startExecutor(tempDir(), { history: { ...history, begin } })
+    await first.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/sh', '-c', ':']))
+    await until('the stop', () => stopped !== null)
+    await first.stop()
+    await history.close()
+    expect(first.told).toEqual([])
+    const next = await startExecutor(data)
+    await next.apply(secret(Uint8Array.of(1)), task('t1', ['/bin/sh', '-c', ':']))
+    expect(await next.endOf('t1')).toMatchObject({ state: 'complete' })
+  },
+)
 
 describe('the assignments of a worker', requires('tmpfs'), () => {
   it('a worker zeroes the secret bytes in an assignment message after applying the message', async () => {
@@ -54,28 +58,32 @@ describe('the assignments of a worker', requires('tmpfs'), () => {
   })
 })
 
-it('a worker that dies between reporting and storing a result does not run the task again', async () => {
-  const data = tempDir()
-  const history = await openTaskHistory(data)
-  let finishWrite = (): void => undefined
-  const end = async (): Promise<void> => {
-    await new Promise<void>((resolve) => {
-      finishWrite = resolve
-    })
-  }
-  const first = await startExecutor(tempDir(), { history: { ...history, end } })
-  await first.apply(secret(Buffer.from('one')), task('t1', ['true']))
-  expect(await first.endOf('t1')).toMatchObject({ state: 'complete' })
-  expect(first.announced.map(({ event }) => event)).not.toContain('task-ended')
-  await history.close()
+it(
+  'a worker that dies between reporting and storing a result does not run the task again',
+  requires('POSIX'),
+  async () => {
+    const data = tempDir()
+    const history = await openTaskHistory(data)
+    let finishWrite = (): void => undefined
+    const end = async (): Promise<void> => {
+      await new Promise<void>((resolve) => {
+        finishWrite = resolve
+      })
+    }
+    const first = await startExecutor(tempDir(), { history: { ...history, end } })
+    await first.apply(secret(Buffer.from('one')), task('t1', ['true']))
+    expect(await first.endOf('t1')).toMatchObject({ state: 'complete' })
+    expect(first.announced.map(({ event }) => event)).not.toContain('task-ended')
+    await history.close()
 
-  const second = await startExecutor(data)
-  await second.apply(secret(Buffer.from('one')), task('t1', ['true']))
-  expect(await second.endOf('t1')).toMatchObject({
-    state: 'failed',
-    error: expect.stringMatching(/^unknown end/) as unknown,
-  })
-  expect(second.announced.map(({ event }) => event)).not.toContain('task-started')
-  finishWrite()
-  await first.saw('task-ended', 't1')
-})
+    const second = await startExecutor(data)
+    await second.apply(secret(Buffer.from('one')), task('t1', ['true']))
+    expect(await second.endOf('t1')).toMatchObject({
+      state: 'failed',
+      error: expect.stringMatching(/^unknown end/) as unknown,
+    })
+    expect(second.announced.map(({ event }) => event)).not.toContain('task-started')
+    finishWrite()
+    await first.saw('task-ended', 't1')
+  },
+)

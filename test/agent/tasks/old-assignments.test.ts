@@ -3,31 +3,36 @@ import type { AssignmentChange } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
 import { createStaleAssignmentGuard } from '../../../packages/agent/src/tasks/assignment-check.ts'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
 const { signal } = new AbortController()
 
-it('a worker starts no task from the assignments of an ended session, and waits for the next complete assignment set', async () => {
-  const { worker, announced, endOf, files } = await startExecutor()
-  const apply = async (confirm: () => Promise<void>, ...tasks: readonly AssignmentChange[]): Promise<void> => {
-    const changes = [secret(Buffer.from('plover')), ...tasks]
-    await worker.applyAssignments({ kind: 'complete', appliesTo: '', resultsIn: '1', changes }, { signal, confirm })
-  }
-  let refusals = 0
-  const refuse = async (): Promise<void> => {
-    refusals += 1
-    await Promise.reject(new Error('the session is unknown'))
-  }
-  const accept = async (): Promise<void> => {
-    await Promise.resolve()
-  }
-  await apply(refuse, task('removed', ['true']), task('kept', ['true']))
-  await until('the refusal', () => refusals > 0)
-  await apply(accept, task('kept', ['true']))
-  expect(await endOf('kept')).toMatchObject({ state: 'complete' })
-  expect(announced.filter(({ event }) => event === 'task-started')).toMatchObject([{ taskId: 'kept' }])
-  expect(await files.list()).toEqual([])
-})
+it(
+  'a worker starts no task from the assignments of an ended session, and waits for the next complete assignment set',
+  requires('POSIX'),
+  async () => {
+    const { worker, announced, endOf, files } = await startExecutor()
+    const apply = async (confirm: () => Promise<void>, ...tasks: readonly AssignmentChange[]): Promise<void> => {
+      const changes = [secret(Buffer.from('plover')), ...tasks]
+      await worker.applyAssignments({ kind: 'complete', appliesTo: '', resultsIn: '1', changes }, { signal, confirm })
+    }
+    let refusals = 0
+    const refuse = async (): Promise<void> => {
+      refusals += 1
+      await Promise.reject(new Error('the session is unknown'))
+    }
+    const accept = async (): Promise<void> => {
+      await Promise.resolve()
+    }
+    await apply(refuse, task('removed', ['true']), task('kept', ['true']))
+    await until('the refusal', () => refusals > 0)
+    await apply(accept, task('kept', ['true']))
+    expect(await endOf('kept')).toMatchObject({ state: 'complete' })
+    expect(announced.filter(({ event }) => event === 'task-started')).toMatchObject([{ taskId: 'kept' }])
+    expect(await files.list()).toEqual([])
+  },
+)
 
 describe('the check that assignments are still current', () => {
   /** @param answerMs - How long each answer takes on the clock. */

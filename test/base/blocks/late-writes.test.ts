@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { machineHas } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { IN_PARTS, openTable, spiedStore, type Table } from './support.ts'
 
@@ -90,7 +91,7 @@ it.each(['commit', 'rewrite'] as const)(
     const before = readFileSync(path)
     rmSync(path)
     mkdirSync(path)
-    await expect(table.set('task')).rejects.toThrow('EISDIR')
+    await expect(table.set('task')).rejects.toThrow(machineHas('POSIX') ? 'EISDIR' : /EBADF|EISDIR|EPERM/)
     rmdirSync(path)
     writeFileSync(path, before)
     await table.sync()

@@ -10,6 +10,7 @@ import { parseCertificate, parseTrustBundle } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { fileAnchor } from '@leastwise/raftlog/node/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { machineHas } from '../../support/probes.ts'
 
 let directory: string
 beforeAll(() => {
@@ -28,7 +29,7 @@ describe('openManager', () => {
   it('stores the root key in a separate file, and fails to reopen the manager without that file', async () => {
     const root = fileRoot(at('root.key'))
     await (await open('apart', { root })).close()
-    expect(statSync(at('root.key')).mode & 0o777).toBe(0o600)
+    if (machineHas('POSIX')) expect(statSync(at('root.key')).mode & 0o777).toBe(0o600)
     await expect(open('apart')).rejects.toMatchObject({ code: 'EXTERNAL_CA_NEEDED' })
     await using again = await open('apart', { root })
     expect(await callManager(at('apart'), { path: 'ca/info' })).toMatchObject({ rootKey: 'file' })

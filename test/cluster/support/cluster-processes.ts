@@ -288,7 +288,7 @@ export class Sandbox implements AsyncDisposable {
 
 /** Where a worker's files lie on tmpfs, if they do. */
 export const deliveryRoots = (nodeId: string): readonly string[] =>
-  readdirSync('/dev/shm')
+  (existsSync('/dev/shm') ? readdirSync('/dev/shm') : [])
     .filter((name) => name.startsWith('leastwise-') && name.endsWith(nodeId))
     .map((name) => join('/dev/shm', name))
 

@@ -10,6 +10,7 @@ import {
 import { type ClusterId, issueCertificate, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { joinAndSave } from '../../../packages/identity/src/blocks/identity/join.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster, testClusterId, testNodeId } from '../../support/test-authority.ts'
 import { ask, closedAtEnd, memoryCa, newGrant, serve, wrong } from './support.ts'
@@ -62,7 +63,7 @@ describe('openIdentity', () => {
       ).rejects.toThrowCode('IDENTITY_OF_ANOTHER_CA')
     })
 
-    it('does not join again because its list of evictions cannot be read', async () => {
+    it('does not join again because its list of evictions cannot be read', requires('POSIX'), async () => {
       const { options } = await joined()
       symlinkSync('nowhere', `${options.directory}/identity.evictions`)
       await expect(openIdentity(options)).rejects.toThrowCode('EVICTION_FILE_FAILED')

@@ -1,4 +1,4 @@
-import { basename, dirname } from 'node:path'
+import { basename, dirname, normalize } from 'node:path'
 import type { Files } from '@leastwise/identity/node/parts'
 
 interface Inode {
@@ -46,7 +46,7 @@ export interface MemoryDisk {
 }
 
 export const DISK_USER = 1000
-const DIRECTORY = '/disk'
+const DIRECTORY = normalize('/disk')
 
 const systemError = (code: string): Error => Object.assign(new Error(`${code}: injected`), { code })
 
@@ -64,9 +64,9 @@ export function memoryDisk(seen: ReadonlyMap<string, Inode> = new Map()): Memory
   return {
     directory,
     names: () => [...names.keys()].map((path) => basename(path)),
-    bytesOf: (path) => names.get(path)?.bytes.slice() ?? null,
+    bytesOf: (path) => names.get(normalize(path))?.bytes.slice() ?? null,
     put: (path, bytes, { mode = 0o600, owner = DISK_USER } = {}) => {
-      names.set(path, { bytes, synced: bytes, mode, owner })
+      names.set(normalize(path), { bytes, synced: bytes, mode, owner })
       syncedNames = new Map(names)
     },
     after: (aftermath) => {
@@ -105,10 +105,11 @@ export function memoryDisk(seen: ReadonlyMap<string, Inode> = new Map()): Memory
       return {
         steps: () => step + 1,
         user: () => DISK_USER,
-        facts: async (path) => await looking(() => (path === DIRECTORY ? { ...directory, kind: 'directory' } : null)),
+        facts: async (path) =>
+          await looking(() => (normalize(path) === DIRECTORY ? { ...directory, kind: 'directory' } : null)),
         read: async (path, maxBytes) =>
           await looking(() => {
-            const inode = names.get(path)
+            const inode = names.get(normalize(path))
             if (inode === undefined) return null
             const bytes = inode.bytes.length <= maxBytes ? inode.bytes.slice() : null
             return { mode: inode.mode, owner: inode.owner, kind: 'file', bytes }
@@ -116,9 +117,9 @@ export function memoryDisk(seen: ReadonlyMap<string, Inode> = new Map()): Memory
         create: async (path) => {
           const inode: Inode = { bytes: new Uint8Array(), synced: new Uint8Array(), mode: 0o600, owner: DISK_USER }
           await perform(() => {
-            if (dirname(path) !== DIRECTORY) throw systemError('ENOENT')
-            if (names.has(path)) throw systemError('EEXIST')
-            names.set(path, inode)
+            if (normalize(dirname(path)) !== DIRECTORY) throw systemError('ENOENT')
+            if (names.has(normalize(path))) throw systemError('EEXIST')
+            names.set(normalize(path), inode)
           })
           return {
             write: async (bytes) => {
@@ -139,10 +140,10 @@ export function memoryDisk(seen: ReadonlyMap<string, Inode> = new Map()): Memory
         },
         rename: async (from, to) => {
           await perform(() => {
-            const inode = names.get(from)
+            const inode = names.get(normalize(from))
             if (inode === undefined) throw systemError('ENOENT')
-            names.delete(from)
-            names.set(to, inode)
+            names.delete(normalize(from))
+            names.set(normalize(to), inode)
           })
         },
         syncDirectory: async () => {
@@ -152,12 +153,12 @@ export function memoryDisk(seen: ReadonlyMap<string, Inode> = new Map()): Memory
         },
         list: async (path) =>
           await looking(() => {
-            if (path !== DIRECTORY) throw systemError('ENOENT')
+            if (normalize(path) !== DIRECTORY) throw systemError('ENOENT')
             return [...names.keys()].map((each) => basename(each))
           }),
         remove: async (path) => {
           await perform(() => {
-            names.delete(path)
+            names.delete(normalize(path))
           })
         },
       }

@@ -12,7 +12,7 @@ function findings(content: Uint8Array | string, needles: readonly Needle[] = [ne
   const directory = tempDir()
   mkdirSync(join(directory, 'deep/er'), { recursive: true })
   writeFileSync(join(directory, 'deep/er/file'), content)
-  return scanDirectories([directory], needles).findings.map((finding) => finding.replace(/ in \/.*$/, ''))
+  return scanDirectories([directory], needles).findings.map((finding) => finding.split(` in ${directory}`)[0]!)
 }
 
 describe('the test helper that scans files for secret values', () => {

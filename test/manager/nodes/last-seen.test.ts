@@ -16,6 +16,7 @@ import { createPresenceTracker } from '../../../packages/manager/src/state/prese
 import { openStore } from '../../../packages/manager/src/state/store.ts'
 import { nodeId } from '../../cluster/support/cluster-support.ts'
 import { manualClock } from '../../support/manual-clock.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const WORKER = parseNodeId(nodeId(1))
@@ -181,7 +182,7 @@ describe('the file of last-seen records', () => {
     expect(decryptLastSeenRecords(bytes, KEY)).toEqual([{ nodeId: 'a', host: 'cron', heardAt: 1, takesNoTasks: true }])
   })
 
-  it('saving creates the file with mode 0600, even if a crash left a temporary file', async () => {
+  it('saving creates the file with mode 0600, even if a crash left a temporary file', requires('POSIX'), async () => {
     const directory = tempDir()
     const path = join(directory, 'sightings')
     const file = openLastSeenFile(path)

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { type Manager, openManager } from '@leastwise/cluster'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { operate, withOptions } from '../../cluster/support/operator-command.ts'
+import { requires } from '../../support/probes.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lw-'))
 const data = join(directory, 'manager')
@@ -96,10 +97,6 @@ it.each([
     'ALREADY_RUNNING: another manager runs in DIR/manager; stop it first',
   ],
   [
-    'manager --data DIR/open --listen 127.0.0.1:0',
-    'DATA_DIRECTORY_OPEN: every user of this machine can write to DIR/open, and may have changed its files; check them and run chmod 700 on it, or choose a new directory',
-  ],
-  [
     'worker --data DIR/new --join PORT',
     'TOKEN_NEEDED: this node has not joined yet; give it a join token with --token-file FILE or --token TOKEN',
   ],
@@ -112,7 +109,16 @@ it.each([
     'TOKEN_MALFORMED: the join token is malformed: it has 10 characters instead of 85; copy the whole token as it was printed',
   ],
   ['trust policy DIR/trust DIR/policy', 'USAGE: the file of the policy has "rules" twice; remove one'],
-] as const)('%s', async (line, told) => {
+] as const)('%s', expectRefusal)
+
+it.each([
+  [
+    'manager --data DIR/open --listen 127.0.0.1:0',
+    'DATA_DIRECTORY_OPEN: every user of this machine can write to DIR/open, and may have changed its files; check them and run chmod 700 on it, or choose a new directory',
+  ],
+])('%s', requires('POSIX'), expectRefusal)
+
+async function expectRefusal(line: string, told: string): Promise<void> {
   const [words = '', input = ''] = line.split(' < ')
   const { address } = manager
   const args = words.replaceAll('DIR', directory).replaceAll('PORT', address).split(' ')
@@ -122,4 +128,4 @@ it.each([
     .replaceAll('DIR/', `${directory}/`)
     .replaceAll(/port PORT/g, `port ${address.split(':')[1] ?? ''}`)
   expect({ stdout, stderr }).toEqual({ stdout: '', stderr: `leastwise: ${expected}\n` })
-})
+}

@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { openManager, openNode } from '@leastwise/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { answerOf, operate, refusalCode } from '../../cluster/support/operator-command.ts'
+import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
-describe('delivery receipts for secrets', () => {
+describe('delivery receipts for secrets', requires('POSIX'), () => {
   const directory = mkdtempSync(join(tmpdir(), 'lw-'))
   const [data, file] = [join(directory, 'manager'), join(directory, 'receipts.jsonl')]
   let close: () => Promise<void>

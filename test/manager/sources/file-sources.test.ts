@@ -7,32 +7,37 @@ import { Encrypter, generateIdentity, identityToRecipient } from 'age-encryption
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { textFrom } from '../../ports/secret-source.ts'
 import { kubeletVolume } from '../../support/kubelet-volume.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const { signal } = new AbortController()
 
 describe('the directory secret source', () => {
-  it('returns a consistent set of files, even if the kubelet swaps the directory during the read', async () => {
-    const { directory, write } = kubeletVolume()
-    const source = directorySource(directory)
-    const names = ['ca', 'cert', 'key']
-    const writeAll = (value: string): void => {
-      write(Object.fromEntries(names.map((name) => [name, value])))
-    }
-    for (let turns = 0; turns < 60; turns += 3) {
-      writeAll('old')
-      const reading = source.readGroup?.(names, { signal })
-      for (let at = 0; at < turns; at += 1) await turn()
-      writeAll('newer')
-      const sizes = (await reading)?.map((one) => (one instanceof Error ? one.message : one.sizeBytes))
-      expect([
-        [3, 3, 3],
-        [5, 5, 5],
-      ]).toContainEqual(sizes)
-    }
-  })
+  it(
+    'returns a consistent set of files, even if the kubelet swaps the directory during the read',
+    requires('POSIX'),
+    async () => {
+      const { directory, write } = kubeletVolume()
+      const source = directorySource(directory)
+      const names = ['ca', 'cert', 'key']
+      const writeAll = (value: string): void => {
+        write(Object.fromEntries(names.map((name) => [name, value])))
+      }
+      for (let turns = 0; turns < 60; turns += 3) {
+        writeAll('old')
+        const reading = source.readGroup?.(names, { signal })
+        for (let at = 0; at < turns; at += 1) await turn()
+        writeAll('newer')
+        const sizes = (await reading)?.map((one) => (one instanceof Error ? one.message : one.sizeBytes))
+        expect([
+          [3, 3, 3],
+          [5, 5, 5],
+        ]).toContainEqual(sizes)
+      }
+    },
+  )
 
-  it('reports an error for each bad file, and still reads the other files', async () => {
+  it('reports an error for each bad file, and still reads the other files', requires('POSIX'), async () => {
     const directory = tempDir()
     writeFileSync(join(directory, 'large'), Buffer.alloc(MAX_SECRET_BYTES + 1))
     writeFileSync(join(directory, 'well'), 'heron')

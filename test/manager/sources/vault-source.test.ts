@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { secretOf } from '../../cluster/support/source-bench.ts'
 import { textFrom } from '../../ports/secret-source.ts'
 import { mockVault } from '../../support/mock-vault.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const { signal } = new AbortController()
@@ -154,7 +155,7 @@ describe('the Vault token', () => {
     },
   )
 
-  it('the error says whether the token file is empty, missing or not a regular file', async () => {
+  it('the error says whether the token file is empty, missing or not a regular file', requires('POSIX'), async () => {
     const { tokenFile, read } = await open({ isInFile: true })
     writeFileSync(tokenFile, '\n')
     await expect(read()).rejects.toThrow(/token file of the source is empty/)

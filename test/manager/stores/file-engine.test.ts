@@ -88,7 +88,7 @@ describe('a manager with a local state log', () => {
     const files = (): Buffer =>
       Buffer.concat(
         readdirSync(place.directory, { withFileTypes: true })
-          .filter((entry) => entry.isFile())
+          .filter((entry) => entry.isFile() && !entry.name.endsWith('.sock'))
           .map(({ name }) => readFileSync(join(place.directory, name))),
       )
     const sealed = files()

@@ -18,6 +18,7 @@ import {
 import { describe, expect, it } from 'vitest'
 import { headAt } from '../../ports/anchor.ts'
 import { manualClock } from '../../support/manual-clock.ts'
+import { requires } from '../../support/probes.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { COUNTER_KEY, counted, fakeCounter, fakeFile, fakePeer } from '../support/anchor-support.ts'
@@ -543,23 +544,27 @@ describe('an anchor in a file', () => {
     await expect(openLog(options)).rejects.toThrowCode('ROLLED_BACK')
   })
 
-  it('refuses a file that others can write, a link, a directory, a pipe, and a file that is too large', async () => {
-    const directory = tempDir()
-    const path = join(directory, 'head')
-    await fileAnchor(path).advance(headAt(1n), null)
-    chmodSync(path, 0o666)
-    await expect(fileAnchor(path).read()).rejects.toThrowCode('DIRECTORY_UNSAFE')
-    symlinkSync(path, join(directory, 'link'))
-    await expect(fileAnchor(join(directory, 'link')).read()).rejects.toThrowCode('DIRECTORY_UNSAFE')
-    await expect(fileAnchor(directory).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
-    // The pipe has no writer, so a blocking reader would wait forever.
-    expect(spawnSync('mkfifo', [join(directory, 'pipe')]).status).toBe(0)
-    await expect(fileAnchor(join(directory, 'pipe')).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
-    writeFileSync(join(directory, 'large'), new Uint8Array(5000))
-    await expect(fileAnchor(join(directory, 'large')).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
-    await expect(headFile(join(directory, 'large')).load()).rejects.toThrowCode('ANCHOR_MALFORMED')
-    await expect(fileAnchor(join(directory, 'none', 'head')).advance(headAt(1n), null)).rejects.toThrowCode(
-      'DIRECTORY_UNWRITABLE',
-    )
-  })
+  it(
+    'refuses a file that others can write, a link, a directory, a pipe, and a file that is too large',
+    requires('POSIX'),
+    async () => {
+      const directory = tempDir()
+      const path = join(directory, 'head')
+      await fileAnchor(path).advance(headAt(1n), null)
+      chmodSync(path, 0o666)
+      await expect(fileAnchor(path).read()).rejects.toThrowCode('DIRECTORY_UNSAFE')
+      symlinkSync(path, join(directory, 'link'))
+      await expect(fileAnchor(join(directory, 'link')).read()).rejects.toThrowCode('DIRECTORY_UNSAFE')
+      await expect(fileAnchor(directory).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
+      // The pipe has no writer, so a blocking reader would wait forever.
+      expect(spawnSync('mkfifo', [join(directory, 'pipe')]).status).toBe(0)
+      await expect(fileAnchor(join(directory, 'pipe')).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
+      writeFileSync(join(directory, 'large'), new Uint8Array(5000))
+      await expect(fileAnchor(join(directory, 'large')).read()).rejects.toThrowCode('ANCHOR_MALFORMED')
+      await expect(headFile(join(directory, 'large')).load()).rejects.toThrowCode('ANCHOR_MALFORMED')
+      await expect(fileAnchor(join(directory, 'none', 'head')).advance(headAt(1n), null)).rejects.toThrowCode(
+        'DIRECTORY_UNWRITABLE',
+      )
+    },
+  )
 })

@@ -8,6 +8,7 @@ import { createEngineApi } from '../../../packages/runner/src/containers/engine-
 import { wireTask } from '../../cluster/support/signed-work-support.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { MockContainer, MockEngine } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
 
 describe('the volumes of a worker', () => {
   it('a volume has the name of its service, unless the option gives another', () => {
@@ -37,18 +38,22 @@ describe('the volumes of a worker', () => {
     expect(() => grantVolumes(parseVolumes(['db=/a']), copy, false)).toThrowCode('TASK_UNTRUSTED')
   })
 
-  it('a manager cannot start two copies on one volume, also through two workers of one engine', async () => {
-    const engine = await MockEngine.start()
-    const reserve = createVolumeReservations(createEngineApi(engine.socket, manualClock()), 'owner')
-    const [volumes, { signal }] = [parseVolumes(['db=/a']), new AbortController()]
-    const HostConfig = { Mounts: [{ Source: 'leastwise-db' }] }
-    engine.containers.set('backup', new MockContainer({ Labels: {}, HostConfig }))
-    const first = await reserve(volumes, signal)
-    await expect(reserve(volumes, signal)).rejects.toThrowCode('CONTAINER_REFUSED')
-    first[Symbol.dispose]()
-    engine.containers.set('other', new MockContainer({ Labels: { owner: 'other' }, HostConfig }))
-    await expect(reserve(volumes, signal)).rejects.toThrowCode('CONTAINER_REFUSED')
-    engine.containers.delete('other')
-    await reserve(volumes, signal)
-  })
+  it(
+    'a manager cannot start two copies on one volume, also through two workers of one engine',
+    requires('POSIX'),
+    async () => {
+      const engine = await MockEngine.start()
+      const reserve = createVolumeReservations(createEngineApi(engine.socket, manualClock()), 'owner')
+      const [volumes, { signal }] = [parseVolumes(['db=/a']), new AbortController()]
+      const HostConfig = { Mounts: [{ Source: 'leastwise-db' }] }
+      engine.containers.set('backup', new MockContainer({ Labels: {}, HostConfig }))
+      const first = await reserve(volumes, signal)
+      await expect(reserve(volumes, signal)).rejects.toThrowCode('CONTAINER_REFUSED')
+      first[Symbol.dispose]()
+      engine.containers.set('other', new MockContainer({ Labels: { owner: 'other' }, HostConfig }))
+      await expect(reserve(volumes, signal)).rejects.toThrowCode('CONTAINER_REFUSED')
+      engine.containers.delete('other')
+      await reserve(volumes, signal)
+    },
+  )
 })

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { checkRegistryLogins, findRegistryLogin } from '../../../packages/runner/src/containers/registry-logins.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const LOGIN = { username: 'shop', password: 'pass:word' }
@@ -55,13 +56,13 @@ describe('the logins of Docker', () => {
     [{ auths: { 'registry.test': { auth } }, credHelpers: { 'registry.test': 'own' } }, { username: 'helper' }],
     [{ credHelpers: { 'registry.test': 'own' }, credsStore: 'missing' }, { username: 'helper' }],
     [{ auths: { 'registry.test': { auth } }, credsStore: 'missing' }, LOGIN],
-  ])('the file %j gives a login', async (content, login) => {
+  ])('the file %j gives a login', requires('POSIX'), async (content, login) => {
     const path = writeConfig(content)
     await checkRegistryLogins(path)
     expect(await findRegistryLogin(path, 'registry.test/app')).toMatchObject(login)
   })
 
-  it('a credential helper gives a token, the login for Docker Hub, or nothing', async () => {
+  it('a credential helper gives a token, the login for Docker Hub, or nothing', requires('POSIX'), async () => {
     const path = writeConfig({ credsStore: 'own' })
     expect(await findRegistryLogin(path, 'token.test/app')).toMatchObject({ identityToken: 'refresh' })
     expect(await findRegistryLogin(path, 'docker.io/library/app')).toMatchObject({ username: 'helper' })
@@ -72,9 +73,13 @@ describe('the logins of Docker', () => {
     ['own', /helper fails, so try "docker-credential-own get" as this user$/],
     ['missing', /put its credential helper docker-credential-missing on the PATH$/],
     ['../own', /correct the name of its credential helper$/],
-  ])('an entry that the credential helper %s cannot fill is refused with the cause', async (credsStore, message) => {
-    await expect(checkRegistryLogins(writeConfig({ auths: { 'broken.test': {} }, credsStore }))).rejects.toThrow(
-      message,
-    )
-  })
+  ])(
+    'an entry that the credential helper %s cannot fill is refused with the cause',
+    requires('POSIX'),
+    async (credsStore, message) => {
+      await expect(checkRegistryLogins(writeConfig({ auths: { 'broken.test': {} }, credsStore }))).rejects.toThrow(
+        message,
+      )
+    },
+  )
 })

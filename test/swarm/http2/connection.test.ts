@@ -129,7 +129,8 @@ it.each([0x7e, 0x0f, 0x1f])(
       return user + system
     }
     const lowest = (name: string): number => Math.min(...Array.from({ length: 5 }, () => microsFor(name)))
-    expect(lowest('x'.repeat(4000))).toBeLessThan(3 * lowest('x') + 10_000)
+    // Windows counts CPU time in steps of 16 ms.
+    expect(lowest('x'.repeat(4000))).toBeLessThan(3 * lowest('x') + (process.platform === 'win32' ? 50_000 : 10_000))
   },
 )
 

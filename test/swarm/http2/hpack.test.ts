@@ -223,7 +223,8 @@ describe('HPACK compatibility with node:http2', () => {
     const trailer = new Promise((resolve) => call.once('trailers', resolve))
     call.resume()
     const [far] = (await arrived) as [Socket]
-    far.resume()
+    // A response before the client's request would be a protocol error.
+    await once(far.resume(), 'data')
     far.write(Buffer.concat([frame(4, 0, 0), frame(4, 1, 0)]))
     far.write(
       Buffer.concat([

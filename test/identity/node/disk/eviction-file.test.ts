@@ -15,6 +15,7 @@ import {
 } from '@leastwise/identity/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testClusterId, testNodeId } from '../../../support/test-authority.ts'
 import { ofNode } from '../../support/eviction-support.ts'
@@ -96,7 +97,7 @@ describe('encoded eviction views', () => {
 })
 
 describe('the eviction file', () => {
-  it('has mode 0600, and survives a restart', async () => {
+  it('has mode 0600, and survives a restart', requires('POSIX'), async () => {
     const path = join(tempDir(), 'evictions')
     const file = await openEvictionFile(path, { clusterId })
     expect(await file.load()).toBe(null)
@@ -110,6 +111,7 @@ describe('the eviction file', () => {
 
   it.each(['a file that others may write', 'a directory', 'one that was damaged'])(
     'is not read when it is %s',
+    requires('POSIX'),
     async (kind) => {
       const path = join(tempDir(), 'evictions')
       const file = await openEvictionFile(path, { clusterId })
@@ -123,7 +125,7 @@ describe('the eviction file', () => {
     },
   )
 
-  it('is refused if it is a symbolic link, or if its directory is missing', async () => {
+  it('is refused if it is a symbolic link, or if its directory is missing', requires('POSIX'), async () => {
     const directory = tempDir()
     const path = join(directory, 'evictions')
     writeFileSync(join(directory, 'other'), encode(three))

@@ -11,16 +11,20 @@ import { memoryDisk } from '../../support/memory-disk.ts'
 filesContract('system', () => ({ files: systemFiles, directory: tempDir() }))
 filesContract('memory disk of the crash tests', () => ({ files: memoryDisk().files(), directory: '/disk' }))
 
-it('systemFiles.read refuses a symbolic link, and returns no bytes for a directory or a pipe', async () => {
-  const directory = tempDir()
-  writeFileSync(join(directory, 'file'), 'x')
-  symlinkSync('file', join(directory, 'link'))
-  await expect(systemFiles.read(join(directory, 'link'), 10)).rejects.toThrowCode('ELOOP')
-  mkdirSync(join(directory, 'sub'))
-  expect(await systemFiles.read(join(directory, 'sub'), 10)).toMatchObject({ kind: 'directory', bytes: null })
-  execFileSync('mkfifo', [join(directory, 'pipe')])
-  expect(await systemFiles.read(join(directory, 'pipe'), 10)).toMatchObject({ kind: 'other', bytes: null })
-})
+it(
+  'systemFiles.read refuses a symbolic link, and returns no bytes for a directory or a pipe',
+  requires('POSIX'),
+  async () => {
+    const directory = tempDir()
+    writeFileSync(join(directory, 'file'), 'x')
+    symlinkSync('file', join(directory, 'link'))
+    await expect(systemFiles.read(join(directory, 'link'), 10)).rejects.toThrowCode('ELOOP')
+    mkdirSync(join(directory, 'sub'))
+    expect(await systemFiles.read(join(directory, 'sub'), 10)).toMatchObject({ kind: 'directory', bytes: null })
+    execFileSync('mkfifo', [join(directory, 'pipe')])
+    expect(await systemFiles.read(join(directory, 'pipe'), 10)).toMatchObject({ kind: 'other', bytes: null })
+  },
+)
 
 it('systemFiles.hold keeps using a directory after another directory takes its path', requires('Linux'), async () => {
   const directory = tempDir()

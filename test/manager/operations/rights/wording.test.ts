@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { SecretsError } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
@@ -16,6 +16,7 @@ import {
   say,
   withWhy,
 } from '../../../../packages/manager/src/state/wording/wording.ts'
+import { pathsBelow } from '../../../architecture/repository.ts'
 import { NODES, twoZones } from './two-zones.ts'
 
 const view = { state: twoZones, zone: 'own' }
@@ -73,7 +74,7 @@ describe('the texts for a caller with ownZoneOnly', () => {
 
   it('have no plain error message that names an item besides that of the request', () => {
     const root = join(import.meta.dirname, '../../../../packages/manager/src')
-    const found = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    const found = pathsBelow(root)
       .filter((file) => /^(nodes|operations|secrets|services|state|tasks)\/.*\.ts$/.test(file))
       .flatMap((file) =>
         [

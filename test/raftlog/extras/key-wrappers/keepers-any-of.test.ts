@@ -9,6 +9,7 @@ import {
 } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { crashDisk } from '../../support/crash-disk.ts'
@@ -143,32 +144,36 @@ describe('anyOf', () => {
 })
 
 describe('a log with several key wrappers', () => {
-  it('opens with each wrapper, and distinguishes a wrong key from an unreachable service', async () => {
-    const plugIn = await startPlugIn()
-    const service = kmsWrapper({ socketPath: plugIn.socketPath })
-    const disk = crashDisk()
-    const log = await createOn(disk, { wrapper: anyOf([service, passphrase('one')]) })
-    await log.append([utf8('entry')])
-    await log.close()
-    for (const wrapper of [anyOf([service]), anyOf([passphrase('one')]), anyOf([service, passphrase('one')])]) {
-      const opened = await openOn(disk, { wrapper })
-      expect(await readAll(opened)).toEqual(['1:1:entry'])
+  it(
+    'opens with each wrapper, and distinguishes a wrong key from an unreachable service',
+    requires('POSIX'),
+    async () => {
+      const plugIn = await startPlugIn()
+      const service = kmsWrapper({ socketPath: plugIn.socketPath })
+      const disk = crashDisk()
+      const log = await createOn(disk, { wrapper: anyOf([service, passphrase('one')]) })
+      await log.append([utf8('entry')])
+      await log.close()
+      for (const wrapper of [anyOf([service]), anyOf([passphrase('one')]), anyOf([service, passphrase('one')])]) {
+        const opened = await openOn(disk, { wrapper })
+        expect(await readAll(opened)).toEqual(['1:1:entry'])
+        await opened.close()
+      }
+      await expect(openOn(disk)).rejects.toThrowCode('KEYS_LOCKED')
+      await expect(openOn(disk, { wrapper: passphrase('one') })).rejects.toThrow(
+        expect.objectContaining({ code: 'KEYS_WRONG', message: expect.stringContaining('several keepers') as unknown }),
+      )
+      await expect(openOn(disk, { wrapper: anyOf([passphrase('two')]) })).rejects.toThrowCode('KEYS_WRONG')
+      await plugIn.close()
+      await expect(openOn(disk, { wrapper: anyOf([service]) })).rejects.toThrowCode('KEEPER_UNREACHABLE')
+      const opened = await openOn(disk, { wrapper: anyOf([service, passphrase('one')]) })
+      // The rewrap must fail. Otherwise the service would silently lose its access.
+      await expect(opened.rewrap(anyOf([service, unlock(1)]))).rejects.toThrowCode('KEEPER_UNREACHABLE')
       await opened.close()
-    }
-    await expect(openOn(disk)).rejects.toThrowCode('KEYS_LOCKED')
-    await expect(openOn(disk, { wrapper: passphrase('one') })).rejects.toThrow(
-      expect.objectContaining({ code: 'KEYS_WRONG', message: expect.stringContaining('several keepers') as unknown }),
-    )
-    await expect(openOn(disk, { wrapper: anyOf([passphrase('two')]) })).rejects.toThrowCode('KEYS_WRONG')
-    await plugIn.close()
-    await expect(openOn(disk, { wrapper: anyOf([service]) })).rejects.toThrowCode('KEEPER_UNREACHABLE')
-    const opened = await openOn(disk, { wrapper: anyOf([service, passphrase('one')]) })
-    // The rewrap must fail. Otherwise the service would silently lose its access.
-    await expect(opened.rewrap(anyOf([service, unlock(1)]))).rejects.toThrowCode('KEEPER_UNREACHABLE')
-    await opened.close()
-    const after = await openOn(disk, { wrapper: anyOf([passphrase('one')]) })
-    await after.close()
-  })
+      const after = await openOn(disk, { wrapper: anyOf([passphrase('one')]) })
+      await after.close()
+    },
+  )
 
   it('adds and removes a wrapper with rewrap', async () => {
     const disk = crashDisk()

@@ -5,6 +5,7 @@ import { anyOf, combineShares, type RandomSource, splitUnlockKey, unlockKeyWrapp
 import { allowWeakScryptCost, kmsWrapper, passphraseWrapper } from '@leastwise/raftlog/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openBox } from '../../../../packages/raftlog/src/keys/secretbox.ts'
+import { requires } from '../../../support/probes.ts'
 import { startPlugIn } from '../../support/keepers-plug-in.ts'
 
 const FILE = join(import.meta.dirname, '../../../vectors/raftlog/keepers/keepers.json')
@@ -87,11 +88,11 @@ if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify
 const vectors = JSON.parse(readFileSync(FILE, 'utf8')) as Vectors
 
 describe('the stored vectors of key wrappers and shares', () => {
-  it('match the bytes that this release writes', async () => {
+  it('match the bytes that this release writes', requires('POSIX'), async () => {
     expect(await record()).toEqual(vectors)
   })
 
-  it('unwrap to the recorded keys', async () => {
+  it('unwrap to the recorded keys', requires('POSIX'), async () => {
     const random = countingRandom()
     const plugIn = await startPlugIn(SERVICE)
     onTestFinished(plugIn.close)

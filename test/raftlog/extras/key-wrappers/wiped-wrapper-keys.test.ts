@@ -25,6 +25,7 @@ import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers
 import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/salted-box.ts'
 import { hash512 } from '../../../../packages/raftlog/src/keys/secretbox.ts'
 import { createUnlockKeys } from '../../../../packages/raftlog/src/node/unlock-keys.ts'
+import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { cipherKeysOf, isWiped, watchBuffers } from '../../../support/watched-buffers.ts'
 import { backupOf, backupOptions, inPieces, suite } from '../../support/backup-support.ts'
@@ -67,7 +68,7 @@ describe('a key wrapper', () => {
     expect(copiesOf(key, result!)).toEqual([])
   })
 
-  it('leaves no copy of the key, of the seed or of the derived key: kmsWrapper', async () => {
+  it('leaves no copy of the key, of the seed or of the derived key: kmsWrapper', requires('POSIX'), async () => {
     const plugIn = await startPlugIn()
     onTestFinished(plugIn.close)
     const [key, random] = [newKey(), seededRandom(1)]
