@@ -1,10 +1,25 @@
 import { createHash } from 'node:crypto'
+import { syncBuiltinESMExports } from 'node:module'
+import timers from 'node:timers'
 import { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 describe('systemClock', () => {
+  it('clears its real timer if fake timers have begun during the sleep', async () => {
+    const ending = new AbortController()
+    const sleeping = systemClock.sleep(1000, ending)
+    const before = process.getActiveResourcesInfo().length
+    const fake = vi.spyOn(timers, 'clearTimeout').mockReturnValue()
+    syncBuiltinESMExports()
+    ending.abort(new Error('enough'))
+    fake.mockRestore()
+    syncBuiltinESMExports()
+    expect(process.getActiveResourcesInfo()).toHaveLength(before - 1)
+    await expect(sleeping).rejects.toThrow('enough')
+  })
+
   it('does not wake early from a sleep of thirty days', async () => {
     const ending = new AbortController()
     let awake = false

@@ -3,7 +3,7 @@ import { createHash, createPublicKey, generateKeyPairSync, sign, X509Certificate
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { join } from 'node:path'
-import { openIdentity, systemVerifier } from '@leastwise/identity/node'
+import { generateUnlockKey, memoryStore, openCa, openIdentity, systemVerifier } from '@leastwise/identity/node'
 import { IdentityError, openExternalAuthority, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { encodeSignatureAlgorithm, type SignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
@@ -62,6 +62,12 @@ describe('openCa with rsa: true', () => {
       expect(certificate.verify(new X509Certificate(ca.trustBundle).publicKey)).toBe(true)
       expect([certificate.ca, certificate.subjectAltName]).toEqual([false, `DNS:swarm-worker, DNS:${grant.nodeId}`])
     }
+  })
+
+  it('takes the option also from the prototype of its options', async () => {
+    const defaults = Object.create({ rsa: true }) as object
+    await using ca = await openCa(Object.assign(defaults, { store: memoryStore(), unlockKey: generateUnlockKey() }))
+    expect(spkiOf(await ca.sign(createRequest(publicKey), newGrant()))).toEqual(publicKey)
   })
 
   it('signs a request with a P-256 key too', async () => {

@@ -17,8 +17,10 @@ export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<vo
 /** An abort of `node:timers/promises` would end a process that has frozen `Error.prototype`. */
 const timeOrAbort = async (ms: number, signal: AbortSignal): Promise<void> =>
   await new Promise((resolve) => {
+    // Fake timers that begin during the wait could not clear this timer, and the process would never exit.
+    const clear = clearTimer
     const end = (): void => {
-      clearTimer(timer)
+      clear(timer)
       signal.removeEventListener('abort', end)
       resolve()
     }

@@ -237,7 +237,9 @@ export async function openJoinTokens(options: OpenJoinTokensOptions): Promise<Jo
       },
       ...block.methods(file.rewrap),
       // It is enumerable, so that `{ ...tokens, redeem }` keeps it.
-      [TOKENS_LINK]: { sync: file.sync } satisfies TokensLink,
+      [TOKENS_LINK]: (async () => {
+        await file.sync()
+      }) satisfies TokensLink,
     }
   })
 }

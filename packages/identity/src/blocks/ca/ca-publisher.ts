@@ -16,7 +16,7 @@ import { authorityOf, type CaState, type ListKey } from './ca-events.ts'
 import type { Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { targetOf } from './ca-rotation.ts'
-import { createListHistory, type Listed, type ListStep, markOf } from './list-history.ts'
+import { createListHistory, isSignedSince, type Listed, type ListStep, markOf } from './list-history.ts'
 
 /** An unchanged list is reused for this long, so that many machines can ask for it often. */
 const REUSE_MS = 60_000
@@ -34,6 +34,7 @@ interface SignedLists {
 export interface CaPublisher {
   readonly list: () => Promise<string>
   readonly since: NonNullable<ListWatch['since']>
+  readonly isFresh: NonNullable<ListWatch['isFresh']>
   readonly crl: (lifetimeMs: number) => Promise<string>
 }
 
@@ -105,6 +106,10 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
   let crlNumber = 0
   return {
     since,
+    isFresh: (mark) => {
+      const { now } = log.times()
+      return isSignedSince(mark, signed !== null && Math.abs(now - signed.at) < REUSE_MS ? signed.at : now)
+    },
     list: async () => {
       await log.sync()
       return (await since('')).list

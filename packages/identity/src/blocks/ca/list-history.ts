@@ -46,6 +46,10 @@ const hourOf = (ms: number): number => Math.floor(ms / HOUR_MS)
 export const markOf = ({ hash }: ListStep, signedAt: number): string =>
   hash.slice(0, HASH_LENGTH) + hourOf(signedAt).toString(16).padStart(HOUR_LENGTH, '0')
 
+/** Whether the list of this mark was signed in the hour of `at`, or later. */
+export const isSignedSince = (mark: string, at: number): boolean =>
+  Number.parseInt(mark.slice(HASH_LENGTH), 16) >= hourOf(at)
+
 /** A change replaces one row of the book, so only that row is hashed again. */
 const rowDigests = new WeakMap<object, Uint8Array>()
 

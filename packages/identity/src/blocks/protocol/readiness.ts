@@ -1,5 +1,5 @@
 import { asError, type Clock } from '@leastwise/base'
-import { LIST_WATCH, type ListWatch, type TokensLink } from '@leastwise/base/node'
+import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
 import type { Ca } from '../ca/ca-types.ts'
 import type { Credentials } from '../credentials.ts'
 import type { Message } from './messages.ts'
@@ -14,16 +14,16 @@ export interface OwnIdentity {
  * Returns the route `health`. None of its errors has a code, so each one is an outage. Concurrent calls share their
  * reads, as all reads of a block do.
  *
- * @param links - The other blocks whose stores the server needs.
+ * @param syncs - Each reads the store of another block that the server needs.
  */
 export function readinessOf(
   ca: Ca,
   { clock, current }: OwnIdentity,
-  links: readonly (Partial<TokensLink> | undefined)[],
+  syncs: readonly ((() => Promise<unknown>) | undefined)[],
 ): () => Promise<Message> {
   const { isEvicted } = Reflect.get(ca, LIST_WATCH) as Required<ListWatch>
   return async () => {
-    const reads = Promise.all([ca.node(current().nodeId), ...links.map(async (link) => await link?.sync?.())])
+    const reads = Promise.all([ca.node(current().nodeId), ...syncs.map(async (sync) => await sync?.())])
     const [node] = await reads.catch((cause: unknown) => {
       throw new Error(asError(cause).message, { cause })
     })

@@ -55,7 +55,8 @@ const joinWith =
       return { certificate }
     } catch (error) {
       // The token has been used, so the event of the refusal names it.
-      throw isRefusalCode(errorCodeOf(error)) ? Object.assign(error as Error, { tokenId }) : error
+      if (isRefusalCode(errorCodeOf(error))) Reflect.set(error as Error, 'tokenId', tokenId)
+      throw error
     }
   }
 
@@ -79,6 +80,13 @@ export function asPeerFault(error: unknown): unknown {
   return new IdentityError('PEER_UNTRUSTED', 'the certificate of the client is of no node', { cause: error })
 }
 
+/** A host's proxy may expect only the names of methods, so this does not call its `get`. */
+function linkOfTokens(tokens: object | null): TokensLink | undefined {
+  if (tokens === null) return undefined
+  const own = Object.getOwnPropertyDescriptor(tokens, TOKENS_LINK)?.value as TokensLink | undefined
+  return own ?? linkOfTokens(Reflect.getPrototypeOf(tokens))
+}
+
 /** Returns the routes of `serveHttps` by their paths. */
 export function createRoutes(
   ca: Ca,
@@ -88,7 +96,7 @@ export function createRoutes(
 ): ReadonlyMap<unknown, Route | undefined> {
   const routes: Record<RouteName, Route | undefined> = {
     trust: async () => await Promise.resolve({ trustBundle: ca.trustBundle }),
-    health: readinessOf(ca, own, [tokens && (Reflect.get(tokens, TOKENS_LINK) as TokensLink | undefined), secrets]),
+    health: readinessOf(ca, own, [linkOfTokens(tokens ?? null), secrets?.sync]),
     join: tokens && joinWith(ca, tokens, own.emit),
     renew: async ({ csr }, peerOf) => ({ certificate: await ca.renew(textOf(csr), peerOf) }),
     evictions: evictionsOf(ca),
