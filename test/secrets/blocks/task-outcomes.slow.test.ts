@@ -111,8 +111,10 @@ describe('a worker that cannot isolate', requires('tmpfs', 'namespaces'), () => 
     told.length = 0
     await poll('again')
     await secrets.release('a')
-    await until('the next report', () => told.length === 2)
-    expect(told.map((text) => text.split(',')[0])).toEqual(['2 tasks could not start', '1 task could not start'])
+    await until('the next report', () => told.some((text) => text.startsWith('1 task')))
+    // A round that was under way may repeat the first report.
+    const reports = new Set(told.map((text) => text.split(',')[0]))
+    expect([...reports]).toEqual(['2 tasks could not start', '1 task could not start'])
     stop.abort()
     await ended
     expect([runs.length, await granted()]).toEqual([2, ['b']])
