@@ -50,13 +50,7 @@ install_conda_peers() {
   install_from_conda util-linux util-linux=2.36
 }
 
-install_older_mongodb() {
-  if command -v micromamba >/dev/null && micromamba create -y -q -p "$work/mongodb-8.0" --override-channels -c conda-forge mongodb=8.0; then
-    echo 'peers: mongodb=8.0'
-  else
-    echo 'peers: mongodb=8.0 cannot be had without micromamba and conda-forge, so the failover does not run on it'
-  fi
-}
+install_older_mongodb() { install_from_conda mongodb-8.0 mongodb=8.0; }
 
 # The one native addon of the tests (PKCS#11); scripts of packages are off otherwise.
 build_addons() {
