@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { callEach } from '../blocks/compare.ts'
 import type { FleetSide, Worker } from './side.ts'
 
@@ -12,10 +12,16 @@ export async function fillFleet(side: FleetSide, size: number): Promise<void> {
 export function runFleets(sides: readonly FleetSide[], spreadMs = 0): Disposable & { readonly retries: () => number } {
   const stop = new AbortController()
   let retries = 0
+  let turn = Promise.resolve()
   const live = async (side: FleetSide, at: number): Promise<void> => {
     let [pauseMs, failures] = [(at * spreadMs) / side.workers.length, 0]
     for (;;) {
       if (pauseMs > 0) await sleep(pauseMs, null, { ref: false })
+      // Thousands of new connections in one turn would keep this process from the handshakes that it has begun.
+      if (pauseMs > 0)
+        await (turn = turn.then(async () => {
+          await nextTurn()
+        }))
       if (stop.signal.aborted) return
       try {
         await side.watch(at)
