@@ -36,7 +36,7 @@ async function compareCall(
   call: Call,
   options: CallOptions = {},
 ) {
-  const { atMost, prepare, calls = Math.floor(WORKERS / rounds), callers = CALLERS } = options
+  const { atMost, prepare, calls = Math.min(64, Math.floor(WORKERS / rounds)), callers = CALLERS } = options
   const costs = await costsInTurns(sides, rounds, async (side, round) => {
     const forAll = async (one: Call): Promise<void> =>
       await callEach(round * calls, (round + 1) * calls, callers, (at) => one(side, at))

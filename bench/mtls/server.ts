@@ -52,6 +52,8 @@ const server = me.serveHttps(
   { tokens, secrets },
   (request, response) => void read(request).then((text) => response.end(text)),
 )
+// On a busy machine, Node would close a prepared connection before its round.
+server.keepAliveTimeout = 600_000
 await once(server.listen(port, '127.0.0.1'), 'listening')
 
 const calls = {

@@ -7,7 +7,7 @@ import { fillFleet, runFleets } from './live-fleet.ts'
 import { startOurSide } from './our-side.ts'
 import { type FleetSide, runDirectory, VALUE } from './side.ts'
 
-const { BENCH_NODES = 10_000, BENCH_CORES = 0.25, BENCH_RELEASE } = process.env
+const { BENCH_NODES = 10_000, BENCH_CORES = 0.5, BENCH_RELEASE } = process.env
 const [WORKERS, CORES] = [Number(BENCH_NODES), Number(BENCH_CORES)]
 const SAMPLE_MS = 30_000
 /** The return has stalled if two samples in turn bring back less than this share of the fleet. */
