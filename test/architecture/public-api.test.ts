@@ -36,6 +36,9 @@ function surface(source: string): Surface {
 const surfaces = (): Readonly<Record<string, Surface>> =>
   Object.fromEntries(ENTRY_POINTS.map(({ specifier, source }) => [specifier, surface(source)]))
 
+// On a busy machine, the first import of the sources takes longer than a quick test may.
+for (const { specifier } of ENTRY_POINTS) await import(specifier)
+
 describe('the public surface', () => {
   it(`is what ${PIN} says (UPDATE_API=1 rewrites it, for review)`, () => {
     const now = surfaces()

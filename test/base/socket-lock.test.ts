@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { acquireSocketLock, listenOnPipe } from '@leastwise/base/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { fakeFs } from '../support/fake-fs.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 function deadLock(): string {
@@ -20,7 +21,7 @@ async function acquires(path: string): Promise<boolean> {
 }
 
 describe('the lock of a dead process', () => {
-  it('is left to another process that is just taking it over', async () => {
+  it('is left to another process that is just taking it over', requires('POSIX'), async () => {
     const path = deadLock()
     const guard = join(dirname(path), `.${createHash('sha256').update('lock').digest('hex').slice(0, 8)}`)
     expect([await acquires(guard), await acquires(path)]).toEqual([true, false])

@@ -57,7 +57,11 @@ it("a worker cannot fill the manager's state log or disk by repeating a task sta
     }),
   )
   const before = bytesOf(manager.data)
-  for (let time = 0; time < 3; time += 1) await link.dispatcher.updateTaskStatus({ sessionId, updates })
+  for (let time = 0; time < 3; time += 1) {
+    // On a slow machine, the session would expire meanwhile.
+    await link.dispatcher.heartbeat({ sessionId })
+    await link.dispatcher.updateTaskStatus({ sessionId, updates })
+  }
   expect(bytesOf(manager.data) - before).toBeLessThan(100_000)
   expect(await manager.call<readonly TaskAnswer[]>('task/ls')).toMatchObject([{ id: task.id, state: 'running' }])
   await manager.call('node/rm', { node: worker.nodeId })

@@ -92,9 +92,9 @@ describe('the manual', () => {
     const broken = [...pages].flatMap(([page, text]) =>
       linksOf(page, text)
         .filter(({ target, fragment }) => {
-          if (!existsSync(join(ROOT, target))) return true
           const linked = pages.get(target)
-          return fragment !== undefined && linked !== undefined && !anchors(linked).has(fragment)
+          if (linked === undefined) return !existsSync(join(ROOT, target))
+          return fragment !== undefined && !anchors(linked).has(fragment)
         })
         .map(({ link }) => `${page}: ${link}`),
     )

@@ -13,6 +13,7 @@ import {
   sealSnapshot,
 } from '../../../packages/base/src/node/storage-engines/blocks/store-records.ts'
 import { fakeFs } from '../../support/fake-fs.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { openTable, spiedStore } from './support.ts'
 
@@ -132,7 +133,7 @@ describe('a block in a directory refuses', () => {
     await expect(openTable({ directory })).rejects.toThrowCode('KEY_FILE_UNSAFE')
   })
 
-  it('a path at which a system without /proc would shorten the name of the lock', async () => {
+  it('a path at which a system without /proc would shorten the name of the lock', requires('POSIX'), async () => {
     const directory = join(tempDir(), 'a').padEnd(104 - '/tokens.sock'.length, 'a')
     fakeFs('existsSync', (path, real) => path !== '/proc/self/fd' && real())
     await expect(openTable({ directory })).rejects.toThrow('too long for a socket')
