@@ -6,6 +6,7 @@ import { nodeCipherSuite, openRaftStorage } from '@leastwise/raftlog/node'
 import { decodeHeader } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { lockDirectory } from '../../../packages/raftlog/src/node/directory-lock.ts'
+import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn } from '../support/log-support.ts'
@@ -14,7 +15,7 @@ describe('the file LOCK', () => {
   it.each<[string, (path: string) => void]>([
     ['a pipe', (path) => void execFileSync('mkfifo', [path])],
     ['larger than 1 KiB', (path) => writeFileSync(path, 'x'.repeat(1025))],
-  ])('is not replaced if it is %s', async (_, create) => {
+  ])('is not replaced if it is %s', requires('POSIX'), async (_, create) => {
     const directory = tempDir()
     create(join(directory, 'LOCK'))
     await expect(lockDirectory(directory)).rejects.toThrowCode('DIRECTORY_UNSAFE')
