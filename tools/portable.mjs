@@ -7,7 +7,11 @@ export const withSlashes = (path) => path.replaceAll(sep, '/')
 /** Finder and Explorer leave such files in the folders that they have shown. */
 export const isClutter = (path) => /(^|[\\/])(\.DS_Store|\._[^\\/]*|Icon\r|Thumbs\.db|desktop\.ini)$/i.test(path)
 
-/** The sorted paths of all files and folders below `folder`, with slashes. */
+/**
+ * The sorted paths of all files and folders below `folder`, with slashes.
+ *
+ * @type {(folder: string) => string[]}
+ */
 export const pathsBelow = (folder) =>
   readdirSync(folder, { recursive: true })
     .filter((path) => !isClutter(path))
