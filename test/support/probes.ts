@@ -47,7 +47,8 @@ const PROBES = {
   fetch: (): boolean =>
     machineHas('POSIX') || spawnSync(process.execPath, ['-e', FETCH], { timeout: 30_000 }).status === 0,
   symlinks: canLink,
-  IPv6: (): boolean => Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1')),
+  IPv6: (): boolean =>
+    Object.values(networkInterfaces()).some((all = []) => all.some(({ address }) => address === '::1')),
   /** Secrets as files. */
   tmpfs: (): boolean => machineHas('Linux') && statfsSync('/dev/shm').type === TMPFS_MAGIC,
   root: (): boolean => process.geteuid?.() === 0,

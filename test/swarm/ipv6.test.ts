@@ -7,7 +7,8 @@ import { probeAgent } from '../support/swarm-probe.ts'
 import { startManager } from '../support/swarm-server.ts'
 
 /** The loopback interface is `lo` on Linux and `lo0` on macOS. Windows names a zone by its number, and has none here. */
-const [name = 'lo'] = Object.entries(networkInterfaces()).find(([, all]) => all?.some(({ internal }) => internal)) ?? []
+const [name = 'lo'] =
+  Object.entries(networkInterfaces()).find(([, all = []]) => all.some(({ internal }) => internal)) ?? []
 const zone = machineHas('POSIX') ? name : '0'
 
 describe.each(['::1', `::1%${zone}`])('a manager that listens on %s', requires('IPv6'), (host) => {
