@@ -2,10 +2,8 @@
 // as those of a leak or of a deprecated call, are always printed. Vitest runs this file anew before each test file.
 import { beforeEach } from 'vitest'
 
-const isExpected = ({ name, code, message }: NodeJS.ErrnoException): boolean =>
-  // Node 20 warns at eleven waits on one signal. Later versions have dropped that limit.
-  message.includes('listeners added to [AbortSignal]') ||
-  (code === undefined ? ['Warning', 'ExperimentalWarning'].includes(name) : code.startsWith('LEASTWISE_'))
+const isExpected = ({ name, code }: NodeJS.ErrnoException): boolean =>
+  code === undefined ? ['Warning', 'ExperimentalWarning'].includes(name) : code.startsWith('LEASTWISE_')
 
 function holdWarnings(): Error[] {
   const warnings: Error[] = []
