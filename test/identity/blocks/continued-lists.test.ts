@@ -1,7 +1,7 @@
 import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
 import { type Ca, createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { createListHistory, markOf } from '../../../packages/identity/src/blocks/ca/list-history.ts'
+import { createListHistory, isSignedSince, markOf } from '../../../packages/identity/src/blocks/ca/list-history.ts'
 import { type EvictionBook, evictionBook } from '../../../packages/identity/src/eviction/eviction-book.ts'
 import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
 import { parseNodeId } from '../../../packages/identity/src/membership/node-identity.ts'
@@ -147,4 +147,9 @@ describe('the history of the lists of a CA', () => {
     other.history.record(more)
     expect(other.missed()).toBeNull()
   })
+})
+
+it("a worker's list is outdated by one that was signed in the next hour", () => {
+  const mark = markOf({ hash: 'a'.repeat(64), number: 1, roots: '', added: [] }, 3_600_000)
+  expect([7_199_999, 7_200_000].map((at) => isSignedSince(mark, at))).toEqual([true, false])
 })
