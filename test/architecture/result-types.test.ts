@@ -1,4 +1,4 @@
-import type { Ca, Identity, openCa, openIdentity } from '@leastwise/identity/node'
+import type { Ca, Identity, OpenIdentityOptions, openCa, openIdentity } from '@leastwise/identity/node'
 import type { RaftStorage } from '@leastwise/raftlog'
 import type { openRaftStorage } from '@leastwise/raftlog/node'
 import type { openSecrets, Secrets } from '@leastwise/secrets/node'
@@ -21,4 +21,16 @@ it('renew and onEvent of openIdentity may name the identity that the call return
     return me
   }
   expectTypeOf(program).returns.resolves.not.toBeAny()
+})
+
+it('a wrapper of openIdentity may take its options as OpenIdentityOptions, although token may be a function', () => {
+  const program = async (open: typeof openIdentity) => {
+    const declared: typeof openIdentity = async (options: OpenIdentityOptions) => await open(options)
+    const inferred: typeof openIdentity = async (options) => await declared(options satisfies OpenIdentityOptions)
+    const worker = { directory: 'worker', url: 'https://localhost' }
+    // @ts-expect-error -- a number is no token
+    await open({ ...worker, token: () => 1 })
+    return await inferred({ ...worker, token: ({ signal }) => String(signal.aborted) })
+  }
+  expectTypeOf(program).returns.resolves.toHaveProperty('serveHttps')
 })
