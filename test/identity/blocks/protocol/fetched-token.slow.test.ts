@@ -73,6 +73,21 @@ describe('a function as the token of openIdentity', () => {
     expect(warnings()).toContainEqual(expect.stringContaining(`${nodeId} had expired, so the machine has joined`))
   })
 
+  it('drops an old root that comes first in trustBundle, and warns of one that comes last', async () => {
+    const [{ ca, join, newToken }, warnings] = [await openServer(), watchWarnings()]
+    const [old, token] = [ca.trustBundle, async () => await newToken()]
+    await ca.rotateRoot()
+    await until('one root', () => ca.nextRoot === null)
+    const worker = await join({ token, trustBundle: old + ca.trustBundle })
+    await worker.updateEvictions(await ca.evictions())
+    expect([worker.trustBundle, warnings()]).toEqual([ca.trustBundle, []])
+
+    // Release 0.8 opens an identity only if its roots are stored in the given order.
+    const trustBundle = ca.trustBundle + old
+    expect((await join({ token, trustBundle })).trustBundle).toBe(trustBundle)
+    expect(warnings()).toEqual([expect.stringContaining('if it is an old root, put it first')])
+  })
+
   it('is called again after a minute without a result, until the signal aborts', async () => {
     const [clock, stop, signals] = [createManualClock(), new AbortController(), [] as AbortSignal[]]
     const opening = openIdentity({

@@ -1,6 +1,6 @@
 // The part of a machine in a root rotation: it trusts the new root, and confirms it after its renewal.
 
-import { systemClock } from '@leastwise/base/node'
+import { emitWarning, systemClock } from '@leastwise/base/node'
 import { parseCertificate } from '../../certificate/certificate.ts'
 import { verifyCrossSigned } from '../../external/verify-cross-signed.ts'
 import { openSigner, systemVerifier } from '../../node/keys/signer.ts'
@@ -33,6 +33,18 @@ export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, 
   } catch {
     return false
   }
+}
+
+/**
+ * No list removes a root that follows the CA's own, because it may be the next one. A machine cannot tell that from an
+ * old root in the wrong place: a list names no former roots, and a new root is backdated.
+ */
+export function warnOfLaterRoots(joined: Credentials): void {
+  const later = rootsOf(joined.trustBundle).slice(1).join('')
+  if (later !== '' && !leadsTo(joined, later))
+    emitWarning(
+      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the next root; if it is an old root, put it first or leave it out, and let the machine join again",
+    )
 }
 
 /**
