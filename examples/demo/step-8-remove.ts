@@ -45,7 +45,9 @@ export async function evict(scene: Scene): Promise<number> {
   const begun = Date.now()
   await cluster.operator(['node', 'rm', worker.nodeId])
   const removed = Date.now()
-  const cut = await worker.process.wait('disconnected', (line) => line.at >= begun)
+  const evicted = await worker.process.wait('evicted')
+  // If the refusal of a call comes before the cut, the worker does not reconnect, and reports no `disconnected`.
+  const cut = worker.process.announced.find(({ event, at }) => event === 'disconnected' && at >= begun) ?? evicted
   stage.fact(
     'stream cut',
     `${Math.max(0, cut.at - begun)} ms after the command was given, ${Math.max(0, cut.at - removed)} ms after it returned`,
