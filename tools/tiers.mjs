@@ -1,4 +1,4 @@
-// Says which tests with peers each tier of `.ci/run` has. All tests without peers belong to the landing.
+// Says which tests with peers each tier of `.ci/run` has. That script chooses the tests without peers itself.
 //
 //   node tools/tiers.mjs landing   the files of a landing: four fixed ones, and those that the newest commits changed
 //   node tools/tiers.mjs 3/11      the third of eleven shares of the other files; `1/1` has all of them
