@@ -19,9 +19,13 @@ const AS_ON_A_MAC = `import fs from 'node:fs'
 describe('the README', () => {
   it('names calls that its import paths export', async () => {
     const { exports } = JSON.parse(readFileSync(resolve(ROOT, 'package.json'), 'utf8')) as { exports: object }
-    const rows = [...README.matchAll(/^\|.+\| `leastwise\/([a-z/]+)` \| (.+) \|$/gm)]
+    const rows = [...README.matchAll(/^\|.+\| `leastwise\/([a-z]+)` \| (.+) \| (.+) \|$/gm)]
     expect(rows).toHaveLength(5)
-    for (const [, path, calls] of rows) {
+    const cells = rows.flatMap(([, name, pure, block]) => [
+      [name, pure],
+      [`${name}/node`, block],
+    ])
+    for (const [path, calls] of cells) {
       expect(Object.keys(exports)).toContain(`./${path}`)
       const exported = Object.keys((await import(/* @vite-ignore */ `@leastwise/${path}`)) as object)
       expect(exported).toEqual(expect.arrayContaining(calls!.replaceAll('`', '').split(', ')))
