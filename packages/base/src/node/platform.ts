@@ -1,8 +1,7 @@
 // This file holds the differences between operating systems and runtimes, so that other files need not check for them.
-import { closeSync, constants, existsSync, fsync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, constants, existsSync, fdatasync, fsync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
-import { promisify } from 'node:util'
 
 // Table (systems and runtimes):
 // - Linux, Node 20.19 to 26 | everything | the tests with peers on Node 22, all others on 24, and some also on 20 and 26
@@ -35,9 +34,16 @@ export const hasModeBits = ({ mode }: { readonly mode: number }, bits: number): 
   !isWindows() && (mode & bits) !== 0
 
 /** Flushes a file to the disk. With `data`, timestamps and other metadata may be left unflushed. */
+export const syncDescriptor = (descriptor: number, what: 'all' | 'data' = 'all'): Promise<void> =>
+  new Promise((resolve, reject) => {
+    const flush = what === 'data' ? fdatasync : fsync
+    flush(descriptor, (error) => (error === null ? resolve() : reject(error)))
+  })
+
+/** As {@link syncDescriptor}, for a file handle. */
 export async function syncFile(file: FileHandle, what: 'all' | 'data' = 'all'): Promise<void> {
   // Yarn's Plug'n'Play replaces Node's file handles by its own, which cannot flush.
-  if (process.versions['pnp'] !== undefined) await promisify(fsync)(file.fd)
+  if (process.versions['pnp'] !== undefined) await syncDescriptor(file.fd)
   else await (what === 'data' ? file.datasync() : file.sync())
 }
 

@@ -1,7 +1,7 @@
-import { closeSync, constants, fsync, openSync } from 'node:fs'
+import { closeSync, constants, openSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { isWindows, syncFile } from './platform.ts'
+import { isWindows, syncDescriptor, syncFile } from './platform.ts'
 
 /**
  * A file that is open for writing. Each method is a separate step, so that tests can simulate a power failure between
@@ -36,12 +36,7 @@ export async function syncDirectory(directory: string): Promise<void> {
   // Opening and closing take less time than a trip to the thread pool.
   const descriptor = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)
   try {
-    await new Promise<void>((resolve, reject) => {
-      fsync(descriptor, (error) => {
-        if (error === null) resolve()
-        else reject(error)
-      })
-    })
+    await syncDescriptor(descriptor)
   } finally {
     closeSync(descriptor)
   }

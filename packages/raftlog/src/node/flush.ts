@@ -1,8 +1,6 @@
-import { fdatasync, fdatasyncSync } from 'node:fs'
+import { fdatasyncSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { promisify } from 'node:util'
-
-const datasync = promisify(fdatasync)
+import { syncDescriptor } from '@leastwise/base/node'
 
 /** Flushes may run synchronously, and block the event loop, only while they take at most this long. */
 const MAX_BLOCK_MS = 1
@@ -45,7 +43,7 @@ export function flusher({
       fdatasyncSync(fd)
     } else {
       const idleBefore = idleMs()
-      await datasync(fd)
+      await syncDescriptor(fd, 'data')
       const tookMs = now() - began
       const busyMs = tookMs - (idleMs() - idleBefore)
       mayBlock = busyMs <= MAX_BUSY_SHARE * tookMs ? FLUSHES_A_LOOK - 1 : 0

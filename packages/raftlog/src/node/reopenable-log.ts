@@ -1,6 +1,6 @@
 import { open, rm } from 'node:fs/promises'
 import { asError } from '@leastwise/base'
-import { isDiskFullError, systemRandom } from '@leastwise/base/node'
+import { isDiskFullError, syncFile, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../errors.ts'
 import type { LogFiles } from '../ports.ts'
 import type { SealedLog } from '../sealed-log.ts'
@@ -69,7 +69,7 @@ async function writeAndRemove(path: string): Promise<void> {
   try {
     for (let written = 0; written < TEST_WRITE_BYTES; written += 65_536)
       await file.writeFile(systemRandom.bytes(65_536))
-    await file.datasync()
+    await syncFile(file, 'data')
   } finally {
     await file.close().finally(async () => await rm(path, { force: true }))
   }
