@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createSerialQueue } from '@leastwise/base'
-import { listenExclusively } from '@leastwise/base/node'
+import { listenExclusively, translateSocketError } from '@leastwise/base/node'
 import {
   ClusterError,
   formatStackTrace,
@@ -113,6 +113,9 @@ export async function serveOperatorSocket(
   const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
     void answerOperatorRequest(request, response, find, { isLocal: true })
   })
-  if (await listenExclusively(server, operatorSocketPath(dataDirectory))) return server
+  const isListening = await listenExclusively(server, operatorSocketPath(dataDirectory)).catch((error: unknown) => {
+    throw translateSocketError(error, dataDirectory, ClusterError)
+  })
+  if (isListening) return server
   throw new ClusterError('ALREADY_RUNNING', `another manager runs in ${dataDirectory}; stop it first`)
 }

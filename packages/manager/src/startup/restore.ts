@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkHasProperty } from '@leastwise/base'
-import { acquireSocketLock, resolveDataDirectory, type Store } from '@leastwise/base/node'
+import { acquireSocketLock, resolveDataDirectory, type Store, translateSocketError } from '@leastwise/base/node'
 import {
   ClusterError,
   errorCodeOf,
@@ -110,7 +110,7 @@ async function lockDirectory(dataDirectory: string): Promise<(() => void) | null
     // If the directory's path is too long for the lock's socket, the restore runs without the lock. The operator must
     // then move the directory to a shorter path before the manager's first start.
     if (errorCodeOf(error) === 'SOCKET_PATH_TOO_LONG') return () => undefined
-    throw error
+    throw translateSocketError(error, dataDirectory, ClusterError)
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { acquireSocketLock } from '@leastwise/base/node'
+import { acquireSocketLock, translateSocketError } from '@leastwise/base/node'
 import { ClusterError } from '../../errors.ts'
 import { workerSocketPath } from '../socket-paths.ts'
 
@@ -16,7 +16,9 @@ export async function lockDataDirectory(
   shown: string = dataDirectory,
   onConnection?: (caller: Socket) => void,
 ): Promise<() => void> {
-  const leave = await acquireSocketLock(workerSocketPath(dataDirectory), onConnection)
+  const leave = await acquireSocketLock(workerSocketPath(dataDirectory), onConnection).catch((error: unknown) => {
+    throw translateSocketError(error, shown, ClusterError)
+  })
   if (leave === null) throw new ClusterError('ALREADY_RUNNING', `another worker runs in ${shown}; stop it first`)
   return leave
 }
