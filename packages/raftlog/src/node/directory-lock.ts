@@ -16,6 +16,10 @@ const LOCK_NAME = 'LOCK'
 
 /** An exclusive lock that this process holds on a directory. */
 export interface DirectoryLock {
+  /** The path of the lock file. */
+  readonly path: string
+  /** The content of that file while this process holds the lock. */
+  readonly text: string
   /**
    * Whether the previous holder was killed, or released the lock as `in-doubt`, since the machine booted. Its last
    * writes may then exist only in the page cache.
@@ -229,5 +233,5 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     await stopListening?.()
     throw busy()
   }
-  return { isInherited: taken === 'left', release }
+  return { path, text: mine, isInherited: taken === 'left', release }
 }
