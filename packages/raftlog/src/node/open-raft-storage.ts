@@ -1,4 +1,5 @@
 import { checkOptions, OPTION_TYPES } from '@leastwise/base'
+import { emitWarning } from '@leastwise/base/node'
 import { createWatchedRaftStorage } from '../raft/raft-storage.ts'
 import type { OpenRaftStorage, RaftStorage } from '../raft/raft-storage-types.ts'
 import { openLogInDirectory } from './log-in-directory.ts'
@@ -54,7 +55,7 @@ export async function openRaftStorage(options: RaftStorageOptions): Promise<Open
   const warnOnce = (index: number): void => {
     if (hasWarned) return
     hasWarned = true
-    process.emitWarning(
+    emitWarning(
       `storage.save: entry ${index} is committed with the same term and other data, and stays as it is; check that no two nodes lead in one term`,
       { code: 'LEASTWISE_RAFT_ENTRY_DIFFERS' },
     )

@@ -1,4 +1,5 @@
 import { asError } from '../../../coded-errors.ts'
+import { emitWarning } from '../../warning.ts'
 import { type AppStateRecord, StateHistory, toEventRecord } from './history.ts'
 import { MAX_CHECK_BUDGET_BYTES, MAX_SMALL_STATE_BYTES, MutationGuard } from './mutation-guard.ts'
 import { continuesState, StateReplica, type StateReplicaContext } from './replica.ts'
@@ -208,7 +209,7 @@ export class AppState {
 
   #warnOf(flaw: string | null): void {
     if (flaw === null || this.#onNotKept === null) return
-    process.emitWarning(`The log keeps all events of ${this.#origin.name}, because ${flaw}.`, {
+    emitWarning(`The log keeps all events of ${this.#origin.name}, because ${flaw}.`, {
       code: 'STATE_NOT_KEPT',
     })
     this.#onNotKept()

@@ -1,6 +1,7 @@
 import { checkOption, OPTION_TYPES } from '../../../argument-checks.ts'
 import { asError } from '../../../coded-errors.ts'
 import { isPromise as isAnyPromise } from '../../../realms.ts'
+import { emitWarning } from '../../warning.ts'
 import { FIRST_VERSION } from './history.ts'
 import { type EncodedState, encodeState } from './state-text.ts'
 
@@ -136,7 +137,7 @@ export function findOwnMembers(call: string, decider: unknown): readonly string[
   }
   const names = Object.entries(fits).flatMap(([name, isFit]) => (isFit || given[name] === undefined ? [] : [name]))
   if (names.length > 0)
-    process.emitWarning(
+    emitWarning(
       `${call}: ${names.join(', ')} is ignored. To change a decider, give a whole number above 1 as version, the former decider as previous, and functions as migrate and recover.`,
       { code: 'LEASTWISE_IGNORED' },
     )
