@@ -93,6 +93,8 @@ export function createEraser({
       if (isOwed && engine.kind === 'file') await flush()
     },
     run: async (signal) => {
+      // A start does not begin a new wait. Otherwise a series of short-lived processes would never erase.
+      if (store.state().lastDrop !== null) await flush()
       for await (const _state of store.watch({ signal }))
         while (isDue()) {
           const [{ lastDrop }, erasedBefore, upTo] = [store.state(), erased, log.lastIndex]

@@ -26,6 +26,11 @@ export interface LogRecovery {
   readonly recover: () => Promise<void>
   /** Runs a change of the log's keys, which can also make the log fail. */
   readonly changeKeys: (change: () => Promise<void>) => Promise<void>
+  /**
+   * Drops the entries before the snapshot, which stay if a `close` or a crash has directly followed it. Call it only
+   * after the snapshot was read. It never rejects.
+   */
+  readonly finishCompaction: () => Promise<void>
   /** Prevents further attempts, waits for the running one, and closes the log. */
   readonly close: () => Promise<void>
 }
@@ -91,19 +96,25 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
     const left = failure as Error | null
     if (left !== null) throw left
   }
+  const runChange = async (change: () => Promise<void>): Promise<void> => {
+    if (failure !== null) await recover()
+    try {
+      await change()
+    } catch (error) {
+      if (await hasLogStopped(log)) fail(error)
+      throw error
+    }
+  }
   return {
     current: () => failure,
     changed,
     fail,
     recover,
-    changeKeys: async (change) => {
-      if (failure !== null) await recover()
-      try {
-        await change()
-      } catch (error) {
-        if (await hasLogStopped(log)) fail(error)
-        throw error
-      }
+    changeKeys: runChange,
+    finishCompaction: async () => {
+      const { snapshotAt, firstIndex } = log
+      if (failure !== null || snapshotAt === null || firstIndex > snapshotAt.index) return
+      await runChange(async () => await log.compact(snapshotAt.index)).catch(() => undefined)
     },
     close: async () => {
       isStopped = true

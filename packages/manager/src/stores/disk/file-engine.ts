@@ -53,6 +53,7 @@ export function createFileEngine(log: SealedLog, keys: ManagerKeys, disk?: Reope
   let next: Promise<void> | null = null
   const finish = async ({ store }: LeaderJobDependencies, job: Job): Promise<void> => {
     const { signal } = job
+    await recovery.finishCompaction()
     for (;;) {
       await recovery.recover().catch(() => undefined)
       if (isUnfinished && recovery.current() === null)

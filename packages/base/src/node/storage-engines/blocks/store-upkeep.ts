@@ -36,10 +36,13 @@ const TRIM_PAUSE_MS = 60_000
 /** Old records may hold a removed secret, or have a former unlock key. So a failed `trim` warns, and is repeated. */
 export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
   let failed: { readonly before: number; readonly at: number } | null = null
+  let trimmedBefore = 0
   const attempt = async (before: number): Promise<void> => {
+    if (before <= trimmedBefore) return
     failed = { before, at: clock.now() }
     await store.trim(before)
     failed = null
+    trimmedBefore = before
   }
   return {
     trim: async (before: number): Promise<void> =>
