@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { createCipheriv, createDecipheriv } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { checkBytes, checkString } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import type { RandomSource } from '../../ports.ts'
@@ -24,7 +24,7 @@ import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-f
 // - `trustBundle` | PEM, exactly as received
 // - `companion` | object of texts in base64, names sorted, at most 16. A name has 1 to 64 of `a-z0-9-`, a letter first. They are authenticated here and
 //   not encrypted: their owner has wrapped them
-// - `nonce` | 12 random bytes; base64
+// - `nonce` | 12 bytes; base64
 // - `sealedKey` | AES-256-GCM of the private key (PKCS #8 DER) under the file key, the 16 bytes of the tag last; base64
 
 const FORMAT = 'leastwise-key-file'
@@ -190,8 +190,11 @@ export function sealKeyFile(content: KeyFileContent, key: FileKey, random: Rando
     trustBundle,
     companion,
   }
-  const nonce = random.bytes(NONCE_BYTES)
-  const cipher = createCipheriv(CIPHER, key.clear, nonce, { authTagLength: TAG_BYTES }).setAAD(associatedData(header))
+  const associated = associatedData(header)
+  // A restored virtual machine repeats the file key and the random bytes, so the nonce also depends on the content.
+  const hash = createHmac('sha256', random.bytes(NONCE_BYTES)).update(associated).update(content.privateKey)
+  const nonce = copied(hash.digest().subarray(0, NONCE_BYTES))
+  const cipher = createCipheriv(CIPHER, key.clear, nonce, { authTagLength: TAG_BYTES }).setAAD(associated)
   const sealedKey = copied(Buffer.concat([cipher.update(content.privateKey), cipher.final(), cipher.getAuthTag()]))
   const bytes = encodeKeyFile({ ...header, nonce, sealedKey })
   if (bytes.length > MAX_KEY_FILE_BYTES)
