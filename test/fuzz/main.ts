@@ -5,6 +5,7 @@ import { Coverage, processorSeconds, search } from './search.ts'
 import type { Targets } from './target.ts'
 import { blockRequestTargets } from './targets/block-requests.ts'
 import { certificateTargets } from './targets/certificates.ts'
+import { envelopeTargets } from './targets/envelope.ts'
 import { evictionTargets } from './targets/evictions.ts'
 import { recordTargets } from './targets/records.ts'
 import { returnTargets } from './targets/returns.ts'
@@ -30,6 +31,7 @@ const TARGETS: Targets = {
   ...returnTargets,
   ...blockRequestTargets,
   ...rowTargets,
+  ...envelopeTargets,
 }
 
 const { names, seed, seconds, input, files, words, current, scratch } = workerData as {

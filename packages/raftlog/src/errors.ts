@@ -4,12 +4,15 @@ import { recognizeCopiesOf } from '@leastwise/base'
 export const RAFT_LOG_ERROR_CODES = [
   // The log or its keys were not found. Cause: The directory is wrong, or its files were removed, perhaps while the log
   // was open. Remedy: Give the right directory, or create the log first. Or restore the whole directory.
+  // A new envelope needs `create: true`.
   'LOG_MISSING',
   // The directory already holds a log. Remedy: Open the log, or choose another directory.
   'LOG_EXISTS',
   // Another process has the log open. Cause: Two managers use one directory, perhaps in two containers. Remedy: Stop
   // the other one. If the message names a container that has ended, remove the file `LOCK`. A journal can wait with
   // `waitForDirectoryMs`.
+  // An envelope changes its keys in turn: await each change, and repeat a failed `rotate(key)`. If another envelope has
+  // changed them, open it again.
   'LOG_BUSY',
   // The log has stopped, because a write failed. Remedy: Check the disk, then open the log again.
   'LOG_FAILED',
@@ -23,9 +26,11 @@ export const RAFT_LOG_ERROR_CODES = [
   'LOG_GAP',
   // A file of the log has an invalid format. Cause: The file is damaged, or another program wrote it. Remedy: Restore a
   // backup.
+  // Give an envelope only the results of its `encrypt`, as bytes.
   'RECORD_MALFORMED',
   // A part of the log fails authentication: it was changed, moved, repeated, or copied from another log. Remedy:
   // Restore a backup, and find out who can write to this disk.
+  // Give an envelope the name with which the record was encrypted.
   'RECORD_NOT_AUTHENTIC',
   // A file of the log is truncated, in a way that a crash cannot cause. Remedy: Restore a backup, and find out who can
   // write to this disk.
@@ -34,6 +39,7 @@ export const RAFT_LOG_ERROR_CODES = [
   'RECORD_UNSUPPORTED_VERSION',
   // The key file does not have the data key of the log. Cause: The key file was replaced by an older copy. Remedy:
   // Restore the key file that belongs to the log. For a journal, remove the directory and restore the backup again.
+  // If `prune` of an envelope has missed the record, read it with a backup of the keys.
   'RECORD_UNKNOWN_KEY',
   // The keys of the log are locked, and no unlock key was given. Remedy: Give the unlock key.
   'KEYS_LOCKED',
@@ -143,6 +149,7 @@ export const RAFT_LOG_ERROR_CODES = [
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
   // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
   // `cause`, and try again. In a journal, call `sync` first.
+  // For an envelope, `keys.load` must return exactly the bytes of `keys.save`.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
   // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
