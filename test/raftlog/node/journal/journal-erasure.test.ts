@@ -1,0 +1,108 @@
+import { memoryStore } from '@leastwise/base/node'
+import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
+import { describe, expect, it, vi } from 'vitest'
+import { openLogInDirectory } from '../../../../packages/raftlog/src/node/log-in-directory.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { utf8 } from '../../support/log-support.ts'
+
+const unlockKey = generateUnlockKey()
+const COUNTER = { initial: 0, evolve: (count: number) => count + 1 }
+type Table = Readonly<Record<string, string>>
+
+/** `seen` gets each value of `card` that a journal replays. */
+function tableRules() {
+  const seen = new Set<string | undefined>()
+  const evolve = (table: Table, change: Table): Table => {
+    seen.add(table['card']).add(change['card'])
+    return { ...table, ...change }
+  }
+  return { seen, rules: { unlockKey, initial: {} as Table, evolve } }
+}
+
+describe('journal.lock', () => {
+  it('erases a removed value while appends go on', async () => {
+    const [directory, { seen, rules }] = [tempDir(), tableRules()]
+    const journal = await openJournal({ ...rules, directory })
+    // A small state gets a checkpoint after each event.
+    await journal.append({ large: 'x'.repeat(300_000) })
+    for (let count = 0; count < 20; count += 1) await journal.append({ card: '4242' })
+    await journal.append({ card: '' })
+    const keepBusy = async (): Promise<void> => {
+      for (let count = 1; count <= 10; count += 1) await journal.append({ visits: String(count) })
+    }
+    await Promise.all([keepBusy(), journal.lock({ unlockKey })])
+    await journal.close()
+    seen.clear()
+    await using again = await openJournal({ ...rules, directory })
+    expect([again.state['visits'], seen.has('4242')]).toEqual(['10', false])
+  })
+
+  it('erases a value that another server has removed after its own snapshot', async () => {
+    const [store, { seen, rules }] = [memoryStore(), tableRules()]
+    await using one = await openJournal({ ...rules, store })
+    await using two = await openJournal({ ...rules, store })
+    for (let count = 0; count < 20; count += 1) await two.append({ card: '4242' })
+    await one.lock({ unlockKey })
+    await one.append({ card: '' })
+    await two.lock({ unlockKey })
+    seen.clear()
+    await using again = await openJournal({ ...rules, store })
+    expect([again.state, seen.has('4242')]).toEqual([{ card: '' }, false])
+  })
+
+  it('is not overtaken by a following unlock', async () => {
+    const options = { ...COUNTER, directory: tempDir() }
+    const journal = await openJournal({ ...options, unlockKey })
+    await Promise.all([journal.append(1), journal.lock({ unlockKey }), journal.unlock()])
+    await journal.close()
+    await using again = await openJournal(options)
+    expect(again.state).toBe(1)
+  })
+
+  it('works at a server whose version is older than the events', async () => {
+    const options = { ...COUNTER, store: memoryStore(), unlockKey }
+    await using older = await openJournal(options)
+    for (let count = 0; count < 10; count += 1) await older.append(1)
+    await using newer = await openJournal({ ...options, version: 2, migrate: Number })
+    await newer.append(1)
+    await newer.lock({ unlockKey })
+    await newer.append(1)
+    await older.lock({ unlockKey })
+    await newer.sync()
+    expect(newer.state).toBe(12)
+  })
+})
+
+describe('a journal that was closed between a snapshot and its compaction', () => {
+  async function storeSnapshot(text: string) {
+    const directory = tempDir()
+    const open = async () => (await openLogInDirectory('journal', { directory })).log
+    await using log = await open()
+    await log.append([utf8('[1]')], { term: 1n })
+    await log.saveSnapshot({ index: 1n, term: 1n, data: utf8(text) })
+    const firstIndex = async (): Promise<bigint> => {
+      await using again = await open()
+      return again.firstIndex
+    }
+    return { options: { ...COUNTER, directory }, firstIndex }
+  }
+
+  it('drops the former events when it opens', async () => {
+    const { options, firstIndex } = await storeSnapshot('1')
+    await (await openJournal(options)).close()
+    expect(await firstIndex()).toBe(2n)
+  })
+
+  it('keeps them if it cannot read the snapshot', async () => {
+    const { options, firstIndex } = await storeSnapshot('{"$map":[],"weak":true}')
+    await expect(openJournal(options)).rejects.toThrowCode('JOURNAL_UNREADABLE')
+    expect(await firstIndex()).toBe(1n)
+  })
+
+  it('encodes a large snapshot only once, for the check of its form', async () => {
+    const { options } = await storeSnapshot(`["${'x'.repeat(2_000_000)}"]`)
+    using stringify = vi.spyOn(JSON, 'stringify')
+    await (await openJournal(options)).close()
+    expect(stringify.mock.results.filter(({ value }) => String(value).length > 2_000_000)).toHaveLength(1)
+  })
+})
