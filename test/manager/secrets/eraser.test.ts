@@ -120,6 +120,27 @@ describe('erasure of old secret values from the state log', () => {
     },
   )
 
+  it('a manager erases a value that an earlier process has removed as soon as it starts', async () => {
+    const log = memoryLog()
+    const store = await openStore(log)
+    await store.commit(() => [createSecretWithId('s1', 'first-value')])
+    await store.commit(() => [{ part: 'secrets', command: { type: 'remove', id: 's1' } }])
+    await start(log)
+    await expect.poll(async () => await holds(log, 'first-value')).toBe(false)
+  })
+
+  it('a manager drops the entries that an earlier process has left before its snapshot', async () => {
+    const log = memoryLog()
+    const store = await openStore(log)
+    await store.commit(() => [createSecretWithId('s1', 'first-value')])
+    await log.saveSnapshot(await store.snapshot(0n))
+    const work = { store, issuing: { issueAll: async () => undefined } }
+    createFileEngine(log, {} as ManagerKeys)
+      .background(work as never, { signal: stopping() })
+      .catch(() => undefined)
+    await expect.poll(() => log.firstIndex).toBe(2n)
+  })
+
   it('a value is erased from the shared log even if two managers erase at the same time', async () => {
     const [cluster, signal] = [testCluster(), stopping()]
     const first = await cluster.create('a')
