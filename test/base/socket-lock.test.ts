@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
+import { createServer, Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { acquireSocketLock, listenOnPipe } from '@leastwise/base/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -20,7 +20,31 @@ async function acquires(path: string): Promise<boolean> {
   return release !== null
 }
 
+const failConnections = (code: string) =>
+  vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket) {
+    return this.destroy(Object.assign(new Error(code), { code }))
+  })
+
+it.for(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])(
+  'a running process keeps its lock if another one gets %s',
+  requires('POSIX'),
+  async (code) => {
+    const path = deadLock()
+    await acquires(path)
+    {
+      using _failing = failConnections(code)
+      await expect(acquires(path)).rejects.toThrowCode(code)
+    }
+    expect(await acquires(path)).toBe(false)
+  },
+)
+
 describe('the lock of a dead process', () => {
+  it('is taken although its socket belongs to another user', async () => {
+    using _failing = failConnections('EACCES')
+    expect(await acquires(deadLock())).toBe(true)
+  })
+
   it('is left to another process that is just taking it over', requires('POSIX'), async () => {
     const path = deadLock()
     const guard = join(dirname(path), `.${createHash('sha256').update('lock').digest('hex').slice(0, 8)}`)

@@ -82,6 +82,10 @@ describe('bundlers without configuration', () => {
       secret: 'correct horse',
     })
   })
+
+  it('esbuild makes an ES module of a journal', async () => {
+    expect((await runBundled(withEsbuild('esm'), 'bundled-journal.mjs')).printed).toBe(7)
+  })
 })
 
 describe("the agent's own build, beside the other entry points", () => {
