@@ -3,12 +3,12 @@ import { X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createCsr } from '@leastwise/identity'
-import { createNodeKey, memoryStore, openCa } from '@leastwise/identity/node'
+import { createNodeKey, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createReturnRequest } from '../../packages/identity/src/blocks/return-request.ts'
 import { addKeyLink } from '../../packages/identity/src/recovery/key-links.ts'
-import { noPeer } from '../identity/blocks/return-support.ts'
-import { ask, followUntil, memoryCa, newGrant, renewingManager, serve } from '../identity/blocks/support.ts'
+import { copyOf, noPeer } from '../identity/blocks/return-support.ts'
+import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve } from '../identity/blocks/support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { freePort } from './support/free-port.ts'
@@ -113,6 +113,31 @@ describePeer('openCa with cfssl', needs('cfssl', 'openssl'), () => {
     await ca.rotateRoot({ root })
     await followUntil(ca, [me], 'the end of the rotation', () => me.trustBundle === root)
     await me.renewNow()
+  })
+
+  it.each(['from', 'to'])('locks the thief of a backup out with an exposed rotation %s cfssl', async (direction) => {
+    const { root, external, make } = await startCompanyCa()
+    const [store, own] = [memoryStore(), make('own', 'genkey -initca')]
+    const [first, next] = direction === 'from' ? [{ root }, own] : [own, { root }]
+    const ca = await memoryCa({ ...first, external, store })
+    const { manager, url, renew, join: addMachine } = await renewingManager(ca)
+    const worker = await addMachine()
+    const stolen = await memoryCa({ ...first, external, store: await copyOf(store, 'ca') })
+    const forge = async (csr: string) => await stolen.sign(csr, { nodeId: worker.nodeId, role: 'worker' })
+    await using thief = await openIdentity({ store: memoryStore(), trustBundle: first.root, join: forge, renew })
+    const asThief = { ...thief.tls(), rejectUnauthorized: false, agent: false }
+    expect(await ask(url, asThief)).toBe('worker')
+
+    await ca.rotateRoot({ ...next, exposed: true })
+    expect(await ask(`${url}/renew`, asThief, await newCsr())).toBe('NODE_UNKNOWN')
+    await followUntil(ca, [worker], 'the end of the rotation', () =>
+      [worker, manager].every(({ trustBundle }) => trustBundle === next.root),
+    )
+    expect(await ask(url, asThief).catch(() => 'PEER_UNTRUSTED')).toBe('PEER_UNTRUSTED')
+    // The backup has the key that signs the lists too.
+    await expect(worker.updateEvictions(await stolen.evictions())).rejects.toThrow()
+    await worker.renewNow()
+    expect(await ask(url, worker.clientOptions())).toBe('worker')
   })
 
   it.each(['a root of cfssl', 'only a key'])(
