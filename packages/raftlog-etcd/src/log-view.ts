@@ -132,18 +132,21 @@ export function logView(parts: LogParts): LogView & { readonly load: (signal: Ab
     seenAt: bigint,
     signal: AbortSignal,
     floor: bigint | null,
+    readUnder?: number,
   ): Promise<KnownHead> => {
     if (kv === null) throw known === null ? missing() : rolledBack()
     try {
       return await take(kv, seenAt, signal, floor)
     } catch (error) {
       if (!(error instanceof RaftLogError && error.code === 'RECORD_UNKNOWN_KEY')) throw error
+      if (keys.roster().generation === readUnder) throw error
     }
+    const { generation } = keys.roster()
     // Between the head and the roster others may have changed the data key, and be done with it: as of one moment both fit.
     const both = await readBoth(parts, signal)
     if (both.head === null || both.roster === null) throw rolledBack()
     takeRoster(both.roster)
-    return await take(both.head, both.revision, signal, floor)
+    return await adopt(both.head, both.revision, signal, floor, generation)
   }
 
   return {

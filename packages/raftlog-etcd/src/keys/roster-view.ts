@@ -11,6 +11,7 @@ import {
   decodeValue,
   openValue,
   sealValue,
+  VALUE_KIND,
   VALUE_VERSION,
   type ValueContext,
   type ValueKind,
@@ -56,11 +57,19 @@ export interface OwnedRosterView extends RosterView {
 
 type RosterParts = Pick<SharedLogParts, 'etcd' | 'member' | 'random'> & ValueContext & { readonly places: Places }
 
+/**
+ * A removed member knows the previous data key, and can put back a roster that holds it. So that key opens only what is
+ * older than its replacement, which has also replaced the head. The chain of tags does not stop the holder of a key,
+ * who can give a value any GCM tag.
+ */
+const endsBy = ({ kind, head }: ClearValue, upTo: bigint): boolean =>
+  kind !== VALUE_KIND.head && head.index + BigInt(kind === VALUE_KIND.frame ? head.count - 1 : 0) <= upTo
+
 /** Opens a value of this kind. `learnRoster` is called if `keyOf` does not know the value's data key. */
 const valueOpener =
   (
     context: ValueContext,
-    keyOf: (id: string) => Uint8Array | null,
+    keyOf: (value: ClearValue) => Uint8Array | null,
     learnRoster: RosterView['learnRoster'],
   ): RosterView['open'] =>
   async (kind, value, what, signal) => {
@@ -72,8 +81,8 @@ const valueOpener =
         `${what} has version ${clear.version}; use a release that knows it`,
       )
     }
-    if (keyOf(clear.keyId) === null) await learnRoster(signal)
-    const dek = keyOf(clear.keyId)
+    if (keyOf(clear) === null) await learnRoster(signal)
+    const dek = keyOf(clear)
     if (dek === null) {
       throw new RaftLogError(
         'RECORD_UNKNOWN_KEY',
@@ -120,10 +129,11 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
   const checkOpen = (): void => {
     if (isForgotten) throw closedLog()
   }
-  const keyOf = (id: string): Uint8Array | null => {
+  const keyOf = (value: ClearValue): Uint8Array | null => {
     checkOpen()
-    if (roster?.key.id === id) return roster.key.dek
-    return roster?.previous?.key.id === id ? roster.previous.key.dek : null
+    if (roster?.key.id === value.keyId) return roster.key.dek
+    const previous = roster?.previous
+    return previous?.key.id === value.keyId && endsBy(value, previous.upTo) ? previous.key.dek : null
   }
 
   const takeRoster = (kv: KeyValue): void => {

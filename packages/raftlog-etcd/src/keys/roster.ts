@@ -168,7 +168,8 @@ export function openRoster(
     const box = cursor.bytes(cursor.u16())
     if (!MEMBER_ID.test(id) || members.some((other) => other.id === id)) throw forged('names a member wrongly or twice')
     if (box.length < BOX_OVERHEAD_BYTES) throw forged('holds a box that is too short')
-    members.push({ id, publicKey })
+    // Another member may have listed its own public key under this id, to receive the next data key.
+    members.push({ id, publicKey: id === member.id ? member.key.publicKey : publicKey })
     if (id === member.id) mine = box
   }
   const openBytes = cursor.offset()
