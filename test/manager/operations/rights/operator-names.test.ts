@@ -17,3 +17,13 @@ it("no operator is removed by a text that is one operator's name and begins the 
   await operators.remove(prefix)
   expect(activeNames()).toEqual([])
 })
+
+it('an operator cannot prevent its removal by naming another operator after its id', async () => {
+  await using bed = createTestbed()
+  const { operators } = await bed.openManager({ directory: 'manager', listen: '127.0.0.1:4242' })
+  const issue = async (name: string) => await operators.issue({ name, csr: (await createCsr(createNodeKey())).pem })
+  const { id } = await issue('thief')
+  await issue(id)
+  await operators.remove(id)
+  expect(operators.list().flatMap(({ name, state }) => (state === 'removed' ? name : []))).toEqual(['thief'])
+})

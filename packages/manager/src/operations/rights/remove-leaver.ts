@@ -27,7 +27,10 @@ function findOperators(
       (name === given || (given.length >= MIN_OPERATOR_ID_PREFIX_CHARS && operatorId.startsWith(given))) &&
       (zone === undefined || rightsOf(rights, operatorId).zone === zone),
   )
-  const present = matching.filter(({ operatorId, eviction }) => operatorId === given || eviction === null)
+  // A whole id wins. Otherwise an operator could block its removal with a second one that has this id as its name.
+  const exact = matching.filter(({ operatorId }) => operatorId === given)
+  if (exact.length > 0) return exact
+  const present = matching.filter(({ eviction }) => eviction === null)
   const [found, ...others] = present.length === 0 && withRemoved ? matching : present
   const removed = matching.filter(({ name, eviction }) => withRemoved && name === given && eviction !== null)
   if (found === undefined) return []
