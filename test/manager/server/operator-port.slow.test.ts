@@ -16,6 +16,7 @@ const REQUEST = 'POST /status HTTP/1.1\r\nhost: manager\r\n'
 interface Port {
   readonly port: number
   readonly refusals: readonly string[]
+  readonly started: readonly string[]
   /** Completes the handshake as an operator, or as a caller that is none. */
   readonly dial: (name: 'operator' | 'stranger') => Promise<TLSSocket>
 }
@@ -23,6 +24,7 @@ interface Port {
 /** Each time that is not given is an hour. */
 async function openPort(times: Partial<NonNullable<OperatorPortOptions['times']>> = {}): Promise<Port> {
   const refusals: string[] = []
+  const started: string[] = []
   const server = createOperatorPort(serverContextOptions(await (await testCluster()).issue({ role: 'manager' })), {
     times: { handshakeMs: HOUR_MS, firstCallMs: HOUR_MS, requestMs: HOUR_MS, ...times },
     identify: (socket) => {
@@ -30,14 +32,17 @@ async function openPort(times: Partial<NonNullable<OperatorPortOptions['times']>
       throw new ClusterError('OPERATOR_REFUSED', 'no operator')
     },
     onRefused: (_address, code) => refusals.push(code),
-    onRequest: (id, request, response) => request.resume().once('end', () => response.end(id)),
+    onRequest: (id, request, response) => {
+      started.push(id)
+      request.resume().once('end', () => response.end(id))
+    },
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => {
     server.close().closeAllConnections()
   })
   const { port } = server.address() as AddressInfo
-  return { port, refusals, dial: async (servername) => await rawTls(port, { servername }) }
+  return { port, refusals, started, dial: async (servername) => await rawTls(port, { servername }) }
 }
 
 /** All that arrives until the connection closes. */
@@ -65,6 +70,16 @@ describe('the operator port', () => {
     )
     const symbol = Object.getOwnPropertySymbols(server).find(({ description }) => description === 'handshake-timeout')!
     expect([Reflect.get(server, symbol), server.requestTimeout]).toEqual([10_000, 60_000])
+  })
+
+  it('answers a few pipelined requests, and starts only the first one of a flood', async () => {
+    const { dial, started } = await openPort()
+    const [few, flood] = [await dial('operator'), await dial('operator')]
+    flood.write(`${REQUEST}\r\n`.repeat(100))
+    await heardUntilClosed(flood)
+    expect(started).toHaveLength(1)
+    few.write(`${`${REQUEST}\r\n`.repeat(16)}${REQUEST}connection: close\r\n\r\n`)
+    expect((await heardUntilClosed(few)).match(/alice/g)).toHaveLength(17)
   })
 
   it('closes a connection whose TLS handshake never starts, stalls or is very slow', async () => {

@@ -56,6 +56,8 @@ async function sendStreamedAnswer(response: ServerResponse, parts: StreamedAnswe
   response.once('close', () => {
     gone.abort()
   })
+  // The client may have left while the operation began.
+  if (response.destroyed) gone.abort()
   response.writeHead(200, { 'content-type': 'application/x-ndjson' })
   response.flushHeaders()
   try {
