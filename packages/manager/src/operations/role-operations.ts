@@ -29,8 +29,9 @@ export function createRoleHandlers({
   presence,
 }: OperationContext): readonly OperationHandler[] {
   const change = async (given: string, role: Role): Promise<RoleAnswer> => {
-    const { nodeId } = findNode(store.state(), given, { presence })
+    const { nodeId, role: former } = findNode(store.state(), given, { presence })
     if (role === 'worker') await requestRenewalOfIssuedCertificates(store, nodeId, now())
+    if (role === 'worker' && former === 'manager') await engine.prepareExpel?.(nodeId)
     const open = connectionsOf(nodeId)
     const retire = (state: ClusterState) =>
       role === 'worker' ? planRetirement(state, nodeId, now(), { isLogShared: engine.kind === 'etcd' }) : null

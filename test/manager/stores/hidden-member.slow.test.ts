@@ -1,0 +1,51 @@
+import { createUnlockKey, openManager } from '@leastwise/cluster'
+import { memoryStore, systemClock } from '@leastwise/identity/node'
+import { memoryEtcd } from '@leastwise/raftlog-etcd'
+import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
+import { expect, it } from 'vitest'
+import { createEtcdSharedLog } from '../../../packages/manager/src/stores/etcd/etcd-log.ts'
+import { createKeyValueClient } from '../../../packages/manager/src/stores/host/key-value-client.ts'
+import type { ManagerStore } from '../../../packages/manager/src/stores/host/store-calls.ts'
+import { deriveReplicaKey } from '../../../packages/manager/src/stores/replicas/replica-key.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const call = { signal: new AbortController().signal }
+const listen = '127.0.0.1:0'
+const keyIdOf = (roster: Uint8Array): string => Buffer.from(roster).toString('hex', 10, 26)
+
+it.each(['evict', 'demote'] as const)(
+  'nodes.%s changes the data key, although the manager has taken itself off the list of members',
+  async (method) => {
+    const log = createEtcdSharedLog(memoryEtcd({ clock: Date }).connect, null)
+    await using etcd = log.connect()
+    await using first = await openManager({ directory: tempDir(), listen, log })
+    const key = `/leastwise/${first.clusterId}/cluster/roster`
+    const readRoster = async () => (await etcd.range({ key }, call)).kvs[0]!.value
+    const value = await readRoster()
+    const { token } = await first.tokens.create({ role: 'manager' })
+    const stolen = await openManager({ directory: tempDir(), listen, log, managers: [first.address], token })
+    await stolen.close()
+    const known = keyIdOf(await readRoster())
+    await etcd.txn({ compare: [], success: [{ kind: 'put', key, value }] }, call)
+
+    await first.nodes[method](stolen.id)
+    expect(keyIdOf(await readRoster())).not.toBe(known)
+    expect(Buffer.from(await readRoster()).includes(stolen.id)).toBe(false)
+  },
+)
+
+it('a new unlock key of replicas changes the data key, although a thief has taken the former key off the list of members', async () => {
+  const [store, former, next] = [memoryStore(), createUnlockKey(), createUnlockKey()]
+  await (await openManager({ store, listen, unlockKey: former })).close()
+  await using manager = await openManager({ store, listen, unlockKey: [next, former] })
+  await using etcd = createKeyValueClient(store as ManagerStore, systemClock)
+  const openWith = async (key: string) =>
+    await openEtcdLog({ etcd, clusterId: manager.clusterId, logId: 'cluster', member: deriveReplicaKey(key) }, call)
+  await using thief = await openWith(former)
+  const snapshot = async () => await Promise.reject(new Error('the replica finishes the change'))
+  await expect(thief.membership.remove(deriveReplicaKey(former).id, { snapshot })).rejects.toThrow('the replica')
+
+  await manager.autolock.on({ unlockKey: next })
+  await using after = await openWith(next)
+  expect(after.membership.pin.generation).toBeGreaterThan(thief.membership.pin.generation)
+})
