@@ -2,6 +2,7 @@
 //
 //   node tools/tiers.mjs landing   the files of a landing: four fixed ones, and those that the newest commits changed
 //   node tools/tiers.mjs 3/11      the third of eleven shares of the other files; `1/1` has all of them
+//   node tools/tiers.mjs turn      the number that chooses the rotating parts of a landing
 //   node tools/tiers.mjs --check   fails if a test file belongs to no tier
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -59,11 +60,21 @@ function commitBeforeNewest(root, base) {
   )
 }
 
+/** Counts the commits up to the merge base. So the commit that fixes a failed part is checked by that same part. */
+function turnOf(root, base) {
+  const count = (commit) => Number(git(root, 'rev-list', '--count', commit))
+  try {
+    return count(git(root, 'merge-base', '--end-of-options', 'HEAD', base || '@{upstream}').trim())
+  } catch {
+    return count('HEAD') // The base is gone, or the branch has no upstream.
+  }
+}
+
 export function landingFiles(root, base) {
   const changed = paths(root, 'diff', '--name-only', '--diff-filter=d', commitBeforeNewest(root, base), '--')
   const added = paths(root, 'ls-files', '--others', '--exclude-standard')
   const all = [...new Set([...changed, ...added])].filter((path) => isPeerTest(path) && !IN_EACH_LANDING.includes(path))
-  const first = Number(git(root, 'rev-list', '--count', 'HEAD')) % all.length
+  const first = turnOf(root, base) % all.length
   return [...IN_EACH_LANDING, ...[...all.slice(first), ...all.slice(0, first)].slice(0, MOST_CHANGED)]
 }
 
@@ -107,6 +118,7 @@ if (process.argv[1] !== undefined && resolve(process.argv[1]) === import.meta.fi
   const [, , asked] = process.argv
   const [share, shares] = /^(\d+)\/(\d+)$/.exec(asked)?.slice(1).map(Number) ?? []
   if (asked === 'landing') console.log(landingFiles(root, process.env.CI_BASE).join('\n'))
+  else if (asked === 'turn') console.log(String(turnOf(root, process.env.CI_BASE)))
   else if (share >= 1 && share <= shares) console.log(shareOfRest(filesIn(root), share, shares).join('\n'))
   else if (asked === '--check') {
     const run = ['vitest.config.ts', 'vitest.peers.config.ts'].flatMap((config) => listedBy(root, config))
@@ -115,7 +127,7 @@ if (process.argv[1] !== undefined && resolve(process.argv[1]) === import.meta.fi
     console.log(`tiers: ${run.length} test files`)
     process.exitCode = strays.length === 0 ? 0 : 1
   } else {
-    console.error('usage: node tools/tiers.mjs landing|SHARE/SHARES|--check')
+    console.error('usage: node tools/tiers.mjs landing|turn|SHARE/SHARES|--check')
     process.exitCode = 2
   }
 }

@@ -64,12 +64,13 @@ describe('the tiers of CI', () => {
 
   it('take at most four changed peer tests into a landing, and others after the next commit', requires('git'), () => {
     const { root, commit } = createRepository()
-    commit(10, 'README.md')
+    const base = commit(10, 'README.md')
     commit(20, ...Array.from({ length: 9 }, (_, at) => `test/peers/changed-${at}.test.ts`))
-    const before = landingFiles(root)
+    const [before, fromBase] = [landingFiles(root), landingFiles(root, base)]
     commit(20, 'README.md')
     expect(new Set(before).size).toBe(IN_EACH_LANDING.length + 4)
     expect(landingFiles(root)).not.toEqual(before)
+    expect(landingFiles(root, base)).toEqual(fromBase)
   })
 
   it('put each other peer test into exactly one part that the script runs', () => {
