@@ -33,7 +33,7 @@ A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise to
 
 The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.
 
-The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data. Its tokens have no limits by default, and [its output differs](../contributing/mixed-releases.md#the-command-of-the-first-release).`
+The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data. Its tokens have no limits by default, and [its output differs](../operations/mixed-releases.md#the-command-of-the-first-release).`
 
 const told = spawnSync(process.execPath, [join(root, 'packages/cluster/src/leastwise.js'), 'help', '--json'], {
   encoding: 'utf8',

@@ -242,7 +242,7 @@ export const CLUSTER_ERROR_CODES = [
   // downgraded. Remedy: Update this program, or use a manager that runs the new version.
   'STATE_TOO_NEW',
   // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older
-  // release](../contributing/earlier-upgrades.md) stored an event that it cannot apply. Remedy: Correct
+  // release](../operations/upgrades.md) stored an event that it cannot apply. Remedy: Correct
   // the function, or [give `recover`](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The command or files of the task are wrong, or the task has ended. Cause: The command is missing, or two files have the same name. Remedy: Do what the message says.

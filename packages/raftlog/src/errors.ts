@@ -139,7 +139,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // downgraded. Remedy: Update this program, or use a manager that runs the new version.
   'STATE_TOO_NEW',
   // `evolve` or `migrate` fails on the stored data. `cause` has the error. Cause: The decider was changed, or [an older
-  // release](../contributing/earlier-upgrades.md) stored an event that it cannot apply. Remedy: Correct
+  // release](../operations/upgrades.md) stored an event that it cannot apply. Remedy: Correct
   // the function, or [give `recover`](../reference/own-state.md#repair-a-state).
   'STATE_UNREADABLE',
   // The text is not one unlock key. Remedy: Copy the whole key as it was printed. Spaces, quotes and line ends around
