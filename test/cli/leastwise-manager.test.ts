@@ -24,7 +24,9 @@ it('"leastwise manager" creates a cluster but no join token, and prints the comm
   const locking = await operate(['autolock', 'on', '--data', data], '', 'leastwise')
   expect(locking).toMatchObject({
     code: 0,
-    stderr: expect.stringMatching(/^leastwise: .* root rotate\n\nAfter a restart .*\n.* shown\.\n$/) as string,
+    stderr: expect.stringMatching(
+      /^leastwise: .* root rotate --exposed\n\nAfter a restart .*\n.* shown\.\n$/,
+    ) as string,
   })
   const unlockKey = locking.stdout.trimEnd()
   expect(unlockKey).toHaveLength(createUnlockKey().length)

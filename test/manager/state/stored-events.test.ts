@@ -1,3 +1,4 @@
+import { issuingPartsOf, trustBundleOf } from '@leastwise/identity/parts'
 import { assignmentsOf, type SecretCatalogueState, secretVersions } from '@leastwise/secrets/parts'
 import { expect, it } from 'vitest'
 import { emptyCluster } from '../../../packages/manager/src/state/cluster-decider.ts'
@@ -5,7 +6,9 @@ import { lastRestoreTimeOf } from '../../../packages/manager/src/state/last-rest
 import { listAuditRecords } from '../../../packages/manager/src/state/parts/audit-trail.ts'
 import { encodeClusterSnapshot } from '../../../packages/manager/src/state/store.ts'
 import { applyEntry, decodeClusterSnapshot } from '../../../packages/manager/src/state/validate-events.ts'
+import { founded } from '../../identity/support/rotation-support.ts'
 import details from '../../vectors/cluster/audit-details.json' with { type: 'json' }
+import ended from '../../vectors/cluster/ended-bridges.json' with { type: 'json' }
 import restored from '../../vectors/cluster/restored.json' with { type: 'json' }
 import stored from '../../vectors/secrets/changed-secret.json' with { type: 'json' }
 
@@ -47,4 +50,22 @@ it('the program and the root key of audit records can be read from a stored entr
       { kind: 'root', key: 'brought', fingerprint: details.fingerprint },
       { kind: 'root', key: 'new' },
     ])
+})
+
+it('an exposed rotation that ends a bridge can be read from a stored entry and from a stored snapshot', () => {
+  const before = decodeClusterSnapshot(bytesOf(ended.before))
+  const { bridges, roots } = founded(before.authority)
+  expect(bridges).toHaveLength(2)
+  const { state, events } = applyEntry(before, bytesOf(ended.entry))
+  expect(events).toHaveLength(3)
+  for (const { authority } of [state, decodeClusterSnapshot(bytesOf(ended.after))]) {
+    const { intermediates } = issuingPartsOf(founded(authority), ended.now)
+    expect(intermediates.map(({ pem }) => pem)).toEqual([bridges[0]?.crossSigned])
+    expect(trustBundleOf(founded(authority))).toBe(roots[0].certificate + ended.newRoot)
+  }
+})
+
+it('the role of a removed manager can be read from the stored audit record of its removal', () => {
+  const [record] = listAuditRecords(applyEntry(emptyCluster, bytesOf(ended.removal)).state.audit)
+  expect(record?.targets).toContainEqual(expect.objectContaining({ kind: 'node', role: 'manager' }))
 })

@@ -1,0 +1,7 @@
+import type { Manager } from '@leastwise/cluster'
+
+/** Rotates the root, and waits until all nodes have renewed. */
+export async function rotateRoot({ root }: Pick<Manager, 'root'>, options: { readonly exposed?: boolean } = {}) {
+  await root.rotate(options)
+  await root.rotated()
+}
