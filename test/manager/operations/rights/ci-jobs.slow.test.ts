@@ -7,8 +7,8 @@ import { openAgent } from '@leastwise/cluster/agent'
 import { connectManager, parseAddress } from '@leastwise/cluster/operator'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { sendCall } from '../../../../packages/operator/src/client.ts'
-import { BASE, BUILDS, ISSUER, signer } from '../../../cluster/support/join-rule-rig.ts'
-import { jobClaims } from '../../../cluster/support/jwt-issuer.ts'
+import { BASE, BUILDS, ISSUER, PODS, signer } from '../../../cluster/support/join-rule-rig.ts'
+import { jobClaims, podClaims } from '../../../cluster/support/jwt-issuer.ts'
 import { answerOf, operate, refusalCode } from '../../../cluster/support/operator-command.ts'
 import { openOperatorRig, outcomeOf } from './operator-rig.ts'
 
@@ -148,5 +148,46 @@ describe('a join rule for operators', { timeout: 60_000 }, () => {
       expect(await send(path)).toMatch(/^PEER_/)
     expect(await send('login/identity', { jwt: 1 })).toBe('USAGE')
     expect(await send('login/identity', { jwt: 'a'.repeat(330_000) })).toBe('OPERATOR_REFUSED')
+  })
+})
+
+describe.each([
+  ['a JWT', BUILDS, (_: string) => ({})],
+  ['a pod', { ...PODS, zone: 'ci' }, podClaims],
+])('%s that fits a rule for workers and a rule for operators', { timeout: 60_000 }, (_, rule, claimsOf) => {
+  async function openWithBothRules() {
+    const { manager, cluster, newJwt, logIn, newPath } = await openWithRule()
+    await manager.joinRules.create(rule)
+    await manager.joinRules.create({ ...rule, name: 'operators', operator: true })
+    const asWorker = async (jwt: string) => {
+      const join = { cluster, rule: rule.name, jwt: () => jwt }
+      const agent = await openAgent({ directory: newPath(), managers: [manager.address], join })
+      onTestFinished(agent.close)
+      return agent
+    }
+    const asOperator = async (jwt: string) => await logIn(jwt, { rule: 'operators' })
+    return { manager, asWorker, asOperator, jwt: newJwt(claimsOf('one')), other: newJwt(claimsOf('two')) }
+  }
+
+  it('cannot become an operator after its node is removed', async () => {
+    const { manager, asWorker, asOperator, jwt, other } = await openWithBothRules()
+    await manager.nodes.evict((await asWorker(jwt)).id)
+    await expect(asOperator(jwt)).rejects.toThrowCode('JOIN_JWT_REJECTED')
+    await asWorker(other)
+    await asOperator(other)
+  })
+
+  it('cannot join after its operator is removed', async () => {
+    const { manager, asWorker, asOperator, jwt, other } = await openWithBothRules()
+    await asOperator(jwt)
+    await manager.operators.remove(manager.operators.list()[0]!.id)
+    await expect(asWorker(jwt)).rejects.toThrowCode('JOIN_JWT_REJECTED')
+    await asWorker(other)
+  })
+
+  it('stays an operator after it has removed its own node', async () => {
+    const { asWorker, asOperator, jwt } = await openWithBothRules()
+    await (await asOperator(jwt)).nodes.evict((await asWorker(jwt)).id)
+    expect(await (await asOperator(jwt)).secrets.create({ name: 'key', value: 'a' })).toMatchObject({ name: 'key' })
   })
 })

@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import {
   type Actor,
   type AuditRecord,
@@ -12,9 +11,9 @@ import {
 } from '@leastwise/contract'
 import { nodeOf, parseCertificate } from '@leastwise/identity/internal'
 import { certificateFingerprint } from '../../ca/issuing/fingerprint.ts'
+import { findAuditRecords } from '../../state/audit/find-records.ts'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { requireFoundedAuthority } from '../../state/founded-cluster.ts'
-import { type AuditTrail, readPage } from '../../state/parts/audit-trail.ts'
 
 type KnownKeys = NonNullable<OperatorRemoval['keys']>
 
@@ -27,17 +26,6 @@ const fingerprintOf = (pem: string): string => certificateFingerprint(parseCerti
 /** Returns what the audit record of a root rotation says about the new root. */
 export const toRootTarget = (certificate: string, isBrought: boolean): AuditTarget =>
   isBrought ? { kind: 'root', key: 'brought', fingerprint: fingerprintOf(certificate) } : { kind: 'root', key: 'new' }
-
-/** Returns the records about keys, the oldest first. A full trail is long, so only these lines are parsed. */
-async function readKeyRecords({ pages, lines }: AuditTrail): Promise<readonly AuditRecord[]> {
-  const records: AuditRecord[] = []
-  for (const page of [...pages, null]) {
-    for (const line of page === null ? lines : readPage(page))
-      if (KEY_OPERATIONS.some((one) => line.includes(one))) records.push(JSON.parse(line) as AuditRecord)
-    await setImmediate()
-  }
-  return records
-}
 
 /** A caller knows the unlock key that it has set or typed, until somebody sets another one. */
 function listUnlockKeys(
@@ -77,6 +65,6 @@ function listRootKeys(
 
 /** Returns the keys that a leaver has brought according to the audit trail, and that are still in use. */
 export async function listKnownKeys(state: ClusterState, isLeaver: (by: Actor) => boolean): Promise<KnownKeys> {
-  const records = await readKeyRecords(state.audit)
+  const records = await findAuditRecords(state.audit, KEY_OPERATIONS)
   return [...listRootKeys(state, records, isLeaver), ...listUnlockKeys(state, records, isLeaver)]
 }
