@@ -59,3 +59,17 @@ it.each(['on', 'rotate', 'off'])('the API page of the request autolock/%s names 
 it('no row of the limits refers to the row before it', () => {
   expect(read('../reference/limits.md').match(/^\| (such|the same|this|that|these|those)\b.*/gm)).toBeNull()
 })
+
+it('the API index begins with the four packages', () => {
+  const [, first] = read('README.md').split('\n## ')
+  for (const name of ['identity', 'raftlog', 'secrets', 'tokens']) expect(first).toContain(`](${name}.md)`)
+})
+
+it.each([
+  ['identity.md', '\nrenewalDelay('],
+  ['raftlog.md', '`encrypt(name: string, data: Uint8Array)'],
+  ['raftlog-parts.md', '`wrapKeyring(keys: OpenKeyring'],
+  ['swarm-node.md', '`runAgent(options: RunAgentOptions)'],
+])('the API page %s has the signature %j', (page, signature) => {
+  expect(read(page)).toContain(signature)
+})
