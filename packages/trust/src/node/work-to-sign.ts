@@ -25,9 +25,9 @@ import { describeReplacedSignatures } from './replaced-signatures.ts'
  * @example
  * ```ts no-run needs a registry
  * import { passphraseWrapper } from 'leastwise/raftlog/node'
- * import { openPublisher } from 'leastwise/trust/node'
+ * import { createPublisher } from 'leastwise/trust/node'
  *
- * const publisher = await openPublisher({ directory: 'trust', wrapper: passphraseWrapper('the passphrase') })
+ * const publisher = await createPublisher({ directory: 'trust', wrapper: passphraseWrapper('the passphrase') })
  * await publisher.sign({
  *   shop: { command: ['/opt/shop'], secrets: { db: 'db-password' }, templates: { 'shop.env': 'PASSWORD={{ db }}' } },
  *   bill: { handler: 'bill', secrets: { key: 'stripe-key' } },

@@ -53,11 +53,26 @@ async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference)
  *   invalid key, `NAME_INVALID` for an invalid reference, and the codes for invalid Notary metadata.
  *
  * @example
- * ```js no-run needs a registry
- * const credentials = [{ host: 'registry.example', username: 'ci', password }]
- * const signatures = await imageSignatures(trust.repository(), 'registry.example/shop/app:1', { credentials })
- * const task = { image: 'registry.example/shop/app:1', command: [], wants, signatures }
- * const verdict = admit(trust.repository(), task, { zone: null }, Date.now())
+ * ```ts no-run needs a registry
+ * import { generateKeyPairSync } from 'node:crypto'
+ * import { readFileSync } from 'node:fs'
+ * import { clearWrapper } from 'leastwise/raftlog'
+ * import { admit, createTrust } from 'leastwise/trust'
+ * import { createPublisher, directorySource, systemTrust } from 'leastwise/trust/node'
+ * import { imageSignatures } from 'leastwise/trust/node/images'
+ *
+ * const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' }) // stands for your cosign.pub
+ * const publisher = await createPublisher({ directory: 'trust', wrapper: clearWrapper })
+ * await publisher.setPolicy({ rules: [{ signers: [String(publicKey.export({ format: 'pem', type: 'spki' }))] }] })
+ * const ports = systemTrust({ file: 'seen', source: directorySource('trust/public') })
+ * const trust = await createTrust(readFileSync('trust/public/root.json'), ports)
+ * const repository = await trust.refresh()
+ *
+ * const image = 'registry.example/shop/app:1'
+ * const credentials = [{ host: 'registry.example', username: 'ci', password: 'the password' }]
+ * const signatures = await imageSignatures(repository, image, { credentials })
+ * const verdict = admit(repository, { image, command: [], wants: {}, signatures }, { zone: null }, Date.now())
+ * assert.equal(verdict.allowed, false) // The new key has signed nothing.
  * ```
  */
 export async function imageSignatures(
