@@ -34,7 +34,13 @@ const CONSUMER = `
   limit = 5
 `
 
+const WORKER = `
+  import { openIdentity } from '@leastwise/identity/node'
+  await openIdentity({ directory: 'worker', url: 'https://a.example', token: '', signal: AbortSignal.timeout(1) })
+`
+
 const FILES = new Map([
+  [join(ROOT, 'test/worker.ts'), WORKER],
   [join(ROOT, 'test/consumer.ts'), CONSUMER],
   ...ENTRIES.map((entry, at) => [join(ROOT, `test/editor-${at}.ts`), `import {  } from '${entry}'`] as const),
 ])
@@ -87,6 +93,8 @@ describe('the main entry points of the four small packages', () => {
     expect([...values.values()]).toEqual(
       expect.arrayContaining([
         ...['openCa', 'openJournal', 'placeSecrets', 'openJoinTokens'],
+        ...['renewalDelay', 'parseZone', 'tokenRegistry', 'mintJoinToken', 'redeemJoinToken', 'verifyTrustBundle'],
+        ...['openEnvelope', 'planDelivery', 'deliver', 'withdraw', 'memoryMount'],
         ...['parseCertificate', 'parseTrustBundle', 'parseSpiffeId', 'verifyBackup', 'ageWrapper', 'fileAnchor'],
       ]),
     )
@@ -113,6 +121,11 @@ describe('the main entry points of the four small packages', () => {
     const [main, parts] = [await load(entry), await load(`${entry}/parts`)]
     expect(new Set(Object.keys(main))).toEqual(new Set(Object.keys(parts)))
     for (const [name, value] of Object.entries(parts)) expect(Reflect.get(main, name), name).toBe(value)
+  })
+
+  it.each(['directory', 'url', 'signal'])('let an editor describe the option %s of openIdentity', (name) => {
+    const info = editor.getQuickInfoAtPosition(join(ROOT, 'test/worker.ts'), WORKER.indexOf(`${name}:`))
+    expect(ts.displayPartsToString(info?.documentation)).not.toBe('')
   })
 
   it('compile a program that augments their interfaces and uses deprecated names', () => {
