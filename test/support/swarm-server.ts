@@ -54,6 +54,8 @@ export interface StartOptions {
   readonly secretReports?: SecretReportsPort
   /** Lets nodes leave; nodes are told that it does not know the call without it. */
   readonly departure?: SwarmManager['departure']
+  /** Admits nodes by a JWT, and tells the standing of an identity. */
+  readonly ruleJoin?: SwarmManager['ruleJoin']
   /** Reads what tasks print; nodes are asked for nothing without it. */
   readonly logs?: LogBroker
   /** More methods, which any caller may call. */
@@ -99,6 +101,7 @@ export async function startManager(options: StartOptions = {}): Promise<RunningM
   const more = {
     ...(options.evictions === undefined ? {} : { evictions: options.evictions }),
     ...(options.departure === undefined ? {} : { departure: options.departure }),
+    ...(options.ruleJoin === undefined ? {} : { ruleJoin: options.ruleJoin }),
     ...(options.metadata === undefined ? {} : { metadata: options.metadata }),
     ...(options.secretReports === undefined ? {} : { secretReports: options.secretReports }),
   }
