@@ -57,6 +57,13 @@ describe('a request verifier', () => {
     expect(await verdictOf(post(prove(hashContent('a'))), { body: 'b' })).toBe('PROOF_MISMATCH')
   })
 
+  it('applies maxUploadAgeMs to a request that an earlier call has accepted', async () => {
+    const [request, verifier] = [post(prove()), createVerifier({ clock: manualClock(now + 120_000) })]
+    expect(await verdictOf(request, {}, verifier)).toBe(node.nodeId)
+    expect(await verdictOf(request, { maxUploadAgeMs: 119_999 }, verifier)).toBe('PROOF_EXPIRED')
+    expect(await verdictOf(request, { maxUploadAgeMs: 120_000 }, verifier)).toBe(node.nodeId)
+  })
+
   it('refuses a proof that is dated ahead if the clock steps far back while the request waits', async () => {
     const verdictAfterStep = async (stepMs: number): Promise<string> => {
       const steps = [stepMs]

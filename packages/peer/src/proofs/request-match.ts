@@ -15,6 +15,8 @@ export interface AcceptedRequest {
   /** The origins and the path with which the proof was compared. */
   readonly origins: readonly string[]
   readonly url: string
+  /** The age of the proof when it was accepted; 0 for a request without a body. */
+  readonly uploadAgeMs: number
   /** Resolves with the digest of the body that was read from the request, or that the application has passed. */
   bodyDigest?: Promise<string> | undefined
 }
@@ -54,6 +56,18 @@ export function checkProofTarget(
     )
   if (!matchesQuery(claims, query)) throw proofMismatchError('another query; see that no proxy changes a parameter')
   if (claims.htm !== method) throw proofMismatchError('another method; make a proof for each request')
+}
+
+/** Applies the options of a further call of `peerOf`, which may be stricter than those of the call that has accepted. */
+export function checkFurtherCall(
+  accepted: AcceptedRequest,
+  { method }: IncomingRequest,
+  origins: readonly string[],
+  { maxUploadAgeMs = Infinity }: PeerOfOptions,
+): void {
+  if (accepted.origins !== origins) checkProofTarget(accepted.claims, { method, pathAndQuery: accepted.url }, origins)
+  if (accepted.uploadAgeMs > maxUploadAgeMs)
+    throw new ClusterError('PROOF_EXPIRED', 'the proof is older than maxUploadAgeMs; make it right before the request')
 }
 
 export async function checkBody(

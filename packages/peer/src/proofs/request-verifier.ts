@@ -26,7 +26,7 @@ import type { PeerOfOptions, RequestPeer, RequestVerifier } from './proof-types.
 import { parseOrigins } from './proof-url.ts'
 import { createVerifiedSignerCache, type ProofSignerAcceptanceRules } from './proven-signers.ts'
 import { PROOF_LIFETIME_MS } from './replay-guard.ts'
-import { type AcceptedRequest, checkBody, checkProofTarget } from './request-match.ts'
+import { type AcceptedRequest, checkBody, checkFurtherCall, checkProofTarget } from './request-match.ts'
 import { createTicketIssuer, formatToldTime, TIME_HEADER } from './time-tickets.ts'
 
 /** A signer is told the time if its request has to wait this long for the time of its proof. */
@@ -206,7 +206,8 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
       await clock.sleep(madeAt - clock.now(), { signal: over.signal })
     }
     lastUse?.note(clock.now())
-    return { signer, claims, origins, url }
+    const uploadAgeMs = isUpload ? Math.min(clock.now() - datedAt, maxAgeMs) : 0
+    return { signer, claims, origins, url, uploadAgeMs }
   }
 
   const peerOf: RequestVerifier['peerOf'] = async (given, passed) => {
@@ -225,8 +226,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
         throw error
       })
       const accepted = await found.accepting
-      if (accepted.origins !== origins)
-        checkProofTarget(accepted.claims, { method: request.method, pathAndQuery: accepted.url }, origins)
+      checkFurtherCall(accepted, request, origins, settings)
       await checkBody(accepted, request, settings)
       const { signer } = accepted
       // The signer is checked again, because the node may have been evicted while the request body was being received.
