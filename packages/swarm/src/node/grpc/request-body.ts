@@ -30,23 +30,27 @@ type MemoryQuota = Pick<PeerQuota, 'hold' | 'release' | 'requestMs'>
 export class MemoryReservation {
   readonly #share: MemoryQuota
   #bytes = 0
+  /** A handler can outlast its call. It must not change the peer's quota then. */
+  #hasEnded = false
 
   constructor(share: MemoryQuota) {
     this.#share = share
   }
   readonly end = (): void => {
     this.release(this.#bytes)
+    this.#hasEnded = true
   }
   get requestMs(): number {
     return this.#share.requestMs
   }
   /** Reserves memory from the peer's quota. Returns false if the quota has fewer than `bytes` bytes left. */
   hold(bytes: number): boolean {
-    const fits = this.#share.hold(bytes)
+    const fits = !this.#hasEnded && this.#share.hold(bytes)
     if (fits) this.#bytes += bytes
     return fits
   }
   release(bytes: number): void {
+    if (this.#hasEnded) return
     this.#bytes -= bytes
     this.#share.release(bytes)
   }
