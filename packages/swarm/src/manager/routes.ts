@@ -68,7 +68,12 @@ const createIdleStream = (context: HandlerContext): AsyncIterable<SubscriptionMe
 export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOptions): (router: ConnectRouter) => void {
   const { clock, sessions, logs } = options
   return (router) => {
-    const handling = { interceptors: [createAccessInterceptor(options)], readMaxBytes: MAX_REQUEST_BYTES }
+    const handling = {
+      interceptors: [createAccessInterceptor(options)],
+      readMaxBytes: MAX_REQUEST_BYTES,
+      // An unknown field would stay in memory with its request, at a hundred times its size.
+      binaryOptions: { readUnknownFields: false },
+    }
     router.service(CA, caService(manager), handling)
     router.service(NodeCA, nodeCaService(manager, clock), handling)
     router.service(Dispatcher, dispatcherService(manager, { clock, sessions }), handling)

@@ -10,6 +10,7 @@ import type { PeerIdentity } from '@leastwise/identity/internal'
 import { callerKey, localAddressContextKey, resetCallContextKey } from '../../access.ts'
 import { createFastPathMethod, type FastPathMethod } from '../grpc/fast-path.ts'
 import { type FastPathCall, toFetchHeaders } from '../grpc/fast-path-context.ts'
+import { exceedsFieldLimit, limitFields } from '../grpc/field-limit.ts'
 import {
   MemoryReservation,
   type RequestMessage,
@@ -104,6 +105,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
       over.abort()
     })
     const hasOneRequest = handler.method.methodKind === 'unary' || handler.method.methodKind === 'server_streaming'
+    const messages = hasOneRequest ? streamRequestBody(read) : streamRequestMessages(stream, reservation)
     const { status, header, body, trailer } = await handler({
       httpVersion: '2.0',
       method: headers[':method'] ?? '',
@@ -111,7 +113,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
       header: toFetchHeaders(headers),
       signal: over.signal,
       contextValues: values,
-      body: hasOneRequest ? streamRequestBody(read) : streamRequestMessages(stream, reservation),
+      body: limitFields(messages, handler.method, call),
     })
     const answer = {
       header: () => ({ ':status': status, ...Object.fromEntries(header ?? []) }),
@@ -140,7 +142,7 @@ export function createCallHandler({ routes, maxCallMs }: CallHandlerOptions): Ca
       return
     }
     const message = await readRequestMessage(stream, reservation)
-    const answered = directly.answer(message, call)
+    const answered = exceedsFieldLimit(message.bytes, handler.method, call) ? null : directly.answer(message, call)
     // A server stream can last a long time, so the memory that was reserved for its request is released at once.
     if (answered !== null && directly.isStreaming) reservation.end()
     else stream.whenOver(reservation.end)
