@@ -1,4 +1,4 @@
-import { openAgent } from '@leastwise/agent'
+import { openAgent } from '@leastwise/cluster/agent'
 import { systemClock, systemDigest, systemRandom } from '@leastwise/identity/node'
 import { createEvictionPublisher, evictionBook } from '@leastwise/identity/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
