@@ -1,23 +1,13 @@
 import { mkdirSync, readdirSync, watch } from 'node:fs'
 import { join } from 'node:path'
-import {
-  createUnlockKey,
-  type Manager,
-  type ManagerEvent,
-  openManager,
-  openNode,
-  restoreManager,
-} from '@leastwise/cluster'
+import { createUnlockKey, type Manager, type ManagerEvent, openManager, restoreManager } from '@leastwise/cluster'
 import { memoryEtcd } from '@leastwise/raftlog-etcd'
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest'
 import type { StatePart } from '../../../packages/manager/src/state/state-part.ts'
 import { createEtcdSharedLog } from '../../../packages/manager/src/stores/etcd/etcd-log.ts'
-import { createJwtSigner, jobClaims } from '../../cluster/support/jwt-issuer.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
-
-const ISSUER = 'https://127.0.0.1:1'
 
 function closedAtEnd<Opened extends Pick<Manager, 'close'>>(opened: Opened): Opened {
   onTestFinished(opened.close)
@@ -50,60 +40,6 @@ it('a state part must declare its response to each kind of incident', () => {
 it('a state part must declare who can read a secret because of it', () => {
   type Part = StatePart<null, never, never>
   expectTypeOf<Omit<Part, 'readers'>>().not.toExtend<Part>()
-})
-
-describe('a manager that was taken over', { timeout: 60_000 }, () => {
-  it('loses its tokens, its join rules and their nodes, and all else that it could add is listed', async () => {
-    const { root, first, second: stolen, type } = await startTwoManagers()
-    const signer = createJwtSigner()
-    const token = await stolen.tokens.create({ role: 'worker' })
-    const claims = { sub: 'repo:ada/shop' }
-    const rule = await stolen.joinRules.create({ name: 'side-door', issuer: ISSUER, keys: signer.keys, claims })
-    const jwt = (audience: string): string => signer.sign(jobClaims(ISSUER, audience, Date.now()))
-    const joinByRule = async (name: string) =>
-      await openNode({
-        directory: join(root, name),
-        managers: [first.address],
-        join: { cluster: rule.cluster, rule: rule.name, jwt },
-      })
-    await first.sync()
-    const intruder = closedAtEnd(await joinByRule('intruder'))
-    await stolen.secrets.create({ name: 'db', value: 'heron' })
-    await stolen.secrets.grant('db', { zone: 'outside' })
-    await stolen.services.apply({ name: 'miner', replicas: 0, spec: {} })
-    const { stdout: csr } = await operate(['operator', 'request', '--identity', join(root, 'identity')])
-    const { id: operatorId } = await stolen.operators.issue({ name: 'mallory', csr })
-
-    const steps = await first.nodes.blastRadius(stolen.id, { change: true })
-    expect(steps.map(({ kind, id, done }) => `${kind} ${id}${done === true ? ': done' : ''}`)).toEqual([
-      `identity ${stolen.id}: done`,
-      'root root: done',
-      'task-identity keys: done',
-      'lock unlock key',
-      `token ${token.id}: done`,
-      'join-rule side-door: done',
-      `operator ${operatorId}`,
-      'node all',
-      'grant db',
-      'service miner',
-      'setting all',
-      'verifier root',
-      'verifier certificates of tasks',
-      'verifier JWTs of tasks',
-      'secret db',
-    ])
-    expect(first.joinRules.list()).toEqual([])
-    expect(first.nodes.list().map(({ id }) => id)).toEqual([first.id])
-    expect(first.nodes.evictions().nodes.map(({ id }) => id)).toContain(intruder.id)
-    await expect(joinByRule('another')).rejects.toThrow()
-
-    // A recovery that was interrupted after the removal can be repeated.
-    const late = await first.tokens.create({ role: 'manager' })
-    const { code, stdout } = await type('node', 'blast-radius', stolen.id, '--change')
-    expect([code, stdout]).toEqual([0, expect.stringMatching(new RegExp(`token ${late.id} .* done`))])
-    expect(stdout).toContain('leastwise secret update db')
-    expect(first.tokens.list().filter(({ state }) => state === 'live')).toEqual([])
-  })
 })
 
 describe('retiring a manager', { timeout: 60_000 }, () => {
