@@ -1,13 +1,15 @@
 // Runs one of the operator's commands, and prints its result as JSON.
 import { once } from 'node:events'
-import { request } from 'node:http'
+import { Agent, ClientRequest } from 'node:http'
 import { buffer, json } from 'node:stream/consumers'
 import { runCommand } from './commands.mjs'
 import { openState, operatorSocket } from './state.mjs'
 
 /** Only one process can open a directory, so a running server makes the call. */
 async function askServer(command) {
-  const sent = request({ socketPath: operatorSocket, method: 'POST' }).end(JSON.stringify(command))
+  // Under a preloaded `global-agent`, `request` would send the command and its secret to the proxy.
+  const sent = new ClientRequest({ socketPath: operatorSocket, method: 'POST', agent: new Agent() })
+  sent.end(JSON.stringify(command))
   const [response] = await once(sent, 'response')
   const { result, error } = await json(response)
   if (error !== undefined) throw Object.assign(new Error(error.message), { code: error.code })
