@@ -49,6 +49,8 @@ class Worker:
         self.file, self.tmpfs, self.urls = directory / "state.json", tmpfs, urls
         self.tag, self.is_current, self.applied, self.confirmed_at = "", False, False, 0.0
         self.secrets: dict[str, Json] = {}
+        self.sent_versions: dict[str, int] = {}
+        self.foreign_urls: set[str] = set()
         self.files: dict[Path, bytes] = {}
         self.state: Json = {"chain": "", "next_key": "", "evicted": {}, "sequence": 0, "valid_until": 0}
         self.save(**(json.loads(self.file.read_text()) if self.file.exists() else {}))
@@ -85,7 +87,7 @@ class Worker:
                 self.check_server()
             connection.request("POST", f"/.leastwise/v1/{route}", json.dumps(body))
             response = connection.getresponse()
-            content = response.read(65536 if route == "trust" else None)
+            content = response.read(65536 if route == "trust" else 256 * 2**20)
         if response.status == 403 and route != "trust":
             code = json.loads(content)["code"]
             if code in ("PEER_EVICTED", "NODE_EVICTED") and self.state["chain"]:
@@ -103,7 +105,10 @@ class Worker:
             sys.exit("The first start needs a join token in LEASTWISE_TOKEN.")
         root = self.post("trust", {}, as_member=False)["trustBundle"]
         digest = int(hashlib.sha256(root.encode()).hexdigest(), 16)
-        require(digest == int(token.split("-")[2], 36), "the root does not match the token")
+        if digest != int(token.split("-")[2], 36):
+            self.foreign_urls.add(self.urls[0])
+            require(self.foreign_urls == set(self.urls), "the root does not match the token")  # Try the next server.
+            sys.exit("CA_DIGEST_MISMATCH: no server has the root of this token; check the URL, or get a new token.")
         key = self.state["next_key"] or new_key()
         self.save(roots=root, next_key=key, csr=self.state.get("csr") or create_csr(key))  # A retry needs this text.
         self.accept_chain(self.post("join", {"csr": self.state["csr"], "token": token}, as_member=False)["certificate"])
@@ -117,7 +122,9 @@ class Worker:
         require((leaf.cluster, leaf.node) == (former.cluster, former.node), "the certificate has another id")
         require(all(issuer.issued(each) for each, issuer in zip(chain, chain[1:])), "the chain is broken")
         require(any(root.issued(chain[-1]) for root in certificates(self.state["roots"])), "the chain has another root")
-        self.save(chain=text, key=key, next_key="", csr="", renew_at=now + random.uniform(0.5, 0.8) * (leaf.end - now))
+        start = leaf.start if now < (leaf.start + leaf.end) / 2 else now  # A clock that is ahead must cause no loop.
+        renew_at = start + random.uniform(0.5, 0.8) * (leaf.end - start)
+        self.save(chain=text, key=key, next_key="", csr="", renew_at=renew_at)
 
     def renew_if_due(self) -> None:
         leaf, roots, now = self.leaf, certificates(self.state["roots"]), time.time()
@@ -165,10 +172,13 @@ class Worker:
     def accept_set(self, items: list[Json]) -> None:
         """Gives each value the path TMPFS/NODE/TASK/FILE, and removes all other files of this node."""
         sent = {item["secret"]["id"]: item["secret"] for item in items if item["kind"] == "secret"}
-        secrets = {  # A restored server may send an older value.
-            secret_id: max(new, self.secrets.get(secret_id, new), key=lambda secret: secret.get("valueVersion", 1))
-            for secret_id, new in sent.items()
-        }
+        versions = {secret_id: secret.get("valueVersion", 1) for secret_id, secret in sent.items()}
+        secrets = dict(sent)
+        for secret_id in sent.keys() & self.secrets.keys():
+            # A restored server sends an older value. Its next change counts, even with a lower version than ours.
+            if versions[secret_id] <= self.sent_versions[secret_id]:
+                both = sent[secret_id], self.secrets[secret_id]
+                secrets[secret_id] = max(both, key=lambda secret: secret.get("valueVersion", 1))
         top, files = self.tmpfs / self.leaf.node, {}
         for task in (item["task"] for item in items if item["kind"] == "task"):
             require(re.fullmatch(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,127}", task["taskId"]), "a task has an unsafe id")
@@ -180,7 +190,7 @@ class Worker:
             path.unlink()
         for path in set(top.glob("[!.]*")) - {file.parent for file in files}:
             path.rmdir()
-        self.secrets, self.files, self.is_current = secrets, files, secrets == sent
+        self.secrets, self.sent_versions, self.files, self.is_current = secrets, versions, files, secrets == sent
 
     def write_files(self) -> None:
         """Also restores files that another program has removed. A file without room does not block the others."""
@@ -197,7 +207,10 @@ class Worker:
     def poll(self) -> None:
         response = self.post("secrets", {"after": self.tag, "applied": self.applied})
         require(response["nodeId"] == self.leaf.node, "the response is for another node")
-        self.accept_list(response["evictions"])
+        try:
+            self.accept_list(response["evictions"])
+        except Exception as error:  # The set still counts, or a released task would keep its values.
+            print(f"{self.urls[0]}: {error}", file=sys.stderr)
         self.check_server()  # The list may evict its own sender.
         if response["tag"] is None:  # A restored CA lacks this node.
             self.save(renew_at=0)

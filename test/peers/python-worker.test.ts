@@ -273,6 +273,35 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
     await startWorker(worker.directory, [server.url]).prints('the server is evicted')
   })
 
+  it('exits if no server has the root of its token', async () => {
+    const worker = startWorker(tempDir(), [(await openServer()).url], { token: (await openServer()).token })
+    expect(await worker.exited).toBe(1)
+    await worker.prints('CA_DIGEST_MISMATCH')
+  })
+
+  it('applies the sets beside a refused list, and takes the first change of a restored server', async () => {
+    const server = await openServer()
+    const { directory, nodeId, kill, file } = await joinWorker(server)
+    await kill()
+    const secrets = { nodeId, tag: '', evictions: 'AAAA', set: '' }
+    const worker = startWorker(directory, [(await openRogue(server.ca, 'manager', { secrets })).url])
+    /** Each set has a new task, so the worker writes the value that it holds. */
+    const valueAfter = async (taskId: string, valueVersion: number): Promise<string> => {
+      const changes = [
+        { item: { kind: 'secret', secret: { id: 's', valueVersion, value: btoa(`v${valueVersion}`) } } },
+        { item: { kind: 'task', task: { taskId, references: [{ secretId: 's', target: 'key' }] } } },
+      ]
+      Object.assign(secrets, { tag: taskId, set: JSON.stringify({ changes }) })
+      await worker.prints(`${taskId}/key\n`)
+      return readFileSync(join(file, '../..', taskId, 'key'), 'utf8')
+    }
+    expect(await valueAfter('before', 9)).toBe('v9')
+    expect(existsSync(file)).toBe(false)
+    expect(await valueAfter('restored', 3)).toBe('v9')
+    expect(await valueAfter('repeated', 3)).toBe('v9')
+    expect(await valueAfter('changed', 4)).toBe('v4')
+  })
+
   it('refuses a forged list, an old list and a path outside its directory from a malicious manager', async () => {
     const server = await openServer()
     const old = await server.ca.evictions()
@@ -288,7 +317,7 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
       [evictions, 'backup', '../../outside', 'a file has an unsafe name'],
     ] as const) {
       const changes = [
-        { item: { kind: 'secret', secret: { id: 's', value: 'eA' } } },
+        { item: { kind: 'secret', secret: { id: 's', value: btoa(list === evictions ? 'x' : 'first') } } },
         { item: { kind: 'task', task: { taskId, references: [{ secretId: 's', target }] } } },
       ]
       const secrets = { nodeId, tag: 'a', evictions: list, set: JSON.stringify({ changes }) }
