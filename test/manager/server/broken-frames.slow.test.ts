@@ -78,5 +78,7 @@ it('no server crashes or stops answering, whatever frames an anonymous caller, a
     )
   const other = await sandbox.worker(manager, 'another')
   expect(await manager.call('node/ls')).toHaveLength(3)
-  for (const { stderr } of [manager.process, worker.process, other.process]) expect(stderr()).toBe('')
+  const leakOfNode = /^.*Warning: Node v(?:24\.21|26\.8)\.\d+ leaks .*\n(?:\(Use .*\n)?/m
+  for (const { stderr } of [manager.process, worker.process, other.process])
+    expect(stderr().replace(leakOfNode, '')).toBe('')
 })

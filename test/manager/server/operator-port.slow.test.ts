@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { serverContextOptions } from '@leastwise/identity/node/parts'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { secureContextOptions, serverContextOptions } from '@leastwise/identity/node/parts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ClusterError } from '../../../packages/contract/src/errors.ts'
 import { createOperatorPort, type OperatorPortOptions } from '../../../packages/manager/src/server/operator-port.ts'
 import { clientHello } from '../../support/client-hello.ts'
@@ -22,10 +22,14 @@ interface Port {
 }
 
 /** Each time that is not given is an hour. */
-async function openPort(times: Partial<NonNullable<OperatorPortOptions['times']>> = {}): Promise<Port> {
+async function openPort(
+  times: Partial<NonNullable<OperatorPortOptions['times']>> = {},
+  more: Pick<OperatorPortOptions, 'login'> = {},
+): Promise<Port> {
   const refusals: string[] = []
   const started: string[] = []
   const server = createOperatorPort(serverContextOptions(await (await testCluster()).issue({ role: 'manager' })), {
+    ...more,
     times: { handshakeMs: HOUR_MS, firstCallMs: HOUR_MS, requestMs: HOUR_MS, ...times },
     identify: (socket) => {
       if (socket instanceof TLSSocket && socket.servername === 'operator') return 'alice'
@@ -80,6 +84,15 @@ describe('the operator port', () => {
     expect(started).toHaveLength(1)
     few.write(`${`${REQUEST}\r\n`.repeat(16)}${REQUEST}connection: close\r\n\r\n`)
     expect((await heardUntilClosed(few)).match(/alice/g)).toHaveLength(17)
+  })
+
+  it('with a login cuts an unverified certificate without the call that leaks it, and answers a client without one', async () => {
+    using leaking = vi.spyOn(TLSSocket.prototype, 'getPeerX509Certificate')
+    const { port, dial } = await openPort({}, { login: { isOpen: () => true, find: () => undefined } })
+    const foreign = await rawTls(port, secureContextOptions(await (await testCluster()).issue()))
+    expect(await trickle(foreign, `${REQUEST}\r\n`, '')).toBe('')
+    expect(await trickle(await dial('stranger'), `${REQUEST}\r\n`, '')).toMatch(/^HTTP\/1.1 403/)
+    expect(leaking).not.toHaveBeenCalled()
   })
 
   it('closes a connection whose TLS handshake never starts, stalls or is very slow', async () => {

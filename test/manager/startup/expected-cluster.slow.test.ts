@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { TLSSocket } from 'node:tls'
 import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { createTestbed } from '@leastwise/cluster/testing'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -42,11 +43,14 @@ describe('the status of a manager', { timeout: 90_000 }, () => {
     const headers = await agent.http.headers({ method: 'GET', url: origin })
     await lost.close()
 
+    // Before Node 24.22, this call leaks each issuer that a stranger has sent.
+    using leaking = vi.spyOn(TLSSocket.prototype, 'getPeerX509Certificate')
     const address = way === 'sessions' ? lost.address : listen
     await using manager = await openManager({ directory: join(tempDir(), 'empty'), listen: address, origin })
     if (way === 'proofs') expect(await manager.http.peerOf(new Request(origin, { headers }))).toBeNull()
     const warning = await until('the warning', async () => await warningOf(manager, 'other-cluster'))
     expect(warning.some).toEqual([way === 'proofs' ? lost.clusterId : 'unknown'])
+    expect(leaking).not.toHaveBeenCalled()
 
     const own = await manager.tokens.create({ role: 'worker' })
     await using _ = await openAgent({
