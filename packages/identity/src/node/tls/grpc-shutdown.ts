@@ -1,0 +1,48 @@
+import type { Server, TLSSocket } from 'node:tls'
+
+// An endless stream must not block a shutdown. Docker kills a process 10 seconds after its stop signal.
+// Limit (Node protocol): time for which `serveGrpc` delays the callback of `tryShutdown` | $ | the calls go on
+const SHUTDOWN_WAIT_MS = 5000
+
+interface GrpcShutdown {
+  tryShutdown?: (done: (error?: Error) => void) => void
+  forceShutdown?: () => void
+}
+
+/** Waits until these connections have closed, or the time is over. */
+async function waitForClose(sockets: readonly TLSSocket[]): Promise<void> {
+  const closed = Promise.all(sockets.map(async (socket) => await new Promise((done) => socket.once('close', done))))
+  let timer: NodeJS.Timeout | undefined
+  await Promise.race([closed, new Promise((done) => (timer = setTimeout(done, SHUTDOWN_WAIT_MS)))])
+  clearTimeout(timer)
+}
+
+/**
+ * Applies the shutdown of a gRPC server to the connections of `server`. gRPC does not wait for the calls of injected
+ * connections, and goes on to accept new ones. The host still closes `server`, because a second `close` would give it
+ * an error.
+ */
+export function followShutdown(service: GrpcShutdown, server: Server): void {
+  const { tryShutdown, forceShutdown } = service
+  if (tryShutdown === undefined || forceShutdown === undefined) return
+  const open = new Set<TLSSocket>()
+  let isShutDown = false
+  server.on('listening', () => {
+    isShutDown = false
+  })
+  server.on('secureConnection', (socket) => {
+    if (isShutDown) socket.destroy()
+    else open.add(socket.once('close', () => open.delete(socket)))
+  })
+  service.tryShutdown = (done) => {
+    isShutDown = true
+    const closed = waitForClose([...open])
+    tryShutdown.call(service, (error) => void closed.then(() => done(error)))
+  }
+  service.forceShutdown = () => {
+    isShutDown = true
+    forceShutdown.call(service)
+    // gRPC forgets a connection that drains, as after `tryShutdown`. A cut inside a handler could hang the process.
+    for (const socket of open) setImmediate(() => socket.destroy())
+  }
+}
