@@ -122,7 +122,7 @@ const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
 export function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?: SpiffeId): LeafTemplate {
   const bound = parts.nameConstraints !== null || subject.zone !== undefined
   const domain = bound ? nodeDomain(subject.clusterId, subject.zone) : ''
-  checkGrant(parts.nameConstraints, subject, domain, spiffeId)
+  checkGrant(parts.nameConstraints, subject, spiffeId)
   const { algorithmDer, authorityKeyId, issuer } = parts
   const head = new Uint8Array(VERSION_3.length + SERIAL.length + algorithmDer.length + issuer.length)
   let at = writeBytes(head, 0, VERSION_3)
@@ -144,17 +144,17 @@ export function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?:
   }
 }
 
-function checkGrant(
-  constraints: NameConstraints | null,
-  subject: NodeSubject,
-  domain: string,
-  spiffeId?: SpiffeId,
-): void {
-  if (constraints === null) return
+/** Whether an issuer with these constraints may certify all names of a node. */
+export function isSubjectPermitted(constraints: NameConstraints, subject: LeafSubject, spiffeId?: SpiffeId): boolean {
+  const domain = nodeDomain(subject.clusterId, subject.zone)
   const names: AltName[] = nodeNames(subject, domain).map((value) => ({ kind: 'dns', value }))
   if (spiffeId !== undefined) names.push({ kind: 'uri', value: spiffeId })
   names.push({ kind: 'directory', value: nodeName(subject) })
-  if (names.every((name) => isNamePermitted(name, constraints))) return
+  return names.every((name) => isNamePermitted(name, constraints))
+}
+
+function checkGrant(constraints: NameConstraints | null, subject: LeafSubject, spiffeId?: SpiffeId): void {
+  if (constraints === null || isSubjectPermitted(constraints, subject, spiffeId)) return
   throw new IdentityError(
     'GRANT_OUTSIDE_ISSUER',
     'issuer is bound to other clusters, roles, zones or trust domains than the grant names; ask an issuer that may grant this',
