@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import type { ExchangeableMount } from '../ports.ts'
@@ -27,13 +28,14 @@ export function tmpfsCandidates({ name, directory }: ChooseTmpfsOptions, uid: nu
  * Opens a directory in memory for the secret files of a worker. It takes the first path of {@link tmpfsCandidates} that
  * is on tmpfs or ramfs, and that no other user can replace.
  *
- * @throws {@link SecretsError} if no path is usable. It has the code of the last failure. If several paths were tried,
- *   `cause` has all errors.
+ * @throws {@link SecretsError} if no path is usable. It has the code of the last failure, which is `MOUNT_FAILED`
+ *   on a machine without `/run/user/UID`. If several paths were tried, `cause` has all errors.
  * @see {@link openTmpfsMount}
  */
 export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & TmpfsMount {
   const failures: SecretsError[] = []
-  for (const candidate of tmpfsCandidates(options, process.geteuid?.() ?? 0)) {
+  const candidates = tmpfsCandidates(options, process.geteuid?.() ?? 0)
+  for (const candidate of candidates) {
     try {
       return openTmpfsMount(candidate, options)
     } catch (error) {
@@ -45,7 +47,7 @@ export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & Tm
   if (last === undefined || failures.length === 1) throw last ?? new TypeError('expected a candidate')
   throw new SecretsError(
     last.code,
-    `no memory-only directory was found: ${failures.map((failure) => failure.message).join('; ')}`,
+    `no memory-only directory was found: ${failures.map(({ message }, at) => `${dirname(candidates[at] ?? '')}: ${message}`).join('; ')}`,
     { cause: new AggregateError(failures) },
   )
 }

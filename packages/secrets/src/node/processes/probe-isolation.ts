@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { buffer } from 'node:stream/consumers'
+import { text } from 'node:stream/consumers'
 import { isError } from '@leastwise/base'
 import { SecretsError } from '../../errors.ts'
 import { Secret } from '../../secret.ts'
@@ -19,6 +19,8 @@ export interface ProbeIsolationOptions {
 /** A level passes the probe only if the task can read its own file, and cannot read the file of the other task. */
 const PROBE = 'test "$(cat "$LEASTWISE_SECRETS_DIR/own")" = own || exit 1; cat "$1" >/dev/null 2>&1 && exit 2; exit 0'
 
+const MAX_STDERR_CHARS = 300
+
 const probeUser = (): { readonly uid: number; readonly gid: number } => {
   const id = drawTaskUser()
   return { uid: id, gid: id }
@@ -35,7 +37,7 @@ async function attempt(
   mount: TmpfsMount,
   capabilities: IsolationCapabilities,
   level: IsolationLevel,
-  signal: AbortSignal,
+  { signal, printed }: { readonly signal: AbortSignal; readonly printed: Set<string> },
 ): Promise<boolean> {
   const [own, other] = [`probe-${randomUUID()}`, `probe-${randomUUID()}`]
   const { root } = capabilities
@@ -63,16 +65,15 @@ async function attempt(
       share: [],
       ...(root ? { user: first } : {}),
     }
-    const task = await startTask(planIsolation(capabilities, request), { stdio: ['ignore', 'pipe', 'pipe'] })
+    const task = await startTask(planIsolation(capabilities, request), { stdio: ['ignore', 'ignore', 'pipe'] })
     const stop = (): void => {
       task.signal('SIGKILL')
     }
     signal.addEventListener('abort', stop, { once: true })
     if (signal.aborted) stop()
-    const outputs = [task.child.stdout, task.child.stderr].flatMap((stream) =>
-      stream === null ? [] : [buffer(stream)],
-    )
-    const [{ code }] = await Promise.all([task.exited, ...outputs])
+    const { stderr } = task.child
+    const [{ code }, errors] = await Promise.all([task.exited, stderr === null ? '' : text(stderr)])
+    printed.add(errors)
     signal.removeEventListener('abort', stop)
     signal.throwIfAborted()
     return code === 0
@@ -102,6 +103,15 @@ export async function probeIsolation(
   mount: TmpfsMount,
   { signal }: ProbeIsolationOptions,
 ): Promise<IsolationCapabilities> {
+  return (await probeLevels(mount, signal)).capabilities
+}
+
+/** Does the work of {@link probeIsolation}. `stderr` has the errors of the wrappers in one line. */
+export async function probeLevels(
+  mount: TmpfsMount,
+  signal: AbortSignal,
+): Promise<{ readonly capabilities: IsolationCapabilities; readonly stderr: string }> {
+  const run = { signal, printed: new Set<string>() }
   const root = process.geteuid?.() === 0
   const programs: Readonly<Record<IsolationProgram, string | null>> = {
     unshare: findProgram('unshare'),
@@ -119,12 +129,13 @@ export async function probeIsolation(
   let runSecrets = false
   if (Object.values(programs).every((path) => path !== null)) {
     for (const shown of root || existsSync('/run/secrets') ? [true, false] : [false]) {
-      if (!(await attempt(mount, assume(['namespace'], shown), 'namespace', signal))) continue
+      if (!(await attempt(mount, assume(['namespace'], shown), 'namespace', run))) continue
       levels.push('namespace')
       runSecrets = shown
       break
     }
   }
-  if (root && (await attempt(mount, assume(['uid'], false), 'uid', signal))) levels.push('uid')
-  return assume([...levels, 'directory'], runSecrets)
+  if (root && (await attempt(mount, assume(['uid'], false), 'uid', run))) levels.push('uid')
+  const stderr = [...run.printed].join(' ').replace(/\s+/g, ' ').trim().slice(0, MAX_STDERR_CHARS)
+  return { capabilities: assume([...levels, 'directory'], runSecrets), stderr }
 }
