@@ -89,7 +89,19 @@ export async function startExecutor(data = tempDir(), real: ExecutorChanges = {}
           (update) => update.taskId === taskId && ['complete', 'failed', 'rejected', 'shutdown'].includes(update.state),
         ) ?? null,
     )
-  return { data, announced, told, files, stuck, apply, saw, endOf, stop, worker: executor.worker }
+  return {
+    data,
+    announced,
+    told,
+    files,
+    stuck,
+    apply,
+    saw,
+    endOf,
+    stop,
+    stopTasks: executor.stop,
+    worker: executor.worker,
+  }
 }
 
 /** @param version - Of the value; a manager that knows one alone leaves it out. */

@@ -1,11 +1,12 @@
 import { type Clock, createDeadline, whenAborted } from '@leastwise/base'
-import { waitAtMost } from '@leastwise/base/node'
+import { pause, waitAtMost } from '@leastwise/base/node'
 import { MAX_STOP_GRACE_MS, stopGracefully, timeLimitOf, WORKER_STOPPING_MESSAGE } from '@leastwise/contract'
+import { isSupervisorStop, SUPERVISOR_LAG_MS } from '@leastwise/secrets/internal'
 import { createFileRemover } from '../secrets/remove-files.ts'
 import { createDeletedFileWatcher } from '../secrets/restore-files.ts'
 import { createCheckedStart, type TaskRunOptions, type TaskSupervisorParts, type Waiting } from './checked-start.ts'
 import type { LaunchedTask } from './deliver-and-start.ts'
-import { type StopReason, toTaskEnd, toTimedOutTaskEnd } from './task-end.ts'
+import { type ProgramOrHandlerExit, type StopReason, toTaskEnd, toTimedOutTaskEnd } from './task-end.ts'
 import { createTaskStatusReporter, type PostTaskStatus } from './task-reports.ts'
 
 /** Tracks each task of a worker from its start until its outcome is reported. */
@@ -83,6 +84,17 @@ async function timesOutBeforeExit(exited: Promise<unknown>, ms: number, clock: P
   )
 }
 
+const mayPrecedeStop = (
+  { hasPrograms }: LaunchedTask,
+  { code, signal, isInterrupted }: ProgramOrHandlerExit,
+): boolean => hasPrograms() && !isInterrupted && isSupervisorStop(signal ?? code)
+
+/** A supervisor may signal a program before its worker. That end must not count as a failure of a service. */
+async function awaitWorkerStop(run: StartedTask, wiped: Promise<void>): Promise<StopReason | null> {
+  await Promise.all([wiped, pause(SUPERVISOR_LAG_MS)])
+  return run.stopReason === 'worker' ? 'worker' : null
+}
+
 const programPidOf = (launched: LaunchedTask | null | undefined): number | null =>
   launched?.hasPrograms() === true ? launched.running.pid : null
 
@@ -112,9 +124,7 @@ export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervi
    * files, but its report may not have reached the manager.
    */
   const wipeEarlierRun = (taskId: string): void => {
-    void files.remove(taskId, () => {
-      reporter.wipedAll(taskId)
-    })
+    void files.remove(taskId, () => reporter.wipedAll(taskId))
   }
   // The files of interrupted tasks are wiped here. Some of these tasks may have been removed since, so no assignment
   // would trigger their wipe.
@@ -142,8 +152,10 @@ export function createTaskSupervisor(options: TaskRunOptions, parts: TaskSupervi
     const exit = await exited
     run.launched = null
     const masked = { ...exit, message: printer.mask(exit.message, exit.code === 0 ? 'result' : 'error') }
-    const end = isLate ? toTimedOutTaskEnd(masked, limitMs) : toTaskEnd(masked, run.stopReason)
-    await statuses.storeAndReport(run.id, end, () => wipeTask(run.id).then(printer.end))
+    const wiped = wipeTask(run.id)
+    const reason = run.stopReason ?? (mayPrecedeStop(launched, exit) ? await awaitWorkerStop(run, wiped) : null)
+    const end = isLate ? toTimedOutTaskEnd(masked, limitMs) : toTaskEnd(masked, reason)
+    await statuses.storeAndReport(run.id, end, () => wiped.then(printer.end))
     announce({ event: 'task-ended', taskId: run.id, exitCode: exit.code, signal: exit.signal })
   }
 
