@@ -1,10 +1,11 @@
 // A search with random faults: FLEET_SEED=100 FLEET_RUNS=200 npx vitest run test/model/fleet.long
 import { describe, expect, it } from 'vitest'
 import { FAULTS } from './fleet/faults.ts'
-import { LAWS_OF_BLOCKS, LAWS_OF_CLUSTER, type Law } from './fleet/law-names.ts'
+import { LAWS_OF_BLOCKS, LAWS_OF_CLUSTER, LAWS_OF_THEFTS, type Law } from './fleet/law-names.ts'
 import { LIBFAKETIME } from './fleet/machine.ts'
 import { scriptOf } from './fleet/scripts.ts'
 import { randomRound, shapeOf, simulate } from './fleet/simulate.ts'
+import { LOOTS, randomTheft, theftOf } from './fleet/thefts.ts'
 
 const { FLEET_SEED = '0', FLEET_RUNS = '0' } = process.env
 const firstSeed = Number(FLEET_SEED)
@@ -55,9 +56,22 @@ describe.skipIf(LIBFAKETIME === undefined)('simulated machines with faults [need
     },
   )
 
+  it.each(scriptedSeeds.filter((seed) => shapeOf(seed).kind === 'blocks'))(
+    'lock out the thief of a token, of a disk and of a backup: thefts of seed %i',
+    { timeout },
+    async (seed) => {
+      const rounds = LOOTS.map((loot) => theftOf(loot))
+      const { exercised, history } = await simulate(seed, rounds, { endsQuietly: false })
+      expect(LAWS_OF_THEFTS.filter((law) => !exercised.has(law))).toEqual([])
+      // Each theft has paid until the runbook.
+      expect(history.filter((line) => /has got [1-9]\d* certificates and [1-9]/.test(line))).toHaveLength(LOOTS.length)
+    },
+  )
+
   for (const seed of randomSeeds)
     it(`keep each law under random faults: seed ${seed}`, { timeout }, async () => {
-      const { exercised } = await simulate(seed, [randomRound, randomRound, randomRound, randomRound])
+      const thefts = shapeOf(seed).kind === 'blocks' ? [randomTheft] : []
+      const { exercised } = await simulate(seed, [randomRound, randomRound, randomRound, randomRound, ...thefts])
       expect(exercised).toContain('renewal')
     })
 

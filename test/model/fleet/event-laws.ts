@@ -10,8 +10,8 @@ interface LoggedEvent {
 /** A private key as PEM, as DER in base64, as a JWK, or as bytes. */
 const KEY = /PRIVATE KEY|MIGHAgEA|"d":|"type":"Buffer"|\{"0":/
 
-/** Returns the function that checks the laws on the `onEvent` of the blocks. */
-export function createEventLaws(world: World): (machine: string, report: EventReport) => void {
+/** Returns the function that checks the laws on the `onEvent` of the blocks. It fills `duplicated`. */
+export function createEventLaws(world: World, duplicated: Set<string>): (machine: string, report: EventReport) => void {
   const [confidential, loggedVersions, loggedValues] = [new Set<string>(), new Set<string>(), new Set<string>()]
   const log: string[] = []
   const checkClean = (json: string, texts: readonly string[]): void => {
@@ -27,7 +27,8 @@ export function createEventLaws(world: World): (machine: string, report: EventRe
     } else if (report.kind === 'block-event') {
       log.push(report.json)
       checkClean(report.json, [...confidential])
-      const { event, nodeId, secrets = [] } = JSON.parse(report.json) as LoggedEvent
+      const { event, nodeId = '', secrets = [] } = JSON.parse(report.json) as LoggedEvent
+      if (event === 'identity-duplicated') duplicated.add(nodeId)
       if (event === 'secrets-sent')
         for (const { name, version } of secrets) loggedVersions.add(`${machine} ${nodeId} ${name} ${version}`)
     } else if (report.kind === 'value-sent') {

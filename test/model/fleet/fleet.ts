@@ -62,6 +62,8 @@ export class Fleet {
   readonly evictedOnTime = new Set<string>()
   /** The evictions that a restore has lost, and that the operator does not repeat. */
   readonly lostEvictions = new Set<string>()
+  /** The ids that the event `identity-duplicated` of the blocks has named. */
+  readonly duplicated = new Set<string>()
   /** The names of the faults that have taken effect. */
   readonly faults = new Set<string>()
   /** Whether all calls are also tried during the faults, and twice after them. That doubles the cost of a round. */
@@ -81,7 +83,7 @@ export class Fleet {
     this.world = world
     this.shape = shape
     this.outsider = world.add('outsider')
-    this.#checkEvents = createEventLaws(world)
+    this.#checkEvents = createEventLaws(world, this.duplicated)
   }
 
   get members(): Member[] {

@@ -12,4 +12,7 @@ export const LAWS_OF_CLUSTER = [
   'status',
 ] as const
 
-export type Law = (typeof LAWS_OF_BLOCKS | typeof LAWS_OF_CLUSTER)[number]
+/** The laws of `thefts.ts`, for the blocks. */
+export const LAWS_OF_THEFTS = ['copy-noticed', 'lock-out'] as const
+
+export type Law = (typeof LAWS_OF_THEFTS | typeof LAWS_OF_BLOCKS | typeof LAWS_OF_CLUSTER)[number]

@@ -95,8 +95,20 @@ export async function manager({ directory, database, unlockKey, lifetimeMs }) {
   })
   report('opened', { nodeId: me.nodeId })
   return {
+    ca,
+    tokens,
     evict: ca.evict,
     rotateRoot: ca.rotateRoot,
+    // `nodes` reads what the other manager has stored.
+    isRotating: async () => await ca.nodes().then(() => ca.nextRoot !== null),
+    root: () => ca.trustBundle,
+    trustBundle: () => me.trustBundle,
+    recordsOfCa: async () =>
+      (await home.store.read('ca', 0)).map(({ index, record }) => ({
+        index,
+        record: Buffer.from(record).toString('base64'),
+      })),
+    inviteMany: async () => await tokens.create({ role: 'worker', zone: 'pay', uses: Infinity, lifetimeMs: Infinity }),
     invite: async () =>
       JSON.stringify([confidential((await tokens.create({ role: 'worker', zone: 'pay' })).token), ca.trustBundle]),
     giveSecret: async (nodeId, value) => {
@@ -190,6 +202,7 @@ export async function node({ directory, managers: [host], token: invitation = '[
   return {
     close: me.close,
     renew: me.renewNow,
+    trustBundle: () => me.trustBundle,
     readSecret: tmpfs && runTasks(me, ask, tmpfs, () => pollMs),
     pollEvery: (ms) => void (pollMs = ms),
     callWithTls: async (to, role) => await send(`https://${to}:${PORT}/`, me.clientOptions({ role })),
