@@ -134,7 +134,7 @@ describe('the blocks after the steps for a leak', () => {
     // Recover
     const changes = events.slice(since).flatMap((one) => (one.event === 'changed' ? [one] : []))
     expect(changes.map(({ operation }) => operation)).toEqual(['token/create', 'task/run', 'node/promote'])
-    const [leaked, task, promoted] = changes.map(({ targets }) => String(targets[0]!['id']))
+    const [leaked, task, promoted] = changes.map(({ targets }) => String(targets[0]!.id))
     await server.tokens.revoke(leaked!)
     await server.secrets.release(task!)
     await server.ca.setRole(promoted!, 'worker')
