@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process'
 import { closeSync, constants, openSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { Socket } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { findProgram } from '@leastwise/secrets/node/internal'
 
 /** The pipes for a command's output. Dispose of this object after the command has started. */
 export interface OutputPipes extends Disposable {
@@ -23,9 +23,13 @@ const PIPE_MODE = '622'
 /**
  * Opens operating system pipes for a command's output. The "pipes" of Node.js are sockets, which cannot be opened by
  * path. With those sockets, a command that writes to /dev/stderr would fail.
+ *
+ * @param deliveryRoot - Tasks cannot see this directory. In a shared one, a task could open or replace the pipes of the
+ * next task.
  */
-export async function openOutputPipes(): Promise<OutputPipes> {
-  const directory = await mkdtemp(join(tmpdir(), 'leastwise-output-'))
+export async function openOutputPipes(deliveryRoot: string): Promise<OutputPipes> {
+  // No task id starts with a dot.
+  const directory = await mkdtemp(join(deliveryRoot, '.output-'))
   const open: number[] = []
   const opened = (path: string, flags: number): number => {
     const file = openSync(path, flags)
@@ -34,7 +38,8 @@ export async function openOutputPipes(): Promise<OutputPipes> {
   }
   try {
     const paths = [join(directory, '1'), join(directory, '2')] as const
-    await promisify(execFile)('mkfifo', ['-m', PIPE_MODE, ...paths])
+    // The `PATH` may have a shared directory. Only a system such as NixOS needs it, and that isolates no task.
+    await promisify(execFile)(findProgram('mkfifo') ?? 'mkfifo', ['-m', PIPE_MODE, ...paths])
     const [out, errors] = paths.map((path) => opened(path, constants.O_RDONLY | constants.O_NONBLOCK))
     const [toOut = 1, toErrors = 2] = paths.map((path) => opened(path, constants.O_WRONLY))
     return {
