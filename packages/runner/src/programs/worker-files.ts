@@ -3,6 +3,7 @@ import Module from 'node:module'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { warnOnce } from '@leastwise/contract'
+import { isFileOpenToOtherUsers } from '@leastwise/contract/read-file'
 
 // A task of a worker without root has the worker's user. So it can read and write each file of the worker that lies in a
 // shared directory.
@@ -105,6 +106,15 @@ export function listWorkerFilesToHide(
   add(files, [...shared, '/usr'], existsSync)
   return found
 }
+
+/**
+ * Returns the real paths of the credentials that each user can read, as in a volume of Kubernetes. Neither a task's own
+ * user nor the rule for private files in `/etc` protects them.
+ */
+export const listOpenCredentials = (files: readonly string[], hidden: readonly string[]): readonly string[] =>
+  files
+    .map((path) => trace(path).real)
+    .filter((real) => !isWithin(real, hidden) && existsSync(real) && isFileOpenToOtherUsers(real))
 
 function isWritable(path: string): boolean {
   try {
