@@ -38,9 +38,13 @@ const MAX_RETRIES_AFTER_HTTP_CONFLICT = 100
 const FIRST_RETRY_PAUSE_MS = 1_000
 const LONGEST_RETRY_PAUSE_MS = 30_000
 
-/** Lists the containers of all workers that use this engine. */
-export async function listWorkerContainers(api: EngineApi, signal: AbortSignal): Promise<readonly WorkerContainer[]> {
-  const query = { all: '1', filters: JSON.stringify({ label: [CONTAINER_OWNER_LABELS.run] }) }
+/** Lists the containers of all workers that use this engine, or those of them that pass further filters of the engine. */
+export async function listWorkerContainers(
+  api: EngineApi,
+  signal: AbortSignal,
+  filters: Readonly<Record<string, readonly string[]>> = {},
+): Promise<readonly WorkerContainer[]> {
+  const query = { all: '1', filters: JSON.stringify({ label: [CONTAINER_OWNER_LABELS.run], ...filters }) }
   const answer = await api.call({ method: 'GET', path: '/containers/json', query, signal })
   if (!isSuccessStatus(answer.status) || !Array.isArray(answer.body))
     throw engineRefusedError('list containers', answer)

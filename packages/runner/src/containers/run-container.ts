@@ -40,6 +40,8 @@ interface RunContainerOptions extends CreateContainerOptions {
   /** The stop signal that the image specifies in place of SIGTERM. */
   readonly stopSignal: string
   readonly remove: () => Promise<void>
+  /** Is called when the container exists. If it rejects, the container never runs. */
+  readonly beforeStart: () => Promise<void>
   /** Runs the request that starts the container. */
   readonly whileConnected: ServiceNames['whileConnected']
   /**
@@ -198,6 +200,7 @@ export async function runContainer(options: RunContainerOptions): Promise<Runnin
   const link = createContainerConnections(options, connected.signal)
   const start = async () => {
     const created = await createContainer(options)
+    await options.beforeStart()
     // The worker attaches to the container before starting it, because the container may print output and exit
     // immediately.
     const exit = await link.follow(created.id, 'next-exit')

@@ -1,0 +1,40 @@
+import type { Clock } from '@leastwise/base'
+import { type ServiceVolume, volumeInUseError } from './container-volumes.ts'
+import type { EngineApi } from './engine-api.ts'
+import { listWorkerContainers } from './remove-containers.ts'
+
+const RETRY_PAUSE_MS = 200
+const MAX_RETRIES = 50
+
+interface SoleUseOptions {
+  readonly api: EngineApi
+  /** The id of this run of the worker. */
+  readonly run: string
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
+
+/**
+ * Resolves when no other worker has a container that uses one of the volumes, or is about to. Two workers can reserve a
+ * volume at the same moment. So call it after the creation of the container: at least one of them then sees the other.
+ * The worker with the lower id waits for the other one to give up.
+ *
+ * @throws ClusterError `CONTAINER_REFUSED` or `CONTAINER_ENGINE_UNREACHABLE`
+ */
+export async function awaitSoleUse(
+  volumes: readonly ServiceVolume[],
+  { api, run, clock, signal }: SoleUseOptions,
+): Promise<void> {
+  for (const { name } of volumes)
+    for (let retries = 0; ; retries += 1) {
+      const users = await listWorkerContainers(api, signal, {
+        volume: [name],
+        status: ['created', 'running', 'paused'],
+      })
+      const rivals = users.filter((other) => other.run !== run)
+      if (rivals.length === 0) break
+      if (retries === MAX_RETRIES || rivals.some((other) => other.state === 'running' || other.run < run))
+        throw volumeInUseError(name)
+      await clock.sleep(RETRY_PAUSE_MS, { signal })
+    }
+}

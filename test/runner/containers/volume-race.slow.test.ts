@@ -1,0 +1,37 @@
+import { systemClock as clock } from '@leastwise/base/node'
+import { openTmpfsMount } from '@leastwise/secrets/node/parts'
+import { expect, it, onTestFinished } from 'vitest'
+import { connectContainerEngine } from '../../../packages/runner/src/containers/container-runtime.ts'
+import { wireTask } from '../../cluster/support/signed-work-support.ts'
+import { freshRoot } from '../../secrets/tmpfs-root.ts'
+import { MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
+import { requires } from '../../support/probes.ts'
+
+it(
+  'of two workers on one engine that start a replica at the same moment, one gets the volume',
+  requires('tmpfs'),
+  async () => {
+    const [engine, image, { signal }] = [await MockEngine.start(), 'registry.test/db:1', new AbortController()]
+    engine.registry.set(image, mockDigestOf('db'))
+    const prepare = async (slot: number) => {
+      const options = { socket: engine.socket, volumes: ['db=/data'] }
+      const open = await connectContainerEngine(options, { announce: () => undefined, clock, signal })
+      const mount = openTmpfsMount(freshRoot())
+      onTestFinished(mount[Symbol.dispose])
+      const runtime = await open(`node${slot}`, mount)
+      onTestFinished(runtime.close)
+      const task = wireTask({ image }, { id: `task${slot}`, serviceName: 'db', slot })
+      return await runtime.prepare(task, { image, isImageOfService: true }, signal)
+    }
+    const prepared = [await prepare(1), await prepare(2)]
+    let starts = 0
+    engine.onStart = () => void (starts += 1)
+    const results = await Promise.allSettled(prepared.map(async ({ start }) => await start()))
+    for (const container of engine.containers.values()) container.exit(0)
+    for (const result of results) if (result.status === 'fulfilled') await result.value.exited
+    expect(starts).toBe(1)
+    expect(results.filter(({ status }) => status === 'rejected')).toMatchObject([
+      { reason: { code: 'CONTAINER_REFUSED' } },
+    ])
+  },
+)
