@@ -101,11 +101,16 @@ class Host {
 
   async change(kind: Change): Promise<void> {
     if (kind !== this.#failed) this.#keys.settle()
-    if (kind !== 'replaceKek' && this.#nextKek !== this.#kek)
-      return await expect(this.#call(kind)).rejects.toThrowCode('LOG_BUSY')
+    if (kind !== 'replaceKek' && this.#nextKek !== this.#kek) {
+      await expect(this.#call(kind)).rejects.toThrowCode('LOG_BUSY')
+      return
+    }
     if (kind === 'replaceKek') this.#nextKek = this.#kek + 1
     this.#failed = this.#keys.fault === 'none' ? null : kind
-    if (this.#failed !== null) return await expect(this.#call(kind)).rejects.toBe(FAILURE)
+    if (this.#failed !== null) {
+      await expect(this.#call(kind)).rejects.toBe(FAILURE)
+      return
+    }
     await this.#call(kind)
     this.#kek = this.#nextKek
   }

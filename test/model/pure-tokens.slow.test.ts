@@ -60,7 +60,7 @@ it('the pure calls of the tokens admit and refuse the same machines as the block
         await block.revoke(created.id)
         apply({ events: tokenRegistry.decide(registry, { type: 'revoke', id, now: clock.now() }) })
       } else {
-        const publicKey = Uint8Array.of(step)
+        const publicKey = Uint8Array.of(Number(step))
         const pure = await outcomeOf(() => apply(redeemJoinToken(registry, token, { ...ports(), csr: { publicKey } })))
         expect(pure).toEqual(await outcomeOf(async () => await block.redeem(created.token, { csr: publicKey })))
       }
