@@ -79,6 +79,8 @@ it('the gRPC server of an agent still checks its callers when it listens again',
 
 it('an endless gRPC stream delays tryShutdown for only five seconds', async () => {
   const [{ serve, dial }, service, done] = [await withIdentity(), serviceOf(() => 'hello'), vi.fn()]
+  // As on Node 24. On Node 20, gRPC itself waits for the stream.
+  service.tryShutdown = (callback) => callback()
   await watchGrpc(dial(await addressOf(serve(service))))
   using timers = vi.spyOn(globalThis, 'setTimeout')
   service.tryShutdown(done)
