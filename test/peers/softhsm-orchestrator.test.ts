@@ -6,7 +6,7 @@ import type { CaAnswer, CrlAnswer, RootAnswer } from '../../packages/contract/sr
 import type { OperatorIdentityAnswer } from '../../packages/contract/src/answers/operators.ts'
 import { createIdentityFile } from '../../packages/operator/src/identity-file.ts'
 import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
-import { refusalCode } from '../cluster/support/operator-command.ts'
+import { answerOf, refusalCode } from '../cluster/support/operator-command.ts'
 import { until } from '../support/until.ts'
 import { describePeer } from './support/needs.ts'
 import { lacksSoftHsm, type SoftHsm, softHsm } from './support/softhsm.ts'
@@ -25,9 +25,9 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
   const ca = async (manager: Manager): Promise<CaAnswer> => await manager.call<CaAnswer>('ca/info')
   const refused = async (name: string, more: readonly string[]): Promise<string> =>
     refusalCode(await run(['manager', '--data', sandbox.path(name), '--listen', '127.0.0.1:0', '--json', ...more]))
-  const rotated = async (manager: Manager): Promise<CaAnswer> => {
+  const rotated = async (manager: Manager, request: object = {}): Promise<CaAnswer> => {
     const before = await ca(manager)
-    await manager.call('root/rotate', {})
+    await manager.call('root/rotate', request)
     await until('all have come over', async () => {
       const { phase } = await manager.call<RootAnswer>('root/status')
       return phase === 'finishing'
@@ -40,7 +40,7 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
   beforeAll(() => {
     sandbox = new Sandbox()
     hsm = softHsm()
-    for (const label of ['founding', 'moving', 'empty']) hsm.addToken(label, PIN)
+    for (const label of ['founding', 'moving', 'repeating', 'empty']) hsm.addToken(label, PIN)
   })
   afterAll(async () => {
     await sandbox[Symbol.asyncDispose]()
@@ -78,6 +78,19 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
     const manager = await sandbox.manager('moving', plain.address, { more: options('moving') })
     expect((await ca(manager)).rootKey).toBe('log')
     expect((await rotated(manager)).rootKey).toBe('hsm')
+  })
+
+  it('replaces an exposed root after two rotations, and signs after a restart', { timeout: 2 * TEST_MS }, async () => {
+    const more = options('repeating')
+    const manager = await sandbox.manager('repeating', '127.0.0.1:0', { more })
+    await sandbox.worker(manager, 'w4')
+    for (let count = 0; count < 2; count += 1) await rotated(manager)
+    expect(refusalCode(await manager.operate(['root', 'rotate']))).toBe('ROTATION_BRIDGED')
+    for (let count = 0; count < 2; count += 1) expect((await rotated(manager, { exposed: true })).rootKey).toBe('hsm')
+    await manager.process.kill('SIGKILL')
+    const again = await sandbox.manager('repeating', manager.address, { more })
+    const { token } = answerOf<{ token: string }>(await again.operate(['token', 'create', 'worker']))
+    await sandbox.worker(again, 'w5', { token })
   })
 
   it('is refused with its reason before anything is made', { timeout: TEST_MS }, async () => {

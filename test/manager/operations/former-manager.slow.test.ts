@@ -53,7 +53,7 @@ describe('the root that a removed manager could read', { timeout: 60_000 }, () =
     const { first, addManager } = await startOnEtcd()
     for (let count = 0; count < 2; count += 1) await rotateRoot(first)
     const [stolen, leaked] = [await addManager(), first.ca.info().fingerprint]
-    const warnings = async () => (await first.status()).cluster?.warnings?.map(({ kind }) => kind) ?? []
+    const warnings = async () => (await first.status()).cluster?.warnings.map(({ kind }) => kind) ?? []
     await first.backup(join(tempDir(), 'backup'))
     expect(await warnings()).not.toContain('backup-outdated')
     expect(await openSteps(first, stolen.id, true)).not.toContain('root')
