@@ -14,12 +14,3 @@ export function loadPeer(name: string): unknown {
     return null
   }
 }
-
-/** Returns the path of a package's entry point; null if the package was not installed. */
-export function findPeer(name: string): string | null {
-  try {
-    return requirePeer.resolve(name)
-  } catch {
-    return null
-  }
-}

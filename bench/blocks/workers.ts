@@ -6,7 +6,6 @@ import { summarize } from '../harness.ts'
 import { startServer } from '../mtls/our-side.ts'
 import { runDirectory } from '../mtls/side.ts'
 import { type Area, valueRow } from '../row.ts'
-import { compareImports } from './worker-import.ts'
 
 const WORKERS = Number(process.env['BENCH_NODES'] ?? 1000)
 const JOINS_AT_ONCE = 16
@@ -35,7 +34,6 @@ async function openFleet(invitation: { readonly url: string; readonly token: str
 
 /** The start of a task among many real workers, each with `url` and `receiveSecrets`. */
 export const workers: Area = async function* (effort) {
-  yield* compareImports(effort)
   using run = runDirectory()
   await using server = await startServer(run.path)
   const { token } = await server.call('invite')

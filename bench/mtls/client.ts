@@ -12,7 +12,6 @@ export interface Target {
   readonly secureContext: SecureContext
   /** The number of the worker, which gives it an address of its own on the loopback. */
   readonly at: number
-  readonly handshakeTimeoutMs?: number | undefined
 }
 
 /** Returns null while the response is incomplete. */
@@ -39,12 +38,11 @@ export class Client {
   }
 
   #open(): TLSSocket {
-    const { at, port, secureContext, handshakeTimeoutMs = REQUEST_TIMEOUT_MS } = this.target
+    const { at, port, secureContext } = this.target
     const place = { host: '127.0.0.1', port, localAddress: `127.1.${Math.floor(at / 250)}.${1 + (at % 250)}` }
     const socket = connect({ ...place, secureContext, servername: 'swarm-manager', ALPNProtocols: ['http/1.1'] })
-    const late = setTimeout(() => socket.destroy(), handshakeTimeoutMs).unref()
     let text = ''
-    socket.on('secureConnect', () => clearTimeout(late)).on('error', () => undefined)
+    socket.on('error', () => undefined)
     socket.on('close', () => this.#socket === socket && this.close())
     socket.on('data', (more: string) => {
       const response = parseResponse((text += more))

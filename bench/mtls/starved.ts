@@ -7,13 +7,11 @@ import { fillFleet, runFleets } from './live-fleet.ts'
 import { startOurSide } from './our-side.ts'
 import { type FleetSide, runDirectory, VALUE } from './side.ts'
 
-const { BENCH_NODES = 10_000, BENCH_CORES = 0.5, BENCH_RELEASE } = process.env
+const { BENCH_NODES = 10_000, BENCH_CORES = 0.5 } = process.env
 const [WORKERS, CORES] = [Number(BENCH_NODES), Number(BENCH_CORES)]
 const SAMPLE_MS = 30_000
 /** The return has stalled if two samples in turn bring back less than this share of the fleet. */
 const LEAST_PROGRESS = 0.01
-/** A worker of release 0.8 gives up each handshake after this time, also with only one server. */
-const FORMER_HANDSHAKE_MS = 10_000
 
 function limitCpu({ pid }: FleetSide): AsyncDisposable {
   const thread = new Worker(new URL('quota.js', import.meta.url), { workerData: { pid: pid(), cores: CORES } })
@@ -24,7 +22,7 @@ function limitCpu({ pid }: FleetSide): AsyncDisposable {
   }
 }
 
-async function* measureReturn(side: FleetSide, mostMissing?: number) {
+async function* measureReturn(side: FleetSide) {
   await fillFleet(side, WORKERS)
   await side[Symbol.asyncDispose]()
   await side.start()
@@ -36,18 +34,18 @@ async function* measureReturn(side: FleetSide, mostMissing?: number) {
     await sleep(500)
     if (performance.now() - began < samples.length * SAMPLE_MS) continue
     samples.push(countBack())
-    console.error(`bench: ${side.name}: ${countBack()} workers are back`)
+    console.error(`bench: ${countBack()} workers are back`)
     if (countBack() - (samples.at(-3) ?? -Infinity) < LEAST_PROGRESS * WORKERS) break
   }
-  const job = `${WORKERS} workers return to ${CORES} cores, ${side.name}`
-  yield valueRow(job, 'missing', WORKERS - countBack(), 'workers', mostMissing)
+  const job = `${WORKERS} workers return to ${CORES} cores`
+  yield valueRow(job, 'missing', WORKERS - countBack(), 'workers', 0)
   yield valueRow(job, 'elapsed time', (performance.now() - began) / 1000, 's')
   yield valueRow(job, 'CPU time', (side.cpu() - before) / 1000, 's')
   yield valueRow(job, 'retries', fleet.retries(), 'requests')
   yield valueRow(job, 'resident memory', memoryKb(side.pid()) / 1000, 'MB')
 }
 
-/** A fleet returns to a restarted server with too little CPU time. `BENCH_RELEASE` adds release 0.8. */
+/** A fleet returns to a restarted server with too little CPU time. */
 export const starved: Area = async function* () {
   if (cpuMs(process.pid) === null) {
     yield { job: 'a return to a starved server', versus: '', absent: 'it needs Linux' }
@@ -55,14 +53,6 @@ export const starved: Area = async function* () {
   }
   using run = runDirectory()
   const keys = await createKeys(WORKERS)
-  {
-    await using side = await startOurSide('this checkout', run.path, keys)
-    yield* measureReturn(side, 0)
-  }
-  if (BENCH_RELEASE === undefined) return
-  await using side = await startOurSide('the release', run.path, keys, {
-    project: BENCH_RELEASE,
-    handshakeTimeoutMs: FORMER_HANDSHAKE_MS,
-  })
+  await using side = await startOurSide('a directory', run.path, keys)
   yield* measureReturn(side)
 }

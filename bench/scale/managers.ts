@@ -53,7 +53,7 @@ async function patiently<T>(attempt: () => Promise<T>): Promise<T> {
 }
 
 /** The built command, on this machine's loopback. @param options - More of them. */
-export async function startOurs(options: readonly string[] = [], command = COMMAND): Promise<OurManager> {
+export async function startOurs(options: readonly string[] = []): Promise<OurManager> {
   const directory = mkdtempSync(join(tmpdir(), 'leastwise-scale-'))
   const data = join(directory, 'manager')
   const start = async (listen: string): Promise<{ readonly child: ChildProcess; readonly address: string }> => {
@@ -62,7 +62,7 @@ export async function startOurs(options: readonly string[] = [], command = COMMA
       process.execPath,
       [
         ...(process.env['BENCH_MANAGER_OPTIONS']?.split(' ') ?? []),
-        command,
+        COMMAND,
         'manager',
         '--data',
         data,
@@ -91,7 +91,7 @@ export async function startOurs(options: readonly string[] = [], command = COMMA
   const { address } = first
   let { child } = first
   const made = await run(process.execPath, [
-    ...[command, 'token', 'create', 'worker', '--ttl', '1h', '--uses', '1000000', '--data', data, '--json'],
+    ...[COMMAND, 'token', 'create', 'worker', '--ttl', '1h', '--uses', '1000000', '--data', data, '--json'],
   ])
   return {
     name: 'leastwise',

@@ -59,7 +59,7 @@ async function joinSome(side: Side, count: number, of: number): Promise<void> {
   figures.wait += (performance.now() - began) / of
 }
 
-export async function restart(side: Side<Manager>, count: number): Promise<void> {
+async function restart(side: Side<Manager>, count: number): Promise<void> {
   const began = performance.now()
   await side.manager.restart()
   await side.nodes.connected(count)
@@ -68,7 +68,7 @@ export async function restart(side: Side<Manager>, count: number): Promise<void>
 }
 
 /** Lets `count` nodes join each manager and stay connected, and writes what that costs into the figures of its side. */
-export async function joinAndConnect(sides: readonly Side[], count: number): Promise<void> {
+async function joinAndConnect(sides: readonly Side[], count: number): Promise<void> {
   for (let turn = 0; turn < TURNS; turn += 1) for (const side of sides) await joinSome(side, count / TURNS, count)
   for (const side of sides) {
     await side.nodes.connect()

@@ -14,7 +14,7 @@ const LARGE_SECRETS = 25
 const LARGE_SECRET_BYTES = 400_000
 
 /** A store in memory, for which each call takes `callMs`. Half of that time is the way back. */
-export function countingStore(callMs: number) {
+function countingStore(callMs: number) {
   const table = memoryStore()
   const counts = { reads: 0, appends: 0, bytes: 0, largest: 0 }
   const slowly = async <Result>(call: () => Promise<Result>): Promise<Result> => {

@@ -1,11 +1,9 @@
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
-import * as checkout from '@leastwise/cluster'
+import { createUnlockKey, openManager, type Store } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { memoryStore } from '@leastwise/identity/node'
 import { diskDirectory } from '../disk-directory.ts'
@@ -30,7 +28,7 @@ type Figures = Record<'a join' | 'a reconnection' | 'an idle minute', readonly T
 function meteredStore() {
   const table = memoryStore()
   let sum: Traffic = { calls: 0, written: 0, read: 0 }
-  const store: checkout.Store = {
+  const store: Store = {
     read: async (name, from) => {
       const records = await table.read(name, from)
       sum.calls += 1
@@ -83,11 +81,7 @@ async function openRelay(target: string) {
 }
 
 /** Two replicas with half of the agents each. The agents that join and reconnect are real, and the others are light. */
-async function measure(
-  { createUnlockKey, openManager }: typeof checkout,
-  count: number,
-  pace: Pick<checkout.Store, 'pollMs'> = {},
-): Promise<Figures> {
+async function measure(count: number, pace: Pick<Store, 'pollMs'> = {}): Promise<Figures> {
   const { store, during } = meteredStore()
   const options = { store: { ...store, ...pace }, unlockKey: createUnlockKey(), listen: '127.0.0.1:0' }
   const [directory, nodes] = [diskDirectory(), startNodes()]
@@ -130,23 +124,11 @@ function* rowsOf(figures: Figures, versus: string): Generator<Row> {
     }
 }
 
-/** The calls and bytes that two replicas cost their host. With `BENCH_RELEASE`, also those of that release. */
+/** The calls and bytes that two replicas cost their host. */
 export const traffic: Area = async function* () {
-  const project = process.env['BENCH_RELEASE']
-  const entry = project === undefined ? null : createRequire(resolve(project, 'package.json')).resolve('leastwise')
-  const release = entry === null ? null : ((await import(pathToFileURL(entry).href)) as typeof checkout)
   for (const count of process.env['BENCH_NODES'] === undefined ? [100, 1000] : [Number(process.env['BENCH_NODES'])]) {
-    const ours = await measure(checkout, count)
-    yield* rowsOf(ours, `${count} agents`)
+    yield* rowsOf(await measure(count), `${count} agents`)
     if (count === 100)
-      yield* rowsOf(await measure(checkout, count, { pollMs: QUIET_POLL_MS }), `100 agents, pollMs ${QUIET_POLL_MS}`)
-    if (release === null) continue
-    const former = await measure(release, count)
-    yield* rowsOf(former, `${count} agents, the release`)
-    const bytesOf = (figures: Figures): number =>
-      summarize(figures['a reconnection'].map(({ written }) => written)).median
-    const share = bytesOf(ours) / bytesOf(former)
-    const versus = `${count} agents, share of the release`
-    yield { job: 'a reconnection', versus, unit: 'of its bytes', value: share, median: share, spread: 0, atMost: 0.2 }
+      yield* rowsOf(await measure(count, { pollMs: QUIET_POLL_MS }), `100 agents, pollMs ${QUIET_POLL_MS}`)
   }
 }

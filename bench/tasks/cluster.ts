@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import type * as Cluster from '@leastwise/cluster'
+import { type Manager, openManager } from '@leastwise/cluster'
 
 /** The value of the secret `key`. A task's result is its number plus the length of this value. */
 export const SECRET_VALUE = 'amber'
@@ -27,19 +27,17 @@ export async function startWorkerProcess(...args: readonly string[]): Promise<Wo
 
 /** A manager in this process, with its log on disk, and one worker in another process. */
 export interface TaskCluster extends AsyncDisposable {
-  readonly manager: Cluster.Manager
+  readonly manager: Manager
   readonly worker: WorkerProcess
   /** Creates a task with a secret, and resolves with the task's result. */
   readonly runTask: (number: number) => Promise<string>
 }
 
-/** @param entry - The module that both processes import. */
-export async function openTaskCluster(directory: string, entry = '@leastwise/cluster'): Promise<TaskCluster> {
-  const { openManager } = (await import(entry)) as typeof Cluster
+export async function openTaskCluster(directory: string): Promise<TaskCluster> {
   const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
   await manager.secrets.create({ name: 'key', value: SECRET_VALUE })
   const { token } = await manager.tokens.create({ role: 'worker' })
-  const worker = await startWorkerProcess(entry, join(directory, 'worker'), manager.address, token)
+  const worker = await startWorkerProcess('node', join(directory, 'worker'), manager.address, token)
   return {
     manager,
     worker,

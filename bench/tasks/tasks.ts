@@ -11,7 +11,7 @@ const JOBS_PER_CALLER = 10
 const LONGER_ROUNDS = 6
 const JOB = 'a task with a secret, from its creation to its result'
 
-export const contestantOf = (name: string, job: TaskCluster['runTask'], callers: number): Contestant => ({
+const contestantOf = (name: string, job: TaskCluster['runTask'], callers: number): Contestant => ({
   name,
   units: callers * JOBS_PER_CALLER,
   run: async () => {

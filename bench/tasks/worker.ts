@@ -1,14 +1,13 @@
-// The worker process of the areas `tasks`, `endurance` and `release`. It answers each message with its memory use.
-import type * as Cluster from '@leastwise/cluster'
+// The worker process of the areas `tasks` and `endurance`. It answers each message with its memory use.
 import { loadPeer } from '../peer-modules.ts'
 import { retainedBytes } from '../process-use.ts'
 import type { BullMq } from './bullmq.ts'
 import { SECRET_VALUE } from './cluster.ts'
 
-const [entry = '', path = '', address = '', token = ''] = process.argv.slice(2)
+const [kind, path = '', address = '', token = ''] = process.argv.slice(2)
 
 async function startNode() {
-  const { openNode } = (await import(entry)) as typeof Cluster
+  const { openNode } = await import('@leastwise/cluster')
   const node = await openNode({ directory: path, managers: [address], token })
   node.run((task) => ({ message: String(Number(task.spec) + task.secret('key').length) }))
   node.run('follow', async (task) => {
@@ -24,7 +23,7 @@ function startBullMqWorker() {
   return new Worker('bench', run, { connection: { path }, concurrency: 32 })
 }
 
-const worker = entry === 'bullmq' ? startBullMqWorker() : await startNode()
+const worker = kind === 'bullmq' ? startBullMqWorker() : await startNode()
 process.on('message', () => process.send?.(retainedBytes()))
 process.once('disconnect', () => void worker.close())
 process.send?.('id' in worker ? worker.id : 'ready')
