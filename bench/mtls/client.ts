@@ -83,6 +83,15 @@ export class Client {
   }
 }
 
+/** Returns a `send` for several callers at a time. It keeps its connections open. */
+export function pooledSend(target: () => Target): Client['send'] {
+  const idle: Client[] = []
+  return async (...given) => {
+    const client = idle.pop() ?? new Client(target())
+    return await client.send(...given).finally(() => idle.push(client))
+  }
+}
+
 export interface Key {
   readonly csr: string
   readonly contextWith: (cert: string, ca: string) => SecureContext

@@ -40,6 +40,8 @@ export interface FleetSide extends AsyncDisposable {
   readonly connect: WorkerCall
   /** Gives a task its secret, and takes it back. */
   readonly task: WorkerCall
+  /** Stores a secret, grants it, takes it back, and removes it, with four requests on an open connection. */
+  readonly job: (name: string, value: string) => Promise<void>
   /** Starts a task that keeps running. */
   readonly assign?: WorkerCall
   /** Makes one request of an idle worker. */

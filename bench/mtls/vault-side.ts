@@ -1,10 +1,10 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { freePort } from '../free-port.ts'
 import { cpuMs } from '../process-use.ts'
-import { Client, type Key } from './client.ts'
+import { Client, type Key, pooledSend } from './client.ts'
 import { type FleetSide, kill, POLL_MS, VALUE, type Worker, whenReady } from './side.ts'
 
 interface VaultResponse {
@@ -20,6 +20,12 @@ const POLICY = `path "pki/sign/node" { capabilities = ["update"] }
 path "kv/*" { capabilities = ["read"] }
 path "auth/token/revoke-self" { capabilities = ["update"] }`
 const SIGN = 'POST /v1/pki/sign/node'
+
+/** Returns what this machine lacks for a comparison with Vault, or null. */
+export const vaultLack = (): string | null =>
+  ['vault', 'openssl'].some((name) => spawnSync(name, ['version']).status !== 0) || cpuMs(process.pid) === null
+    ? 'it needs Linux, openssl, and vault on the PATH: conda-forge has it'
+    : null
 
 /** Starts Vault with Raft storage, TLS, its PKI, login by certificate, and version 1 of its KV engine. */
 async function startVault(cwd: string) {
@@ -38,15 +44,11 @@ async function startVault(cwd: string) {
   writeFileSync(join(cwd, 'vault.json'), JSON.stringify(config))
   const ca = readFileSync(join(cwd, 'tls.pem'), 'utf8')
   const anonymous = { port, at: 0, secureContext: createSecureContext({ ca }) }
-  const idle: Client[] = []
+  const send = pooledSend(() => anonymous)
   let child: ChildProcess
   let first: VaultResponse | undefined
-  const admin = async (route: string, message?: object, method = 'POST'): Promise<VaultResponse> => {
-    const client = idle.pop() ?? new Client(anonymous)
-    return (await client
-      .send(`${method} /v1/${route}`, message, first?.root_token)
-      .finally(() => idle.push(client))) as VaultResponse
-  }
+  const admin = async (route: string, message?: object, method = 'POST'): Promise<VaultResponse> =>
+    (await send(`${method} /v1/${route}`, message, first?.root_token)) as VaultResponse
   const start = async (): Promise<void> => {
     const env = { PATH: process.env['PATH'], HOME: cwd, CHECKPOINT_DISABLE: '1', DBUS_SESSION_BUS_ADDRESS: 'disabled:' }
     child = spawn('vault', ['server', '-config=vault.json'], { cwd, env, stdio: 'ignore' })
@@ -105,6 +107,11 @@ export async function startVaultSide(directory: string, keys: readonly Key[]): P
       workers[at] = { client, token: auth.client_token }
     },
     renew: async (at, csr) => await workers[at]!.client.sendLast(SIGN, request(at, csr), workers[at]!.token),
+    job: async (name, value) => {
+      await admin(`kv/${name}`, { value })
+      await admin('auth/token/revoke', { token: await createToken() })
+      await admin(`kv/${name}`, undefined, 'DELETE')
+    },
     task: async (at) => {
       const token = await createToken()
       await read(at, token)
