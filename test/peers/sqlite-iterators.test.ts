@@ -28,7 +28,7 @@ async function setUp(pragmas: string, sql: string) {
   db.exec(`${pragmas}; CREATE TABLE jobs (id, taken); INSERT INTO jobs VALUES (1, 0), (2, 0)`)
   const store = sqliteStore(db)
   await store.append('ca', 0, RECORD)
-  return { path, store, jobs: (db as unknown as { prepare: (sql: string) => Statement }).prepare(sql) }
+  return { db, path, store, jobs: (db as unknown as { prepare: (sql: string) => Statement }).prepare(sql) }
 }
 
 describePeer('sqliteStore inside an iterate() of its host', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {
@@ -39,6 +39,20 @@ describePeer('sqliteStore inside an iterate() of its host', isBuiltin('node:sqli
     const [other, counts] = [sqliteStore(connect(path)), [] as number[]]
     for (const { id } of jobs.iterate()) {
       await other.append('ca', id, RECORD)
+      counts.push((await store.read('ca', 0)).length)
+    }
+    expect(counts).toEqual([2, 3])
+  })
+
+  it.each(['fleet.', ''])('works in an attached database, with the prefix "%s"', async (prefix) => {
+    const [{ path, store: other }, { db, jobs }] = [
+      await setUp(WAL, 'SELECT 1'),
+      await setUp(WAL, 'SELECT id FROM jobs'),
+    ]
+    db.exec(`DROP TABLE block_records; ATTACH '${path}' AS fleet`)
+    const [store, counts] = [sqliteStore(db, { prefix }), [] as number[]]
+    for (const { id } of jobs.iterate()) {
+      await (prefix === '' ? store : other).append('ca', id, RECORD)
       counts.push((await store.read('ca', 0)).length)
     }
     expect(counts).toEqual([2, 3])

@@ -91,10 +91,13 @@ describe('a store asks its database to flush each append and each trim:', () => 
     expect(flushing.map(([sql]) => sql.split(' ')[0])).toEqual(['WITH', 'DELETE'])
   })
 
-  it('sqliteStore', async () => {
+  it.each([
+    ['main', ''],
+    ['fleet', 'fleet.'],
+  ])('sqliteStore in the database %s', async (schema, prefix) => {
     let level = '0'
     const levels = new Set<string>()
-    const exec = (sql: string): string => (level = /synchronous = (\d)/.exec(sql)?.[1] ?? level)
+    const exec = (sql: string): string => (level = sql.split(`${schema}.synchronous = `)[1] ?? level)
     const prepare = (sql: string) => {
       const run = (): object[] => {
         if (/^(INSERT|DELETE)/.test(sql)) levels.add(`${sql.slice(0, 6)} ${level}`)
@@ -102,7 +105,7 @@ describe('a store asks its database to flush each append and each trim:', () => 
       }
       return { all: run, run }
     }
-    await write(sqliteStore({ exec, prepare }))
+    await write(sqliteStore({ exec, prepare }, { prefix }))
     expect([...levels, level]).toEqual(['INSERT 3', 'DELETE 3', '0'])
   })
 
