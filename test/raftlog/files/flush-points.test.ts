@@ -1,5 +1,4 @@
 import { open } from 'node:fs/promises'
-import { generateUnlockKey } from '@leastwise/raftlog/node'
 import { type LogFiles, memoryAnchor } from '@leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { putMark, takeMark } from '../../../packages/raftlog/src/files/restore-mark.ts'
@@ -18,7 +17,7 @@ const filesOf = ({ contents }: CrashDisk) =>
 const expectDurable = (disk: CrashDisk): void => expect(filesOf(disk.afterCrash('dropped', 1))).toEqual(filesOf(disk))
 
 describe('a power failure changes no file of a log', () => {
-  it.each([undefined, 256])('after any call has resolved, with a preallocation of %s bytes', async (stepBytes) => {
+  it.each([undefined, 16_384])('after any call has resolved, with a preallocation of %s bytes', async (stepBytes) => {
     const disk = crashDisk({ stepBytes })
     const log = await createOn(disk)
     const append = async () => await log.append([utf8('a')])
@@ -53,6 +52,19 @@ describe('a power failure changes no file of a log', () => {
     const [disk, anchoring] = [crashDisk(), { anchor: memoryAnchor() }]
     await (await createOn(disk, { anchoring, files: { ...disk.files, syncDirectory: async () => undefined } })).close()
     await using _log = await openOn(disk, { anchoring })
+    expectDurable(disk)
+  })
+
+  it('after it has opened, although a killed process had not flushed its last entry', async () => {
+    const disk = crashDisk()
+    const create: LogFiles['create'] = async (name) => ({
+      ...(await disk.files.create(name)),
+      sync: async () => undefined,
+    })
+    const killed = await createOn(disk, { files: { ...disk.files, create } })
+    await killed.append([utf8('a')])
+    await killed.close()
+    await using _log = await openOn(disk)
     expectDurable(disk)
   })
 
@@ -108,7 +120,7 @@ describe('a log on disk', requires('Linux'), () => {
   it('flushes the mark of its creation first, the removal of that mark last, and the write that tests a full disk', async () => {
     const directory = tempDir()
     const flushes = await recordFlushes(directory)
-    const disk = await openLogInDirectory('journal', { directory, unlockKey: generateUnlockKey() })
+    const disk = await openLogInDirectory('journal', { directory })
     onTestFinished(async () => await disk.log.close())
     const all = flushes()
     expect([all[0], all.at(-1)]).toEqual(['/: creating', '/: keys log'])
