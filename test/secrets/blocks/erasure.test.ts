@@ -13,7 +13,7 @@ const SHARED = { unlockKey: newKey('A'), ca: { clusterId: 'c', node: async () =>
 async function setUp(deferErasure = true) {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
-  const { store, rows, written } = spiedStore()
+  const { store, real, rows, written } = spiedStore()
   const open = async (laterMs = 0, more: Pick<SecretsOptions, 'deferErasure'> = {}) => {
     const opened = await openSecrets({ ...SHARED, ...more, store, clock: createManualClock({ now: NOW + laterMs }) })
     onTestFinished(opened.close)
@@ -23,7 +23,7 @@ async function setUp(deferErasure = true) {
   await secrets.put('db', 'leaked')
   const record = written.at(-1)
   return {
-    ...{ store, open, secrets },
+    ...{ store, real, open, secrets },
     isStored: () => rows.get('secrets')!.some((row) => row.record === record),
     rewrites: () => written.filter((bytes) => Buffer.from(bytes).includes('leastwise-secrets')).length - 1,
   }
@@ -38,6 +38,20 @@ describe('secrets.remove', () => {
   it('erases the value at once by default', async () => {
     const { secrets, isStored } = await setUp(false)
     await secrets.remove('db')
+    expect(isStored()).toBe(false)
+  })
+
+  it('erases the value when it is repeated, if a failed call has taken effect', async () => {
+    const { secrets, store, real, isStored } = await setUp(false)
+    store.append.mockImplementationOnce(async (...given) => {
+      await real.append(...given)
+      store.read.mockRejectedValue(new Error('gone'))
+      throw new Error('gone')
+    })
+    await expect(secrets.remove('db')).rejects.toThrowCode('STORE_FAILED')
+    store.read.mockImplementation(real.read)
+    expect([await secrets.list(), isStored()]).toEqual([[], true])
+    await expect(secrets.remove('db')).rejects.toThrowCode('SECRET_UNKNOWN')
     expect(isStored()).toBe(false)
   })
 
