@@ -44,9 +44,13 @@ async function knockAsForeigner(worker: Party, ...given: Parameters<PartyCalls['
   return repeat(worker, 'knock', ...given)
 }
 
+/** With over 16 renewals in one lifetime, each evicts a valid certificate. That entry expires only after a week. */
+const EVICTION_BYTES = 700
+
 const renewalOf = (side: keyof Parties): Operation => ({
   ...onBlocks((parties) => repeat(parties[side], 'renew'), { lifetimeMs: 10_000 }),
   steps: 12,
+  recordBytes: EVICTION_BYTES,
 })
 
 /** The audit trail, the receipts and the events. */
