@@ -1,0 +1,107 @@
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
+import { type BlockEvent, openSecrets } from '@leastwise/secrets/node'
+import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
+import { expect, it } from 'vitest'
+import { requires } from '../support/probes.ts'
+import { tempDir } from '../support/temp-dir.ts'
+import { until } from '../support/until.ts'
+import { describePeer } from './support/needs.ts'
+import { BUILD_LIMIT_MS, installProject, lacksPackage } from './support/user-project.ts'
+
+const RELOADS = 10
+
+/** It notes each start of a program. The task `job` finishes as soon as the drain has begun, and the others never do. */
+const WORKER = `
+import { appendFileSync } from 'node:fs'
+import { openIdentity } from 'leastwise/identity/node'
+import { receiveSecrets } from 'leastwise/secrets/node'
+
+const { SERVER_URL: url, DRAIN_MS } = process.env
+const stop = new AbortController()
+process.once('SIGINT', () => stop.abort())
+async function run({ taskId, start }) {
+  const { child } = await start('sh', ['-c', 'echo up; exec cat'], { stdio: 'pipe' })
+  if (taskId === 'job') stop.signal.addEventListener('abort', () => child.stdin.end())
+  child.stdout.once('data', () => appendFileSync('starts', taskId + ' '))
+}
+openIdentity({ directory: 'identity', url }).then(async (identity) => {
+  await receiveSecrets({ identity, run, signal: stop.signal, drainMs: Number(DRAIN_MS) })
+  await identity.close()
+  process.exit()
+})`
+
+describePeer('a worker under PM2', lacksPackage(), () => {
+  it('loses no task at a reload, and does not repeat a job that finishes in the drain', {
+    ...requires('namespaces'),
+    timeout: 2 * BUILD_LIMIT_MS,
+  }, async () => {
+    const [cwd, home, ends] = [tempDir(), tempDir(), [] as BlockEvent[]]
+    await installProject(cwd, ['pm2@7.0.4'])
+    writeFileSync(join(cwd, 'worker.mjs'), WORKER)
+    // Without this file and the variable below, PM2 asks its makers for the newest version.
+    writeFileSync(join(home, 'touch'), '')
+
+    const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
+    const onEvent = (event: BlockEvent): void => void (event.event === 'task-ended' && ends.push(event))
+    await using ca = await openCa(shared)
+    await using tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })
+    await using secrets = await openSecrets({ ...shared, ca, onEvent })
+    await using me = await openIdentity({ ...shared, ca })
+    await using server = me.serveHttps({ tokens, secrets }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const { token } = await tokens.create({ role: 'worker' })
+    const identity = await openIdentity({ directory: join(cwd, 'identity'), url, token })
+    await identity.close()
+    await secrets.put('db', 'otter')
+    const grant = async (taskId: string) =>
+      await secrets.grant({ taskId, nodeId: identity.nodeId, files: { key: 'db' } })
+
+    const env = {
+      PATH: process.env['PATH'],
+      HOME: home,
+      PM2_HOME: home,
+      PM2_DISABLE_VERSION_CHECK: 'true',
+      SERVER_URL: url,
+      DRAIN_MS: '0',
+    }
+    const pm2 = async (words: string) =>
+      await promisify(execFile)(process.execPath, ['node_modules/pm2/bin/pm2', ...words.split(' ')], { cwd, env })
+    const starts = (): string[] =>
+      existsSync(`${cwd}/starts`) ? readFileSync(`${cwd}/starts`, 'utf8').trim().split(' ') : []
+    let count = 0
+    const started = async (more: number): Promise<void> => {
+      count += more
+      await until(`${count} starts`, () => starts().length >= count)
+    }
+    try {
+      await Promise.all(['web', 'mail'].map(grant))
+      await pm2('start worker.mjs --kill-timeout 30000')
+      await started(2)
+      for (let round = 0; round < RELOADS; round += 1) {
+        await pm2('reload worker')
+        expect(ends).toEqual([])
+        await started(2)
+      }
+      await pm2('delete worker')
+
+      env.DRAIN_MS = '5000'
+      await grant('job')
+      await pm2('start worker.mjs --kill-timeout 30000 --no-treekill')
+      await started(3)
+      await pm2('reload worker')
+      await started(2)
+    } finally {
+      await pm2('kill')
+    }
+    expect(ends).toMatchObject([{ taskId: 'job', exitCode: 0 }])
+    expect(starts().filter((taskId) => taskId === 'job')).toHaveLength(1)
+    expect((await secrets.grants()).map(({ taskId }) => taskId)).toEqual(['mail', 'web'])
+  })
+})
