@@ -48,7 +48,9 @@ describePeer('a worker under PM2', lacksPackage(), () => {
     writeFileSync(join(home, 'touch'), '')
 
     const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
-    const onEvent = (event: BlockEvent): void => void (event.event === 'task-ended' && ends.push(event))
+    const onEvent = (event: BlockEvent): void => {
+      if (event.event === 'task-ended') ends.push(event)
+    }
     await using ca = await openCa(shared)
     await using tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })
     await using secrets = await openSecrets({ ...shared, ca, onEvent })

@@ -232,7 +232,9 @@ async function play(row: Row, way: Way) {
     }
     return row.run(scene)
   }
-  const onError = ({ message }: Error, taskId?: string): void => void (taskId === 'job' && errors.push(message))
+  const onError = ({ message }: Error, taskId?: string): void => {
+    if (taskId === 'job') errors.push(message)
+  }
   const { stop, ended, started } = startReceiver({
     identity: pair.identity,
     clock,
