@@ -1,11 +1,12 @@
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { decrypt, decryptIdentity } from '../../packages/trust/src/node/sealed/age.ts'
 import { operate, refusalCode } from '../cluster/support/operator-command.ts'
+import { copyData } from '../support/copy-data.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
@@ -123,7 +124,7 @@ describe('the first use of sealed secrets', () => {
     await succeed('secret seal db', 'one')
     for (const line of ['init', 'add .', 'commit -m one', `clone . ${second}`]) git(trust, line)
     expect(git(trust, 'ls-files')).not.toContain('key')
-    cpSync(join(trust, 'keys'), join(second, 'keys'), { recursive: true })
+    copyData(join(trust, 'keys'), join(second, 'keys'))
     await succeed('secret seal api', 'two')
     expect(await refusal(`secret seal db --trust ${second}`, 'three')).toBe('PUBLICATION_BEHIND')
     for (const line of ['add .', 'commit -m two']) git(trust, line)

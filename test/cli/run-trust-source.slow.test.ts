@@ -1,8 +1,9 @@
-import { cpSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { operate } from '../cluster/support/operator-command.ts'
 import { openRunCluster, sh } from '../cluster/support/run-support.ts'
+import { copyData } from '../support/copy-data.ts'
 
 const SHOW = 'cat "$LEASTWISE_SECRETS_DIR/pay"'
 const KEEP_SHOWING = sh(`while :; do ${SHOW}; sleep 0.2; done`)
@@ -22,7 +23,7 @@ async function openSealedCluster() {
     run: (...args: string[]) => run('--reader-key-file', join(trust, 'api.reader.key'), '--secret', 'pay', ...args),
     /** Copies the present signatures, and returns the flag for that copy. */
     copySource: (name: string): string[] => {
-      cpSync(join(trust, 'public'), join(root, name), { recursive: true })
+      copyData(join(trust, 'public'), join(root, name))
       return ['--trust-source', join(root, name)]
     },
   }

@@ -6,7 +6,8 @@ import { expect, it } from 'vitest'
 import type { NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import type { NewTokenAnswer } from '../../packages/contract/src/answers/tokens.ts'
 import { loadCredentials } from '../../packages/contract/src/system/credentials.ts'
-import { copyData, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { Sandbox } from '../cluster/support/cluster-processes.ts'
+import { copyData } from '../support/copy-data.ts'
 
 it('a worker with --leave-on-stop leaves the cluster on SIGTERM, so a worker started from a copy of its data directory is refused', async () => {
   await using sandbox = new Sandbox()

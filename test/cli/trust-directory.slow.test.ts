@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clearWrapper } from '@leastwise/identity/node/parts'
 import { createTrust } from '@leastwise/trust'
@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { initTrustDirectory } from '../../packages/cli/src/commands/trust-init.ts'
 import { decryptIdentity } from '../../packages/trust/src/node/sealed/age.ts'
 import { operate } from '../cluster/support/operator-command.ts'
+import { copyData } from '../support/copy-data.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { createSealingZone } from '../trust/sealing-support.ts'
 
@@ -55,12 +56,12 @@ describe('a trust directory', () => {
 
   it('names the remedy for a merge conflict, for dropped changes, and for a clone without keys', async () => {
     const [{ directory, published, seal }, older] = [await createSealingZone(), tempDir()]
-    cpSync(published, older, { recursive: true })
+    copyData(published, older)
     await seal('db', 'one')
     const timestamp = join(published, 'timestamp.json')
     writeFileSync(timestamp, `<<<<<<< HEAD\n${readFileSync(timestamp, 'utf8')}\n=======\n{}\n>>>>>>> main\n`)
     expect(await failureOf('status', directory)).toMatch(/METADATA_MALFORMED: the folder public .* after a conflict/)
-    cpSync(older, published, { recursive: true })
+    copyData(older, published)
     expect(await failureOf('renew', directory)).toMatch(/METADATA_ROLLED_BACK: .* take keys\/seen/)
     rmSync(join(directory, 'keys'), { recursive: true })
     expect(await failureOf('ls', directory)).toMatch(/STATE_LOST: .* copy the folder keys/)
@@ -68,9 +69,9 @@ describe('a trust directory', () => {
 
   it('fails to renew without the key of the timestamp', async () => {
     const [{ directory, publisher }, timer] = [await createSealingZone(), tempDir()]
-    cpSync(join(directory, 'keys'), join(timer, 'keys'), { recursive: true })
+    copyData(join(directory, 'keys'), join(timer, 'keys'))
     await publisher.rotate('timestamp')
-    cpSync(join(directory, 'public'), join(timer, 'public'), { recursive: true })
+    copyData(join(directory, 'public'), join(timer, 'public'))
     expect(await failureOf('renew', timer)).toMatch(/METADATA_UNSIGNED: nothing was renewed.* key of timestamp;/)
   })
 

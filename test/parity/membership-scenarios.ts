@@ -1,5 +1,6 @@
 // The scenarios of admission, renewal, return after expiry, and root rotation.
-import { cpSync } from 'node:fs'
+
+import { copyData } from '../support/copy-data.ts'
 import { DAY, eventually, HOUR, LIFETIME_MS, MINUTE, type Side } from './side.ts'
 import { codeOf, deliver, describeReturn, join, memberOf, refusalOf, type Scenario } from './steps.ts'
 
@@ -71,7 +72,7 @@ export const renewal: readonly Scenario[] = [
     files: true,
     run: async (side) => {
       await (await join(side, 'a')).stop()
-      cpSync(`${side.home}/a`, `${side.home}/copy`, { recursive: true })
+      copyData(`${side.home}/a`, `${side.home}/copy`)
       const original = await side.start('a')
       await original.renew()
       await original.stop()

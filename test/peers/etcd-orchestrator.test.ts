@@ -6,8 +6,9 @@ import { type EtcdMembers, startEtcd } from '../../examples/demo/etcd-members.ts
 import type { NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import type { SecretAnswer } from '../../packages/contract/src/answers/secrets.ts'
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
-import { copyData, type Manager, run, Sandbox, type WorkerProcess } from '../cluster/support/cluster-processes.ts'
+import { type Manager, run, Sandbox, type WorkerProcess } from '../cluster/support/cluster-processes.ts'
 import { operate } from '../cluster/support/operator-command.ts'
+import { copyData } from '../support/copy-data.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 

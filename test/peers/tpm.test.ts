@@ -1,12 +1,13 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createLog, fileKeyStore, headFile, nodeCipherSuite, openLog, tpmCounter } from '@leastwise/raftlog/node/parts'
 import { clearWrapper, counterAnchor, type SealedLog } from '@leastwise/raftlog/parts'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { copyData } from '../support/copy-data.ts'
 import { describePeer } from './support/needs.ts'
 import { until } from './support/until.ts'
 
@@ -122,7 +123,7 @@ describePeer('a counter of a TPM', lack, () => {
     mkdirSync(home, { mode: 0o700 })
     await write(await createLog(options), 'a')
     const copy = join(directory, 'copy')
-    cpSync(home, copy, { recursive: true })
+    copyData(home, copy)
     await write(await openLog(options), 'b')
     await write(await openLog(options), 'c')
     rmSync(home, { recursive: true })

@@ -1,5 +1,6 @@
 // Each test steals a key, derives more from it, follows docs/operations/after-a-leak.md, and tries all again.
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { AgentOptions } from '@leastwise/cluster/agent'
 import { createTrust } from '@leastwise/trust'
@@ -7,6 +8,7 @@ import { createAgeKey, directorySource, systemTrust } from '@leastwise/trust/nod
 import { armor, Decrypter } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
 import { operate } from '../cluster/support/operator-command.ts'
+import { copyData } from '../support/copy-data.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { copyOf } from './support/blocks-cluster.ts'
 import { openManagerCluster } from './support/manager-cluster.ts'
@@ -71,13 +73,13 @@ describe('content trust after the steps for a leak', () => {
       for (let count = 0; count < 8; count += 1) await leastwise(['trust', 'renew', stolen, 'targets', ...atManager])
       expect(await runBoth()).toEqual(['bill', 'refund'])
       expect((await operate([...sign(DIR, 'other'), ...atManager])).stderr).toContain('PUBLICATION_BEHIND')
-      if (hasPushed) cpSync(stolen, DIR, { recursive: true })
+      if (hasPushed) copyData(stolen, DIR)
 
       // Recover
       const step = openRunbook('Signing keys', [])
       if (hasPushed) {
         for (const path of ['public', 'keys/seen']) rmSync(join(DIR, path), { recursive: true })
-        cpSync(join(before, 'public'), join(DIR, 'public'), { recursive: true })
+        copyData(join(before, 'public'), join(DIR, 'public'))
         await step('trust renew DIR', { DIR })
       }
       for (const ROLE of roles) await step('trust rotate DIR ROLE', { DIR, ROLE })

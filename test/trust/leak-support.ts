@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clearWrapper } from '@leastwise/identity/node/parts'
 import { admit, createTrust } from '@leastwise/trust'
@@ -7,6 +7,7 @@ import { createPublisher, openPublisher, systemTrust } from '@leastwise/trust/no
 import { canonicalJson } from '../../packages/trust/src/json/canonical-json.ts'
 import { jsonOf } from '../../packages/trust/src/json/json-of.ts'
 import { signingKeys } from '../../packages/trust/src/node/signing-keys.ts'
+import { copyData } from '../support/copy-data.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 /** The members of metadata that these tests read. */
@@ -32,7 +33,7 @@ export const echo = (word: string) => ({ command: ['/bin/echo', word] })
 /** Opens a new operator's directory, or a copy of `source`. */
 export async function openDirectory(source?: { readonly directory: string }, now = Date.now) {
   const [directory, warnings] = [join(tempDir(), 'trust'), [] as string[]]
-  if (source !== undefined) cpSync(source.directory, directory, { recursive: true })
+  if (source !== undefined) copyData(source.directory, directory)
   const options = { directory, now, wrapper: clearWrapper, onWarning: (text: string) => void warnings.push(text) }
   const publisher = await (source === undefined ? createPublisher : openPublisher)(options)
   const path = (name = ''): string => join(directory, 'public', name)

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { clearWrapper } from '@leastwise/identity/node/parts'
 import { passphraseWrapper } from '@leastwise/raftlog/node'
@@ -8,6 +8,7 @@ import { directorySource, openPublisher, openReaderKey, systemTrust } from '@lea
 import { describe, expect, it, vi } from 'vitest'
 import { openPublisher as openFromSources } from '../../packages/trust/src/node/open-publisher.ts'
 import { createAgeKey, decrypt, decryptIdentity } from '../../packages/trust/src/node/sealed/age.ts'
+import { copyData } from '../support/copy-data.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { createSealingZone, writeFiles } from './sealing-support.ts'
 
@@ -115,10 +116,10 @@ describe('sealing', () => {
     const { seal, publisher, rescue, directory } = await createSealingZone()
     const [sealed, backup] = [join(directory, 'sealed'), join(tempDir(), 'sealed')]
     await seal('db', 'one')
-    cpSync(sealed, backup, { recursive: true })
+    copyData(sealed, backup)
     await publisher.removeReader({ zone: 'pay', name: 'pool' })
     rmSync(sealed, { recursive: true })
-    cpSync(backup, sealed, { recursive: true })
+    copyData(backup, sealed)
     for (const _ of [1, 2])
       await expect(publisher.sealedFiles({ zone: 'pay' })).rejects.toThrowCode('SEALED_FILE_MISSING')
     const zoneKey = await decryptIdentity(rescue.identity, readFileSync(join(sealed, 'pay.age.former'), 'utf8'))
@@ -133,7 +134,7 @@ describe('sealing', () => {
     let kills = 0
     for (let isKilled = true; isKilled; kills += 1) {
       const copy = join(tempDir(), 'trust')
-      cpSync(directory, copy, { recursive: true })
+      copyData(directory, copy)
       const again = async () => await openFromSources({ directory: copy, wrapper: clearWrapper })
       const act = async (): Promise<unknown> => {
         const sealer = await again()
@@ -236,7 +237,7 @@ describe('sealing', () => {
     const [own, others] = [await publisher.createKey(), await other.createKey()]
     const carry = (from: string, to: string): void => {
       rmSync(join(to, 'draft'), { recursive: true, force: true })
-      for (const name of ['public', 'draft']) cpSync(join(from, name), join(to, name), { recursive: true })
+      for (const name of ['public', 'draft']) copyData(join(from, name), join(to, name))
     }
     const countersign = async (): Promise<void> => {
       carry(directory, second)

@@ -1,4 +1,4 @@
-import { appendFileSync, chmodSync, cpSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { loadCredentials } from '@leastwise/contract'
 import {
@@ -14,13 +14,14 @@ import { watchForRestores } from '../../../packages/agent/src/directory/owed-off
 import { deleteSignedLists, openSignedLists } from '../../../packages/agent/src/directory/signed-lists.ts'
 import { isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
 import { readOfferedLists } from '../../../packages/swarm/src/node/client/session/eviction-offers.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import facts from '../../vectors/cluster/returning-node/facts.json' with { type: 'json' }
 
 function copySample(): string {
   const directory = tempDir()
-  cpSync(join(import.meta.dirname, '../../vectors/cluster/returning-node'), directory, { recursive: true })
+  copyData(join(import.meta.dirname, '../../vectors/cluster/returning-node'), directory)
   chmodSync(directory, 0o700)
   chmodSync(join(directory, 'node.key'), 0o600)
   return directory

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { type NodeEvent, openManager, openNode } from '@leastwise/cluster'
 import { systemClock } from '@leastwise/identity/node'
@@ -11,6 +11,7 @@ import { SEALED_LABEL } from '../../../packages/contract/src/labels.ts'
 import { decodeAssignmentSet, encodeAssignmentSet } from '../../../packages/swarm/src/wire/assignments.ts'
 import { encrypt } from '../../../packages/trust/src/node/sealed/age.ts'
 import { operate, refusalCode } from '../../cluster/support/operator-command.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
@@ -41,10 +42,10 @@ async function takeOverManager() {
   const [zone, directory] = [await createSealingZone(), tempDir()]
   const serve = (from = zone.published): void => {
     rmSync(join(directory, 'served'), { recursive: true, force: true })
-    cpSync(from, join(directory, 'served'), { recursive: true })
+    copyData(from, join(directory, 'served'))
   }
   const keepMetadata = (name: string): string => {
-    cpSync(zone.published, join(directory, name), { recursive: true })
+    copyData(zone.published, join(directory, name))
     return join(directory, name)
   }
   await zone.publisher.sign({ bill: { handler: 'bill', sealed: { db: 'db' }, secrets: { url: 'url' }, zone: 'pay' } })
@@ -330,7 +331,7 @@ describe('a malicious manager and a sealed secret', () => {
     const refusal = async (line: string): Promise<string> =>
       refusalCode(await operate(['secret', ...line.split(' '), '--data', data, '--json'], 'api=the-new-value'))
     const stale = join(tempDir(), 'stale')
-    cpSync(directory, stale, { recursive: true })
+    copyData(directory, stale)
     vi.stubEnv('LEASTWISE_TRUST', stale)
     onTestFinished(() => void vi.unstubAllEnvs())
     await manager.secrets.create({ name: 'api', value: 'plain' })

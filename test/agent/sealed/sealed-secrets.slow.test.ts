@@ -1,4 +1,4 @@
-import { cpSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodeEvent, NodeOptions } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
@@ -13,6 +13,7 @@ import { decodeEvents, requiredGenerationOf } from '../../../packages/manager/sr
 import { isSealedSecret } from '../../../packages/manager/src/state/parts/sealed-secrets.ts'
 import { NO_ISOLATION_CAPABILITIES } from '../../../packages/runner/src/mounts/disk-mount.ts'
 import { findProgramObstacle } from '../../../packages/runner/src/programs/program-obstacle.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
@@ -25,7 +26,7 @@ async function openCluster() {
   const [zone, bed, served] = [await createSealingZone(), createTestbed(), join(tempDir(), 'public')]
   onTestFinished(bed.close)
   const bring = (): void => {
-    cpSync(zone.published, served, { recursive: true })
+    copyData(zone.published, served)
   }
   const sealed = await zone.seal('db', 'first')
   await zone.publisher.sign({ bill: { handler: 'bill', ...SEALED } })

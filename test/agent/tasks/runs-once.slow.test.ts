@@ -1,7 +1,8 @@
-import { appendFileSync, cpSync, readFileSync } from 'node:fs'
+import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const value = (): Uint8Array => new Uint8Array([1])
@@ -65,7 +66,7 @@ describe('at-most-once execution of tasks', () => {
     await first.saw('task-started', 't1')
     // A copy of the files that a worker would leave if it were killed now.
     const left = tempDir()
-    cpSync(first.data, left, { recursive: true })
+    copyData(first.data, left)
 
     const second = await startExecutor(left)
     await second.apply(secret(value()), task('t1', command))

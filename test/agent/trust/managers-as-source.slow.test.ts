@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createMetadataPort } from '../../../packages/manager/src/server/public-metadata.ts'
 import { openTrustPolicy } from '../../../packages/peer/src/trust/node-trust.ts'
 import { openMetadataVerifiedMarker } from '../../../packages/peer/src/trust/trust-mark.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
@@ -36,7 +37,7 @@ describe('a node that gets the signed metadata from its managers', requires('tmp
   /** Copies the published metadata, or an earlier copy of it, to the manager's directory. */
   const bring = (from = 'trust/public'): void => {
     rmSync(place('given'), { recursive: true, force: true })
-    cpSync(place(from), place('given'), { recursive: true })
+    copyData(place(from), place('given'))
   }
   const outcome = async (command: readonly string[]): Promise<string> => {
     const { id } = await manager.tasks.create({ nodeId: node.id, command })
@@ -80,7 +81,7 @@ describe('a node that gets the signed metadata from its managers', requires('tmp
   })
 
   it('a node refuses signed metadata that is older than the metadata it already has', async () => {
-    cpSync(place('given'), place('older'), { recursive: true })
+    copyData(place('given'), place('older'))
     await publisher.sign({ greet: null })
     bring()
     expect(await outcome(HELLO)).toContain('NOT_SIGNED')

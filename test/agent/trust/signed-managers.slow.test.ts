@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, type Node, type NodeOptions, openManager, openNode } from '@leastwise/cluster'
@@ -7,6 +7,7 @@ import type { MetadataSource } from '@leastwise/trust'
 import { createPublisher, directorySource, type Publisher, systemTrust } from '@leastwise/trust/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callManager } from '../../../packages/operator/src/client.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
@@ -62,7 +63,7 @@ describe('a node that trusts only managers that its operators have signed', requ
     const { token } = await manager.tokens.create({ role: 'worker' })
     node = await openNode({ ...optionsFor('node', [manager.address]), token })
     // The thief has everything of the manager, including the CA key. After a renewal, its own key is not signed.
-    cpSync(place('manager'), place('stolen'), { recursive: true, filter: (path) => !path.endsWith('.sock') })
+    copyData(place('manager'), place('stolen'))
     thief = await openManager({ directory: place('stolen'), listen: '127.0.0.1:0' })
     await renew('stolen', thief)
   })

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { cpSync, type FSWatcher, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs'
+import { type FSWatcher, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Manager, type Node, type NodeOptions, openManager, openNode } from '@leastwise/cluster'
@@ -7,6 +7,7 @@ import { clearWrapper } from '@leastwise/identity/node/parts'
 import type { MetadataSource } from '@leastwise/trust'
 import { createPublisher, directorySource, type Publisher, systemTrust } from '@leastwise/trust/node'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 
@@ -87,7 +88,7 @@ describe('a node that runs only what its operators have signed', requires('tmpfs
       expect(await outcome(script, { ...grant, key: 'tls-key' })).toContain('(secrets: tls-key)')
       expect(await outcome(script, { ...grant, '.profile': 'db-password' })).toContain('(secrets: .profile)')
 
-      cpSync(place('trust/public'), place('copy'), { recursive: true })
+      copyData(place('trust/public'), place('copy'))
       expect(await outcome(['/bin/echo', 'old'], {})).toBe('complete: complete')
       await publisher.sign({ old: null })
       written.clear()

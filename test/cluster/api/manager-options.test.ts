@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { chmodSync, cpSync, mkdtempSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { parseCertificate, parseTrustBundle } from '@leastwise/identity/parts'
 import { createRoot } from '@leastwise/identity/x509'
 import { fileAnchor } from '@leastwise/raftlog/node/parts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { copyData } from '../../support/copy-data.ts'
 import { machineHas } from '../../support/probes.ts'
 
 let directory: string
@@ -50,7 +51,7 @@ describe('openManager', () => {
   it('rejects an outdated copy of the data directory when a rollback anchor is configured', async () => {
     const log = { anchor: fileAnchor(at('anchor')) }
     await (await open('anchored', { log })).close()
-    cpSync(at('anchored'), at('older'), { recursive: true })
+    copyData(at('anchored'), at('older'))
     chmodSync(at('older'), 0o700)
     const manager = await open('anchored', { log })
     await manager.secrets.create({ name: 'db', value: 'heron' })

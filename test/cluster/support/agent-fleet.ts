@@ -1,4 +1,3 @@
-import { cpSync, lstatSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import type { Clock } from '@leastwise/base'
@@ -6,6 +5,7 @@ import { type Manager, openManager } from '@leastwise/cluster'
 import type { Agent, AgentOptions } from '@leastwise/cluster/agent'
 import { onTestFinished, vi } from 'vitest'
 import { type NodePorts, openAgentWithDependencies } from '../../../packages/agent/src/api/open-with-dependencies.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { setProxyVariables } from '../../support/forward-proxy.ts'
 import { type MachineClock, machineClock } from '../../support/machine-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -74,7 +74,7 @@ export async function openAgentFleet(offMs = 0): Promise<AgentFleet> {
       return agent
     },
     copy: (from, to) => {
-      cpSync(join(root, from), join(root, to), { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
+      copyData(join(root, from), join(root, to))
     },
     ask: async ({ http }) => await (await http.fetch(`${origin}/jobs`)).text(),
   }

@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import {
   chmodSync,
-  cpSync,
   existsSync,
   lstatSync,
   mkdtempSync,
@@ -291,13 +290,6 @@ export const deliveryRoots = (nodeId: string): readonly string[] =>
   (existsSync('/dev/shm') ? readdirSync('/dev/shm') : [])
     .filter((name) => name.startsWith('leastwise-') && name.endsWith(nodeId))
     .map((name) => join('/dev/shm', name))
-
-/** Copies a data directory, with the modes that some versions of Node lose: the orchestrator takes none that others can enter. */
-export function copyData(from: string, to: string): void {
-  cpSync(from, to, { recursive: true })
-  for (const name of ['', ...readdirSync(from, { recursive: true, encoding: 'utf8' })])
-    chmodSync(join(to, name), lstatSync(join(from, name)).mode)
-}
 
 /** Every file below a directory with its bytes, to see that nothing changed. */
 export function contentOf(directory: string): ReadonlyMap<string, string> {

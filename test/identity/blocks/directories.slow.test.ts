@@ -2,7 +2,6 @@ import {
   appendFileSync,
   chmodSync,
   copyFileSync,
-  cpSync,
   existsSync,
   readdirSync,
   readFileSync,
@@ -14,6 +13,7 @@ import { join } from 'node:path'
 import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, vi } from 'vitest'
+import { copyData } from '../../support/copy-data.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
@@ -226,7 +226,7 @@ it('the stored samples of the three blocks open whole', async () => {
     Record<'evicted' | 'nodeId' | 'token' | 'trustBundle' | 'unlockKey', string> & { now: number }
   >
   const shared = { directory: tempDir(), unlockKey: known.unlockKey, clock: manualClock(known.now) }
-  cpSync(samples, shared.directory, { recursive: true })
+  copyData(samples, shared.directory)
   for (const name of readdirSync(samples)) chmodSync(join(shared.directory, name), 0o600)
   await using ca = await openCa(shared)
   await using tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest'
 import type { ApprovedAnswer, NodeAnswer, WaitingNodeAnswer } from '../../../packages/contract/src/answers/nodes.ts'
 import type { TaskAnswer } from '../../../packages/contract/src/answers/tasks.ts'
-import { copyData, type Running, Sandbox } from '../../cluster/support/cluster-processes.ts'
+import { type Running, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { answerOf } from '../../cluster/support/operator-command.ts'
 import { freshRoot } from '../../secrets/tmpfs-root.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'
 

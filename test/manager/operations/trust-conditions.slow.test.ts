@@ -1,4 +1,3 @@
-import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
@@ -8,6 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { createTrustExpiryFinder } from '../../../packages/manager/src/operations/health/trust-expiry.ts'
 import { encodePublication } from '../../../packages/operator/src/publication-form.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
 
@@ -18,7 +18,7 @@ describe('the conditions for signed metadata and sealed values', () => {
   it('sealed-value-refused lasts until the signature reaches the node', async () => {
     const [{ seal, published, readerKey }, data, copy] = [await createSealingZone(), join(tempDir(), 'm'), tempDir()]
     const sealed = await seal('db', 'one')
-    cpSync(published, copy, { recursive: true })
+    copyData(published, copy)
     await using manager = await openManager({ directory: data, listen: '127.0.0.1:0', trustPublic: copy })
     await manager.secrets.create({ name: 'db', sealed })
     await manager.secrets.grant('db', { zone: 'pay' })
@@ -35,7 +35,7 @@ describe('the conditions for signed metadata and sealed values', () => {
       .poll(() => statusOf(data), { timeout: 30_000 })
       .toContain(`Node ${agent.id} refuses version 2 of the sealed secret db`)
     expect(manager.secrets.inspect('db').conditions).toMatchObject([{ kind: 'sealed-value-refused', nodeId: agent.id }])
-    cpSync(published, copy, { recursive: true })
+    copyData(published, copy)
     await expect.poll(() => manager.secrets.inspect('db').conditions, { timeout: 30_000 }).toEqual([])
   })
 

@@ -12,15 +12,9 @@ import type { StatusAnswer } from '../../../packages/contract/src/answers/health
 import type { AutolockAnswer } from '../../../packages/contract/src/answers/keys.ts'
 import type { SecretAnswer } from '../../../packages/contract/src/answers/secrets.ts'
 import { operatorSocketPath } from '../../../packages/contract/src/system/socket-paths.ts'
-import {
-  contentOf,
-  copyData,
-  type Manager,
-  type Running,
-  run,
-  Sandbox,
-} from '../../cluster/support/cluster-processes.ts'
+import { contentOf, type Manager, type Running, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { answerOf, type Outcome, operate, operateFormer, refusalCode } from '../../cluster/support/operator-command.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { until } from '../../support/until.ts'
 
 const lockOf = async (manager: Manager, mode: string): Promise<string> =>

@@ -1,7 +1,8 @@
 import { rmSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { SecretAnswer } from '../../../packages/contract/src/answers/secrets.ts'
-import { copyData, type Manager, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
+import { type Manager, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
+import { copyData } from '../../support/copy-data.ts'
 
 const names = async (manager: Manager): Promise<readonly string[]> =>
   (await manager.call<readonly SecretAnswer[]>('secret/ls')).map(({ name }) => name).toSorted()

@@ -1,9 +1,10 @@
-import { cpSync, readdirSync, rmSync } from 'node:fs'
+import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { memoryAnchor, RaftLogError, type RollbackAnchor } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
+import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { mountSmallDisk } from '../../support/small-disk.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -131,13 +132,13 @@ describe('a manager after one failed write', { timeout: 60_000 }, () => {
     const [directory, copy] = [join(tempDir(), 'manager'), join(tempDir(), 'copy')]
     const files = join(directory, 'state', 'log')
     await (await openManager({ directory, listen, log })).close()
-    cpSync(files, copy, { recursive: true })
+    copyData(files, copy)
     await using manager = await openManager({ directory, listen, log })
     await manager.secrets.create({ name: 'a', value: 'x' })
     faults.next = new RaftLogError('ANCHOR_UNREACHABLE', 'a fault of this test')
     await expect(manager.secrets.create({ name: 'b', value: 'x' })).rejects.toThrow()
     for (const name of readdirSync(files)) if (!name.startsWith('LOCK')) rmSync(join(files, name))
-    cpSync(copy, files, { recursive: true })
+    copyData(copy, files)
     await expect(manager.secrets.create({ name: 'c', value: 'x' })).rejects.toThrowCode('ROLLED_BACK')
     expect(namesOf(manager)).toEqual(['a'])
   })

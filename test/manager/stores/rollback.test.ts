@@ -1,4 +1,4 @@
-import { cpSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { acceptRolledBackLog, memoryAnchor } from '@leastwise/raftlog/parts'
@@ -10,6 +10,7 @@ import { openManager as openDirectory } from '../../../packages/manager/src/stor
 import { openReplica } from '../../../packages/manager/src/stores/replicas/open-replica.ts'
 import { createSecret } from '../../cluster/support/cluster-support.ts'
 import { stillClock } from '../../raftlog-etcd/etcd-support.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const call = { signal: new AbortController().signal }
@@ -81,12 +82,12 @@ it('a manager that accepts an older copy of its data directory advances the evic
   const [directory, copy, anchor] = [join(tempDir(), 'm'), join(tempDir(), 'copy'), memoryAnchor()]
   const options = { directory, listen: '127.0.0.1:0', log: { anchor } }
   await (await openManager(options)).close()
-  cpSync(directory, copy, { recursive: true })
+  copyData(directory, copy)
   const manager = await openManager(options)
   await manager.secrets.create({ name: 'lost', value: 'heron' })
   await manager.close()
   rmSync(directory, { recursive: true })
-  cpSync(copy, directory, { recursive: true })
+  copyData(copy, directory)
   const before = Date.now()
   const anchoring = { anchor, [acceptRolledBackLog]: 2 }
   const { engine } = await openDirectory(directory, { ...call, wrapper: null, shared: null, anchoring, now: Date.now })

@@ -1,8 +1,9 @@
-import { cpSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Agent } from '@leastwise/cluster/agent'
 import { clearWrapper } from '@leastwise/identity/node/parts'
 import { openPublisher } from '@leastwise/trust/node'
+import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
 import { System } from '../system.ts'
@@ -21,7 +22,7 @@ export class SealingSystem extends System {
   static async open(): Promise<SealingSystem> {
     const [system, { directory, readerKey }] = [new SealingSystem(), await createSealingZone()]
     system.#readerKey = readerKey
-    for (const operator of OPERATORS) cpSync(directory, system.directoryOf(operator), { recursive: true })
+    for (const operator of OPERATORS) copyData(directory, system.directoryOf(operator))
     return system
   }
 
@@ -42,7 +43,7 @@ export class SealingSystem extends System {
   /** Gives an operator the files and keys of the other one. */
   pull(from: Operator, to: Operator): void {
     rmSync(this.directoryOf(to), { recursive: true })
-    cpSync(this.directoryOf(from), this.directoryOf(to), { recursive: true })
+    copyData(this.directoryOf(from), this.directoryOf(to))
   }
 
   /** Closes the node, and opens it again. A new node joins, and has seen no metadata. */

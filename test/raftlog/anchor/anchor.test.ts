@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { chmodSync, cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { createLog, fileAnchor, fileKeyStore, headFile, openLog } from '@leastwise/raftlog/node/parts'
@@ -17,6 +17,7 @@ import {
 } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { headAt } from '../../ports/anchor.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { requires } from '../../support/probes.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
@@ -533,13 +534,13 @@ describe('an anchor in a file', () => {
     const log = await createLog(options)
     await add(log, 'a')
     await log.close()
-    cpSync(options.directory, join(directory, 'copy'), { recursive: true })
+    copyData(options.directory, join(directory, 'copy'))
     const again = await openLog(options)
     await add(again, 'b')
     await again.close()
     await (await openLog(options)).close()
     rmSync(options.directory, { recursive: true })
-    cpSync(join(directory, 'copy'), options.directory, { recursive: true })
+    copyData(join(directory, 'copy'), options.directory)
     chmodSync(options.directory, 0o700)
     await expect(openLog(options)).rejects.toThrowCode('ROLLED_BACK')
   })

@@ -1,6 +1,6 @@
 // A server of the blocks on loopback, with the secret `card` for the zone `pay`, and one honest worker.
+
 import { once } from 'node:events'
-import { cpSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { type BlockEvent, type OpenIdentity, openCa, openIdentity } from '@leastwise/identity/node'
@@ -9,6 +9,7 @@ import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, onTestFinished } from 'vitest'
 import { ANONYMOUS, send } from '../../identity/blocks/protocol/support.ts'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
 
@@ -26,7 +27,7 @@ const ignore = (): void => undefined
 /** Copies the files of a directory that may be in use. */
 export function copyOf(directory: string): string {
   const copy = tempDir()
-  cpSync(directory, copy, { recursive: true, filter: (path) => !path.endsWith('.sock') })
+  copyData(directory, copy)
   return copy
 }
 

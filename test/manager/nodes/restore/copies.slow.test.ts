@@ -1,9 +1,10 @@
-import { cpSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Manager, openManager, restoreManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
 import { expect, it, onTestFinished } from 'vitest'
 import { operate } from '../../../cluster/support/operator-command.ts'
+import { copyData } from '../../../support/copy-data.ts'
 import { replicasIn } from '../../../support/replicas.ts'
 import { testStore } from '../../../support/test-store.ts'
 import { until } from '../../../support/until.ts'
@@ -76,7 +77,7 @@ it("a dismissed removal from a copy of the manager's disk suspends nobody after 
   const server = await start('server', stopped)
   await Promise.all([server, await start('laptop', stopped)].map(({ agent }) => agent.close()))
   await stopped.close()
-  cpSync(at('production'), at('copy'), { recursive: true })
+  copyData(at('production'), at('copy'))
   const [production, copy] = [await open('production'), await open('copy')]
   const startedAt = Date.now()
   const visitor = await start('laptop', copy)

@@ -1,4 +1,4 @@
-import { cpSync, lstatSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { openAgent } from '@leastwise/cluster/agent'
@@ -28,6 +28,7 @@ import { createPendingKey, openManagerLink } from '@leastwise/swarm/node'
 import { onTestFinished, vi } from 'vitest'
 import type { ManagerLink } from '../../../../packages/swarm/src/node/client/manager-link.ts'
 import { recoverIdentity } from '../../../../packages/swarm/src/node/client/recover.ts'
+import { copyData } from '../../../support/copy-data.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { testCluster } from '../../../support/test-authority.ts'
 import { until } from '../../../support/until.ts'
@@ -44,7 +45,7 @@ export async function openRolledBackCluster() {
   const directory = join(root, 'manager')
   const copy = (from: string, to: string): void => {
     rmSync(to, { recursive: true, force: true })
-    cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
+    copyData(from, to)
   }
   const events: string[] = []
   const ownCa = { certificates: ca.root.pem, privateKey: ca.rootKey }

@@ -1,7 +1,8 @@
-import { cpSync, readdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
+import { readdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
 import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { nodeFiles } from '../../../../packages/raftlog/src/node/node-files.ts'
+import { copyData } from '../../../support/copy-data.ts'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
@@ -67,7 +68,7 @@ it(
     const [journal, lock] = [await open(`${root}/live`), `${root}/live/log/LOCK`]
     await journal.append('a')
     for (const disturb of [
-      () => cpSync(`${root}/live`, `${root}/copy`, { recursive: true, filter: (path) => !path.endsWith('.sock') }),
+      () => copyData(`${root}/live`, `${root}/copy`),
       () => utimesSync(lock, 1, 1),
       () => renameSync(`${root}/live`, `${root}/moved`),
       () => renameSync(`${root}/moved`, `${root}/live`),

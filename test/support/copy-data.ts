@@ -1,0 +1,6 @@
+import { cpSync, lstatSync } from 'node:fs'
+
+/** Copies a directory with its modes, and without sockets. Without a filter, Node 22 and 24.21 apply the umask instead. */
+export function copyData(from: string, to: string): void {
+  cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() })
+}
