@@ -1,9 +1,12 @@
 import { once } from 'node:events'
 import { create, toBinary } from '@bufbuild/protobuf'
 import { describe, expect, it } from 'vitest'
+import { createAccessInterceptor } from '../../../packages/swarm/src/access.ts'
 import { UpdateTaskStatusRequestSchema } from '../../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
+import { CA } from '../../../packages/swarm/src/gen/docker/swarmkit/v1/identity_pb.ts'
 import { encodeTaskStatus } from '../../../packages/swarm/src/wire/task-status.ts'
 import { field, rawCall, rawHttp2 } from '../../support/swarm-raw.ts'
+import { startManager } from '../../support/swarm-server.ts'
 import { BUNDLE, openManager } from './open-manager.ts'
 import { numbers } from './raw-peer.ts'
 
@@ -54,4 +57,21 @@ describe('a large request to a manager', () => {
     const statuses = padded(toBinary(UpdateTaskStatusRequestSchema, request))
     expect(await rawCall(session, 'Dispatcher/UpdateTaskStatus', statuses)).toMatchObject({ code: 'SESSION_UNKNOWN' })
   })
+})
+
+it('the handler of a unary call gets no unknown fields if its service drops them', async () => {
+  const requests: object[] = []
+  const getRootCACertificate = (request: object) => {
+    requests.push(request)
+    return {}
+  }
+  const handling = {
+    interceptors: [createAccessInterceptor({ authorize: () => undefined, clock: Date })],
+    binaryOptions: { readUnknownFields: false },
+  }
+  const { port } = await startManager({
+    openRoutes: (router) => router.service(CA, { getRootCACertificate }, handling),
+  })
+  await rawCall(await rawHttp2(port, { ALPNProtocols: ['h2'] }), 'CA/GetRootCACertificate', emptyFields(15, 1))
+  expect(requests.map((request) => '$unknown' in request)).toEqual([false])
 })

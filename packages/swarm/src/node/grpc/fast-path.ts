@@ -91,7 +91,7 @@ export function createFastPathMethod(
   const gate = interceptor === undefined || others.length > 0 ? undefined : accessCheckOf(interceptor)
   if (gate === undefined || (spec.kind !== 'unary' && spec.kind !== 'server_streaming')) return null
   const { method } = spec
-  const serialization = createMethodSerializationLookup(method, undefined, undefined, limits)
+  const serialization = createMethodSerializationLookup(method, limits.binaryOptions, undefined, limits)
   const [input, output] = [serialization.getI(true), serialization.getO(true)]
   const name = `${method.parent.typeName}/${method.name}`
   const checkCaller = ({ values }: FastPathCall): void => {
