@@ -71,9 +71,9 @@ describe('a running agent that has lost its identity', () => {
     expect([evicted.calls.enroll, honest.calls.enroll]).toEqual([0, 2])
   })
 
-  it('does not send its join token to an evicted manager', async () => {
-    const { agent, evicted } = await loseIdentity('token')
-    await expect(agent.closed).rejects.toThrowCode('IDENTITY_LOST')
-    expect(evicted.calls.enroll).toBe(0)
+  it('does not send its join token to an evicted manager, and joins at the next one', async () => {
+    const { agent, lostId, evicted, honest } = await loseIdentity('token')
+    await Promise.race([agent.closed, until('the new join', () => agent.id !== lostId)])
+    expect([evicted.calls.enroll, honest.calls.enroll]).toEqual([0, 2])
   })
 })

@@ -90,6 +90,10 @@ export const isCertificateValidityPeriodError = (error: unknown): boolean =>
   error instanceof SwarmError &&
   [...iterateErrorCauseCodes(error.cause)].some((code) => VALIDITY_ERROR_CODE_PATTERN.test(code))
 
+/** Whether a manager was refused because this node's eviction list names it, or its intermediate. */
+export const isEvictedManagerError = (error: unknown): boolean =>
+  [...iterateErrorCauseCodes(error)].some((code) => code === 'PEER_EVICTED' || code === 'PEER_ISSUER_REVOKED')
+
 /** Whether the machine of a manager has refused the connection, because nothing listens on the port. */
 export const isClosedPortError = (error: unknown): boolean =>
   [...iterateErrorCauseCodes(error)].includes('ECONNREFUSED')

@@ -7,7 +7,7 @@ import type { NodeCredentials } from '../../client/events.ts'
 import { SwarmError } from '../../errors.ts'
 import type { Availability, NodeRole } from '../../node-description.ts'
 import type { Clock, RandomSource } from '../../ports.ts'
-import { isCertificateValidityPeriodError } from '../../wire/call-errors.ts'
+import { isCertificateValidityPeriodError, isEvictedManagerError } from '../../wire/call-errors.ts'
 import { fetchCrossSignedRoots, isUntrustedManagerError } from '../server/cross-signed-roots.ts'
 import { obtainCredentials, requireRuleJoin } from './certificate-request.ts'
 import { retryJoin } from './join-retries.ts'
@@ -80,6 +80,12 @@ const describeRootValidity = ({ roots: [root] }: TrustBundle): string =>
     ? ''
     : `; the root of the cluster is valid from ${formatTime(root.notBefore)} to ${formatTime(root.notAfter)}`
 
+/** An evicted manager counts as absent, so that the join continues with the other managers. */
+function skipEvictedManager(cause: unknown): never {
+  if (!isEvictedManagerError(cause)) throw cause
+  throw new SwarmError('MANAGER_UNREACHABLE', 'the manager at this address was evicted; use another one', { cause })
+}
+
 async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<string> {
   if (link.open !== undefined) await awaitUnlessAborted(link.open(), signal)
   const { clusterId } = await runUnaryCall(signal, async (options) => await requireRuleJoin(link).identify({}, options))
@@ -149,5 +155,5 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
       signal,
     })
   }
-  return await retryJoin(options, attempt)
+  return await retryJoin(options, async (address) => await attempt(address).catch(skipEvictedManager))
 }
