@@ -38,7 +38,7 @@ async function openPort(
     onRefused: (_address, code) => refusals.push(code),
     onRequest: (id, request, response) => {
       started.push(id)
-      request.resume().once('end', () => response.end(id))
+      if (request.url !== '/endless') request.resume().once('end', () => response.end(id))
     },
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -93,6 +93,17 @@ describe('the operator port', () => {
     expect(await trickle(foreign, `${REQUEST}\r\n`, '')).toBe('')
     expect(await trickle(await dial('stranger'), `${REQUEST}\r\n`, '')).toMatch(/^HTTP\/1.1 403/)
     expect(leaking).not.toHaveBeenCalled()
+  })
+
+  it.each([
+    ['header', `${REQUEST}x: ${'a'.repeat(100_000)}\r\n\r\n`],
+    ['URL', `${REQUEST.replace('status', 'a'.repeat(100_000))}\r\n`],
+  ])('closes a connection on which two requests with a long %s wait', async (_, large) => {
+    const { dial, started } = await openPort()
+    const socket = await dial('operator')
+    socket.write(`${REQUEST.replace('status', 'endless')}\r\n${large.repeat(2)}`)
+    await heardUntilClosed(socket)
+    expect(started).toHaveLength(1)
   })
 
   it('closes a connection whose TLS handshake never starts, stalls or is very slow', async () => {
