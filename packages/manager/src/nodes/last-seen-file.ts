@@ -1,7 +1,8 @@
 import { readFile, rm, stat } from 'node:fs/promises'
-import { replaceAtomically, systemRandom } from '@leastwise/base/node'
+import { replaceAtomically } from '@leastwise/base/node'
 import { errorCodeOf } from '@leastwise/contract'
 import { nodeCipherSuite } from '@leastwise/raftlog/node/internal'
+import { createContentSalt } from '../keys/content-salt.ts'
 import { decodePlainData, encodePlainData, readTypedFields } from '../state/log/plain-data.ts'
 import type { LastNodeContact } from '../state/presence-tracker.ts'
 
@@ -29,7 +30,7 @@ export interface NodeLastSeen extends LastNodeContact {
 const FILE_FORMAT_LABEL = 'leastwise sightings v1'
 const HKDF_INFO = new TextEncoder().encode(FILE_FORMAT_LABEL)
 const ZERO_NONCE = new Uint8Array(12)
-const KEY_AND_SALT_BYTES = 32
+const KEY_BYTES = 32
 /**
  * The size limit for reading the file. The limit is enough for two encrypted copies of a list of 100,000 nodes with the
  * longest host names.
@@ -56,7 +57,7 @@ export const openLastSeenFile = (path: string): LastSeenFile => ({
 })
 
 function deriveCipher(nodeKey: Uint8Array, salt: Uint8Array): ReturnType<typeof nodeCipherSuite.aead> {
-  const key = nodeCipherSuite.hkdf(nodeKey, salt, HKDF_INFO, KEY_AND_SALT_BYTES)
+  const key = nodeCipherSuite.hkdf(nodeKey, salt, HKDF_INFO, KEY_BYTES)
   const cipher = nodeCipherSuite.aead(key)
   key.fill(0)
   return cipher
@@ -69,7 +70,7 @@ export function encryptLastSeenRecords(
 ): Uint8Array {
   const plain = encodePlainData(sightings)
   const boxes = nodeKeys.map((nodeKey) => {
-    const salt = systemRandom.bytes(KEY_AND_SALT_BYTES)
+    const salt = createContentSalt(nodeKey, plain)
     return { salt, ...deriveCipher(nodeKey, salt).seal(ZERO_NONCE, HKDF_INFO, plain) }
   })
   return encodePlainData([FILE_FORMAT_LABEL, boxes])
