@@ -1,15 +1,18 @@
 import { isBuiltin } from 'node:module'
-import { type SqliteDatabase, sqliteStore } from '@leastwise/identity/node'
+import { sqliteStore } from '@leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { collectWarnings } from '../support/warnings.ts'
 import { describePeer } from './support/needs.ts'
 
-type Database = SqliteDatabase & {
+interface Statement extends Readonly<Record<'all' | 'run', (...values: readonly unknown[]) => unknown>> {
+  readonly iterate: () => Iterable<{ readonly id: number }>
+}
+interface Database {
   readonly exec: (sql: string) => void
+  readonly prepare: (sql: string) => Statement
   readonly close: () => void
 }
-type Statement = { readonly iterate: () => Iterable<{ readonly id: number }> }
 
 const RECORD = Uint8Array.of(1)
 
@@ -28,7 +31,7 @@ async function setUp(pragmas: string, sql: string) {
   db.exec(`${pragmas}; CREATE TABLE jobs (id, taken); INSERT INTO jobs VALUES (1, 0), (2, 0)`)
   const store = sqliteStore(db)
   await store.append('ca', 0, RECORD)
-  return { db, path, store, jobs: (db as unknown as { prepare: (sql: string) => Statement }).prepare(sql) }
+  return { db, path, store, jobs: db.prepare(sql) }
 }
 
 describePeer('sqliteStore inside an iterate() of its host', isBuiltin('node:sqlite') ? null : 'no node:sqlite', () => {

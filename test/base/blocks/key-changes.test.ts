@@ -33,9 +33,7 @@ describe.each<[string, () => Promise<(options: Options) => Promise<{ readonly cl
       }
       await (await open({ ...place, unlockKey, onEvent })).close()
     }
-    await expect(open({ ...place, unlockKey: FORMER })).rejects.toMatchObject({
-      code: expect.stringContaining('WRONG'),
-    })
+    await expect(open({ ...place, unlockKey: FORMER })).rejects.toHaveProperty('code', expect.stringContaining('WRONG'))
     expect(changes).toEqual([1, [{ kind: 'block', name }]])
   })
 

@@ -33,7 +33,7 @@ it('a journal does not take a bad bit in the events before a key change for an i
   await first.close()
   await using _running = await openJournal({ ...options, unlockKey: [next, former] })
   const opening = openJournal({ ...options, directory: afterKill(options.directory, 0), unlockKey: next })
-  await expect(opening).rejects.toMatchObject({ code: expect.stringMatching(/^RECORD_/) })
+  await expect(opening).rejects.toHaveProperty('code', expect.stringMatching(/^RECORD_/))
 })
 
 it('a Raft storage drops a damaged write after a key change with a warning, and keeps the earlier ones', async () => {
@@ -65,7 +65,7 @@ describe('an anchor', () => {
       let left = Infinity
       const advance: typeof anchor.advance = async (...given) => {
         if ((left -= 1) < 0) throw new Error('the anchor is down')
-        return await anchor.advance(...given)
+        await anchor.advance(...given)
       }
       const log = await createOn(disk, { anchoring: { anchor: { read: anchor.read, advance } } })
       await grow(log)

@@ -73,11 +73,12 @@ it(
       () => renameSync(`${root}/live`, `${root}/moved`),
       () => renameSync(`${root}/moved`, `${root}/live`),
       () => rmSync(lock),
-      async () => await journal.lock({ unlockKey: generateUnlockKey() }).then(journal.unlock),
     ]) {
-      await disturb()
+      disturb()
       await journal.append('b')
     }
+    await journal.lock({ unlockKey: generateUnlockKey() }).then(journal.unlock)
+    await journal.append('b')
     await journal.close()
     expect([(await open(`${root}/live`)).state, (await open(`${root}/copy`)).state]).toEqual(['abbbbbb', 'a'])
   },
