@@ -42,7 +42,5 @@ export function followShutdown(service: GrpcShutdown, server: Server): void {
   service.forceShutdown = () => {
     isShutDown = true
     forceShutdown.call(service)
-    // gRPC forgets a connection that drains, as after `tryShutdown`. A cut inside a handler could hang the process.
-    for (const socket of open) setImmediate(() => socket.destroy())
   }
 }
