@@ -61,6 +61,12 @@ describe('the production example', () => {
     expect([status, stderr]).toEqual([0, expect.stringMatching(/begin after the backup.*\n.*root was rotated/)])
   })
 
+  it('refuses to repair from a log whose demotion has its time in seconds', () => {
+    const { node } = copyExample({ seconds: JSON.stringify({ at: BACKUP / 1000 + 5, operation: 'node/demote' }) })
+    const { status, stderr } = node('repair.mjs', String(BACKUP), 'seconds')
+    expect([status, stderr]).toEqual([1, expect.stringContaining('not in epoch milliseconds')])
+  })
+
   it('logs a warning without a code', () => {
     const { node } = copyExample({
       'unlock-key': '',

@@ -1,6 +1,6 @@
 // Uses the recipes of docs/blocks/production.md, whose files lie beside this one.
 import assert from 'node:assert/strict'
-import { randomBytes, randomUUID } from 'node:crypto'
+import { createSecretKey, randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { generateKeyPair, SignJWT } from 'jose'
@@ -12,6 +12,10 @@ const load = (name) => import(`./${name}.mjs`)
 const [{ deriveUnlockKey }, { acceptJwts }, { trackOnline }] = await Promise.all(
   ['unlock-key', 'accept-jwts', 'online'].map(load),
 )
+
+for (const empty of ['', Buffer.alloc(0), new ArrayBuffer(0), createSecretKey(Buffer.alloc(0))])
+  assert.throws(() => deriveUnlockKey(empty), /empty/)
+assert.equal(deriveUnlockKey(createSecretKey(Buffer.from('short'))), deriveUnlockKey('short'))
 
 const shared = { store: memoryStore(), unlockKey: deriveUnlockKey(randomBytes(32)) }
 const ca = await openCa(shared)
