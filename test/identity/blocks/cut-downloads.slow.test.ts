@@ -109,7 +109,7 @@ it('undici does not connect again to a server that a registry refuses in the han
   const node = await (await testCluster()).issue({ role: 'manager' })
   const authorize = vi.fn().mockImplementationOnce(() => expect.unreachable())
   const registry = createConnectionRegistry({ authorize })
-  const connect = hotConnector(hotTls(node, { admit: (socket) => void registry.bind(socket, {} as never) }))
+  const connect = hotConnector(hotTls(node, { admit: (socket) => registry.bind(socket, {}) }))
   await expect(download(withoutLength(serverContextOptions(node)), new undici.Agent({ connect }))).rejects.toThrow()
   expect(authorize).toHaveBeenCalledOnce()
 })
