@@ -109,6 +109,20 @@ describe('with deferErasure', () => {
     expect(isStored()).toBe(false)
   })
 
+  it('a start does not wait for an erasure that the store holds back', async () => {
+    const { secrets, store, real, open, isStored } = await setUp()
+    await secrets.remove('db')
+    vi.clearAllTimers()
+    store.append.mockImplementationOnce(async (...given) => {
+      await vi.advanceTimersByTimeAsync(1000)
+      await opening
+      return await real.append(...given)
+    })
+    const opening = open(60_000)
+    await pass(0, await opening)
+    expect(isStored()).toBe(false)
+  })
+
   it('a value other than true or false is refused', async () => {
     const opening = openSecrets({ ...SHARED, store: spiedStore().store, deferErasure: 'false' as never })
     await expect(opening).rejects.toThrow(/deferErasure.*true or false/)
