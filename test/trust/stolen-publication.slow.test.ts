@@ -1,3 +1,5 @@
+import { appendFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { type Directory, echo, openDirectory, openWorker } from './leak-support.ts'
 
@@ -34,6 +36,30 @@ describe('a publication with a change that the directory lacks', () => {
     await thief.rotate('root')
     await own.rotateAll('root', 'targets', ...TIMER)
     await expect(own.compare(thief.files(), REPLACE)).rejects.toThrowCode('PUBLICATION_BEHIND')
+  })
+
+  it.each([
+    ['the root', '2.root.json', []],
+    ['a current list', '3.targets.json', []],
+    ['an earlier list, once that role is rotated too', '3.targets.json', ['build', 'targets']],
+  ])('is replaced although the thief has changed unsigned bytes of %s', async (_, name, roles) => {
+    const [own] = await twoDirectories()
+    await own.delegate('build', ['*'])
+    await own.renew(['root'])
+    const thief = await openDirectory(own)
+    // Spaces and the order of members leave a signature as it is, so a thief needs no key of that role.
+    if (name.includes('root')) appendFileSync(join(thief.directory, 'public', name), ' ')
+    else
+      await thief.forge({
+        targets: { body: { version: 0, ...(thief.bodyOf('targets') as object) }, named: 3, signer: 'targets' },
+      })
+    expect(thief.files().get(name)).not.toEqual(own.files().get(name))
+    const worker = await openWorker(own)
+    expect(await worker(thief, 'refund')).toEqual(['refund'])
+    await own.rotateAll(...roles, ...TIMER)
+    expect(await own.compare(thief.files(), REPLACE)).toBe('older')
+    await own.sign({ refund: null })
+    expect(await worker(own, 'bill', 'refund')).toEqual(['bill'])
   })
 
   it('is replaced with a warning that names the work, the rights and the delegations that come back', async () => {
