@@ -1,6 +1,8 @@
+import { exportPrivateKey } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { createOwnCa } from '../../cluster/support/own-ca.ts'
 import { basicConstraints } from '../../identity/support/forge.ts'
+import { forgedCa } from '../../identity/support/forged-ca.ts'
 import { replicasIn, secretNames } from '../../support/replicas.ts'
 import { rotateRoot } from '../../support/rotate-root.ts'
 import { tempDir } from '../../support/temp-dir.ts'
@@ -33,6 +35,18 @@ describe('an exposed rotation after the last ordinary one that fits', { timeout:
     expect(roots.size).toBe(3)
     expect(manager.root.status()).toMatchObject({ phase: 'finishing', converged: 2 })
     await joinWorker(manager)
+  })
+
+  it('prevents a return to the root whose bridge it has ended, also after a restart', async () => {
+    const [directory, ownCa] = [tempDir(), await createOwnCa('root')]
+    const { open } = replicasIn({ options: () => ({ directory }) })
+    const first = await open({ ownCa: structuredClone(ownCa) })
+    for (let count = 0; count < 3; count += 1) await rotateRoot(first, EXPOSED)
+    await first.close()
+    const manager = await open()
+    await expect(manager.root.rotate({ ...EXPOSED, ...ownCa })).rejects.toThrow('is a former root of this cluster')
+    const { certificate, signer } = await forgedCa(2, { notBefore: Date.now() - 1e8, notAfter: Date.now() + 1e11 })
+    await manager.root.rotate({ ...EXPOSED, certificates: certificate.pem, privateKey: exportPrivateKey(signer) })
   })
 
   it('does not stop a replica that has missed all these rotations, and gets a snapshot', async () => {
