@@ -69,3 +69,8 @@ it('the role of a removed manager can be read from the stored audit record of it
   const [record] = listAuditRecords(applyEntry(emptyCluster, bytesOf(ended.removal)).state.audit)
   expect(record?.targets).toContainEqual(expect.objectContaining({ kind: 'node', role: 'manager' }))
 })
+
+it('the ended roots can be read from the stored audit record of an exposed rotation', () => {
+  const [record] = listAuditRecords(applyEntry(emptyCluster, bytesOf(ended.rotation)).state.audit)
+  expect(record?.targets).toEqual([{ kind: 'root', key: 'new', ended: '0a1b,2c3d' }])
+})
