@@ -191,3 +191,17 @@ describe.each([
     expect(await (await asOperator(jwt)).secrets.create({ name: 'key', value: 'a' })).toMatchObject({ name: 'key' })
   })
 })
+
+it('a reusable JWT cannot become an operator after its second node is removed', { timeout: 60_000 }, async () => {
+  const { manager, cluster, newJwt, logIn, newPath } = await openWithRule()
+  await manager.joinRules.create({ ...BUILDS, reusableJwts: true })
+  await manager.joinRules.create({ ...BUILDS, name: 'operators', operator: true })
+  const jwt = newJwt({})
+  const options = { managers: [manager.address], join: { cluster, rule: BUILDS.name, jwt: () => jwt } }
+  onTestFinished((await openAgent({ ...options, directory: newPath() })).close)
+  const second = await openAgent({ ...options, directory: newPath() })
+  onTestFinished(second.close)
+  await manager.nodes.evict(second.id)
+  await expect(logIn(jwt, { rule: 'operators' })).rejects.toThrowCode('JOIN_JWT_REJECTED')
+  await logIn(newJwt({}), { rule: 'operators' })
+})

@@ -11,6 +11,9 @@ const banIdOf = ({ name, createdAt }: JoinRule, subject: string): string =>
     .update(JSON.stringify(['subject', name, createdAt, subject]))
     .digest('base64url')
 
+/** Several nodes can share a JWT, and its own record names only the first. So its ban has another record. */
+export const jwtBanIdOf = (instance: string): string => `banned ${instance}`
+
 /**
  * Bans all JWTs that the subject of a removed node has got so far. Otherwise the node could join again with its
  * reusable JWT. The ban is forgotten when those JWTs have expired. It covers only the rules of the node's zone, because
@@ -26,8 +29,10 @@ export function buildBanSubjectCommands(
   const own = lookUpEntry(joinRules.rules, node.rule)
   return [...valuesOfMap(joinRules.rules)]
     .filter((rule) => rule.reusableJwts === true && rule.issuer === own?.issuer && rule.zone === own.zone)
-    .map((rule) => {
-      const instance = { id: banIdOf(rule, node.subject), nodeId, issuedAt: now + MAX_ISSUER_CLOCK_AHEAD_MS }
+    .map((rule) => banIdOf(rule, node.subject))
+    .concat(own?.reusableJwts === true ? jwtBanIdOf(node.instance) : [])
+    .map((id) => {
+      const instance = { id, nodeId, issuedAt: now + MAX_ISSUER_CLOCK_AHEAD_MS }
       return { part: 'joinRules', command: { type: 'use-instance', instance } }
     })
 }
