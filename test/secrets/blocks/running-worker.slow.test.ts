@@ -49,6 +49,22 @@ describe('a draining worker', requires('tmpfs'), () => {
     expect([await ended, existsSync(service.directory)]).toEqual([end, false])
   })
 
+  it.each([
+    ['the server is back', 1000, []],
+    ['its time is over', 5000, ['service']],
+  ])('repeats the report of a finished task until %s', async (_until, outageMs, kept) => {
+    const job = new AbortController()
+    const run = async (): Promise<unknown> => await once(job.signal, 'abort')
+    const { stop, ended, net, deliver, errors, granted, clock } = await setUp({ drainMs: 5000, run })
+    net.send = async () => await Promise.reject(new Error('the server is down'))
+    stop.abort()
+    job.abort()
+    await until('two failed reports', () => errors.length > 1)
+    if (kept.length === 0) net.send = deliver
+    await clock.advance(outageMs)
+    expect([await ended, await granted()]).toEqual(['stopped', kept])
+  })
+
   it('starts nothing if its signal has aborted before the call', async () => {
     const { identity, grant } = await openLinkedPair()
     await grant('job')
