@@ -1,7 +1,8 @@
-import { createManualClock, openCa } from '@leastwise/identity/node'
+import { createManualClock, openCa, openIdentity } from '@leastwise/identity/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { spiedStore } from '../../base/blocks/support.ts'
+import { until } from '../../support/until.ts'
 import { closedAtEnd, newCsr, newGrant } from './support.ts'
 
 const coded = (code: string, message: string): Error => Object.assign(new Error(message), { code })
@@ -19,6 +20,25 @@ async function caWithNode() {
   }
   return { ca, store, real, clock, restart, nodeId: grant.nodeId }
 }
+
+describe('a server whose database is full during a root rotation', () => {
+  it('starts, and ends the rotation when there is room', async () => {
+    const [{ store, real }, clock, errors] = [spiedStore(), createManualClock({ now: Date.now() }), [] as Error[]]
+    const options = { store, clock, unlockKey: generateUnlockKey() }
+    const ca = closedAtEnd(await openCa(options))
+    await (await openIdentity({ ...options, ca })).close()
+    await ca.rotateRoot({ exposed: true })
+    store.append.mockRejectedValue(FULL)
+    const me = closedAtEnd(await openIdentity({ ...options, ca, onRenewalFailed: (error) => void errors.push(error) }))
+    expect(me.trustBundle).toContain(ca.nextRoot)
+    await until('a failed renewal', () => errors.length > 2)
+    store.append.mockImplementation(real.append)
+    await until('the end of the rotation', async () => {
+      await clock.advance(1000)
+      return ca.nextRoot === null && me.trustBundle === ca.trustBundle
+    })
+  })
+})
 
 describe('a CA whose database takes no write', () => {
   it.each([
