@@ -38,5 +38,5 @@ it('"leastwise manager" creates a cluster but no join token, and prints the comm
   expect(await leastwise(['status'])).toMatch(/^! The manager is locked\./)
   expect(await leastwise(['unlock'], unlockKey)).toBe('unlocked, ready\n')
   expect(second.stdout()).not.toContain(unlockKey)
-  expect(await leastwise(['status'])).toMatch(/^! .* root rotate\n\nCluster \w+ is ready\./)
+  expect(await leastwise(['status'])).toMatch(/^! .* root rotate --exposed\n\nCluster \w+ is ready\./)
 })
