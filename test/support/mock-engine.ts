@@ -27,6 +27,8 @@ export class MockContainer {
   readonly config: MockConfig
   isRunning = false
   exitCode = 0
+  /** With this time in seconds, the container is listed as `created`, and only among all containers. */
+  createdAt: number | null = null
   /** The exit code of each command that is run in the container; null if the command hangs. */
   execCode: number | null = 1
 
@@ -147,9 +149,11 @@ export class MockEngine {
         ([, { config }]) =>
           volume === undefined || config.HostConfig?.Mounts.some(({ Source }) => Source === volume[0]) === true,
       )
-      .map(([name, { config, isRunning }]) => ({
+      .filter(([, { createdAt }]) => createdAt === null || query.has('all'))
+      .map(([name, { config, isRunning, createdAt }]) => ({
         Id: name,
         State: isRunning ? 'running' : 'exited',
+        ...(createdAt !== null && { State: 'created', Created: createdAt }),
         Names: [`/${name}`],
         Labels: config.Labels,
       }))

@@ -18,6 +18,7 @@ export interface WorkerContainer extends ContainerOwner {
   readonly task: string
   /** The container's state as the engine reports it, such as `running` or `exited`. */
   readonly state: unknown
+  readonly createdAt: number
 }
 
 /** Removes containers with their anonymous volumes. A container that runs is killed. */
@@ -63,7 +64,7 @@ export async function listWorkerContainers(
     // image.
     const names = getNestedField(one, 'Names')
     return Array.isArray(names) && names.includes(`/${containerNameOf(found.task, found.run)}`)
-      ? [{ ...found, state: getNestedField(one, 'State') }]
+      ? [{ ...found, state: getNestedField(one, 'State'), createdAt: 1000 * Number(getNestedField(one, 'Created')) }]
       : []
   })
 }

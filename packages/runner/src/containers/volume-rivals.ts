@@ -1,10 +1,13 @@
 import type { Clock } from '@leastwise/base'
+import { containerNameOf } from './container-config.ts'
 import { type ServiceVolume, volumeInUseError } from './container-volumes.ts'
 import type { EngineApi } from './engine-api.ts'
 import { listWorkerContainers } from './remove-containers.ts'
 
 const RETRY_PAUSE_MS = 200
 const MAX_RETRIES = 50
+/** A container that has not started after this time counts as the leftover of a killed worker. */
+const ABANDONED_AFTER_MS = 60_000
 
 interface SoleUseOptions {
   readonly api: EngineApi
@@ -33,8 +36,13 @@ export async function awaitSoleUse(
       })
       const rivals = users.filter((other) => other.run !== run)
       if (rivals.length === 0) break
-      if (retries === MAX_RETRIES || rivals.some((other) => other.state === 'running' || other.run < run))
-        throw volumeInUseError(name)
+      if (retries === MAX_RETRIES) throw volumeInUseError(name)
+      for (const other of rivals)
+        if (other.state === 'created' && clock.now() - other.createdAt > ABANDONED_AFTER_MS) {
+          // Without `force`, the engine keeps a container that has started meanwhile.
+          const path = `/containers/${containerNameOf(other.task, other.run)}`
+          await api.call({ method: 'DELETE', path, query: { v: '1' }, signal })
+        } else if (other.state === 'running' || other.run < run) throw volumeInUseError(name)
       await clock.sleep(RETRY_PAUSE_MS, { signal })
     }
 }
