@@ -85,7 +85,7 @@ it('a new manager is admitted to the log after its removal has failed', async ()
   }, null)
   await using first = await openManager({ directory: tempDir(), listen, log })
   const { token } = await first.tokens.create({ role: 'manager' })
-  const options = { directory: tempDir(), listen, log, managers: [first.address], token }
+  const options = { directory: tempDir(), listen, log, managers: [first.address], token } as const
   await expect(openManager(options)).rejects.toThrowCode('ETCD_REFUSED')
   const { id } = first.nodes.list().find((node) => node.id !== first.id)!
   refused = '/frames/'
