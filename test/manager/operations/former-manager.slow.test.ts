@@ -41,6 +41,7 @@ describe('the blast radius of a former manager', { timeout: 60_000 }, () => {
   it('is found for the removed founder, and not for a removed worker', async () => {
     const { first, addManager, joinWorker } = await startOnEtcd()
     const [second, worker] = [await addManager(), await joinWorker(first)]
+    expect(await openSteps(first, worker.id.slice(0, 12), false)).toEqual(['identity'])
     expect(await openSteps(first, worker.id, true)).toEqual([])
     await second.nodes.evict(first.id)
     expect(await openSteps(second, first.id, false)).toContain('root')

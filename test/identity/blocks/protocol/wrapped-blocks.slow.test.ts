@@ -51,11 +51,16 @@ describe("secrets.assignments at a host's own route", () => {
     const [{ ca, shared }, grant] = [await openBlocks(), newGrant()]
     const secrets = closedAtEnd(await openSecrets({ ...shared, ca }))
     await ca.sign(await newCsr(), grant)
-    const peer = { nodeId: grant.nodeId, clusterId: ca.clusterId }
-    const poll = async (after: string): Promise<string> =>
-      (JSON.parse(await secrets.assignments(peer, after)) as { held: string }).held
+    const { clusterId } = ca
+    const poll = async (after: string, nodeId = grant.nodeId): Promise<string> =>
+      (JSON.parse(await secrets.assignments({ nodeId, clusterId }, after)) as { held: string }).held
     const old = await poll('')
     await shared.clock.advance(7_200_000)
+    // The first four nodes read before they wait, whatever list they hold.
+    for (const { nodeId, ...rest } of Array.from({ length: 4 }, () => newGrant())) {
+      await ca.sign(await newCsr(), { nodeId, ...rest })
+      void poll(await poll('', nodeId), nodeId).catch(() => undefined)
+    }
     const fresh = await poll(old)
     expect(fresh).not.toBe(old)
     await ca.close()
