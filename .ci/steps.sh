@@ -1,4 +1,4 @@
-# Runs and reports steps: one line a step, with its elapsed time and its processor time.
+# Runs and reports steps: one line a step, with its elapsed time and its CPU time.
 # shellcheck shell=bash disable=SC2034,SC2154
 
 mkdir "$work/logs" "$work/failed" "$work/times"
@@ -15,7 +15,7 @@ step() {
   read -r elapsed user system < <(tail -n 1 "$work/times/$name")
   # The report is written at once, because steps run side by side.
   report=$(
-    printf '%-18s %-6s %5d s %5d processor s\n' "$name" "$result" "$elapsed" $((user + system))
+    printf '%-18s %-6s %5d s %5d CPU s\n' "$name" "$result" "$elapsed" $((user + system))
     if [ $result = ok ]; then
       grep -E "$pattern" "$log" | sed 's/^/    /' | head -n 40 || true
     else
@@ -40,7 +40,7 @@ finish() {
   started=()
 }
 
-# at_low_priority COMMAND...: for the background. The command gets the processor time that the other steps leave, which
+# at_low_priority COMMAND...: for the background. The command gets the CPU time that the other steps leave, which
 # can be almost none for a minute. So it must not run a manager, a node or anything else that has deadlines.
 at_low_priority() {
   renice -n 10 -p "$BASHPID" >/dev/null || true
@@ -51,10 +51,10 @@ at_low_priority() {
 conclude() {
   if [ -s "$FILE_TIMES" ]; then
     echo 'the ten dearest test files, with their child processes:'
-    sort -rn "$FILE_TIMES" | awk 'NR <= 10 { printf "    %5d s %5d processor s  %s\n", $2, $1, $3 }'
+    sort -rn "$FILE_TIMES" | awk 'NR <= 10 { printf "    %5d s %5d CPU s  %s\n", $2, $1, $3 }'
   fi
   # After the name of the program, the 14th and 15th fields are the times of the children.
-  echo "total $SECONDS s, $(sed 's/.*) //' "/proc/$$/stat" | awk '{ printf "%d", ($14 + $15) / 100 }') processor s"
+  echo "total $SECONDS s, $(sed 's/.*) //' "/proc/$$/stat" | awk '{ printf "%d", ($14 + $15) / 100 }') CPU s"
   local failed name
   failed=$(ls "$work/failed")
   if [ -n "$failed" ]; then
