@@ -1,7 +1,9 @@
 import { join } from 'node:path'
 import type { Manager } from '@leastwise/cluster'
+import { membership, parseNodeId } from '@leastwise/identity/parts'
 import { memoryEtcd } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
+import { isFormerManager } from '../../../packages/manager/src/operations/reach/blast-radius.ts'
 import { createEtcdSharedLog } from '../../../packages/manager/src/stores/etcd/etcd-log.ts'
 import { createOwnCa } from '../../cluster/support/own-ca.ts'
 import { basicConstraints } from '../../identity/support/forge.ts'
@@ -46,6 +48,29 @@ describe('the blast radius of a former manager', { timeout: 60_000 }, () => {
     await second.nodes.evict(first.id)
     expect(await openSteps(second, first.id, false)).toContain('root')
     await expect(second.nodes.blastRadius(worker.id)).rejects.toThrowCode('NOT_FOUND')
+  })
+
+  it('is forgotten with its eviction, even if the audit trail still names it', async () => {
+    const nodeId = parseNodeId('zzgzrbtkkntr2qw5vkdr57omt')
+    const audit = { pages: [], lines: [JSON.stringify({ targets: [{ kind: 'node', id: nodeId, role: 'manager' }] })] }
+    const isKnownIn = async (members: object) => {
+      const store = { state: () => ({ audit, membership: members }) }
+      return await isFormerManager({ engine: { kind: 'etcd' }, store } as never, nodeId)
+    }
+    const evicted = membership.evolve(membership.initial, { type: 'node-evicted', nodeId, reason: '', at: 0, until: 1 })
+    expect(await isKnownIn(evicted)).toBe(true)
+    expect(await isKnownIn(membership.evolve(evicted, { type: 'evictions-pruned', nodeIds: [nodeId] }))).toBe(false)
+  })
+
+  it("has only a worker's steps if the log is in a directory, which no other node could read", async () => {
+    const directory = tempDir()
+    const { open, joinWorker } = replicasIn({ options: () => ({ directory }) })
+    const manager = await open()
+    const node = await joinWorker(manager)
+    await node.close()
+    await manager.nodes.promote(node.id)
+    await manager.nodes.demote(node.id)
+    expect(await openSteps(manager, node.id, false)).toEqual(['identity'])
   })
 })
 
