@@ -229,6 +229,12 @@ const loseSecret = command('back up, read a new secret, restore, and remove that
   await restore.run(model, system)
   const manager = await system.manager()
   const warnings = async () => ((await manager.status()).cluster?.warnings ?? []).map(({ kind }) => kind)
+  // The other nodes may keep values from an earlier restore.
+  const earlier = model.grants.flatMap((grant) => (grant.lost === undefined ? [] : `${grant.name} on ${grant.nodeId}`))
+  const listLost = async () =>
+    ((await manager.status()).cluster?.warnings ?? [])
+      .flatMap(({ kind, some }) => (kind === 'secrets-lost' ? some : []))
+      .filter((item) => !earlier.includes(item))
   await system.until(() => {
     expect(manager.nodes.waiting()).toMatchObject([{ id: reader.id }])
   })
@@ -236,12 +242,13 @@ const loseSecret = command('back up, read a new secret, restore, and remove that
   await system.until(() => {
     expect(manager.nodes.inspect(reader.id).state).toBe('ready')
   })
-  await system.drive(until('the warning', async () => (await warnings()).includes('secrets-lost')))
+  await system.drive(until('the warning', async () => (await listLost()).includes(`${name} on ${reader.id}`)))
   expect(await warnings()).toContain('restored')
   expect(await read()).toBe('kept')
   await system.drive(manager.secrets.remove(name))
   await system.drive(manager.dismissRestore())
-  for (const kind of ['restored', 'secrets-lost']) expect(await warnings()).not.toContain(kind)
+  expect(await warnings()).not.toContain('restored')
+  expect(await listLost()).toEqual([])
   await system.drive(manager.nodes.evict(reader.id))
   model.evicted.push(reader.id)
   await system.drive(reader.closed)
