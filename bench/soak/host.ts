@@ -47,7 +47,10 @@ const troubles: Record<string, number> = {}
 const note = (trouble: string): void => {
   troubles[trouble] = (troubles[trouble] ?? 0) + 1
 }
-process.on('warning', ({ name }) => note(name))
+process.on('warning', ({ name, code }: NodeJS.ErrnoException) => {
+  // Node 26 warns of `register`, whose successor Node 20 lacks.
+  if (code !== 'DEP0205') note(name)
+})
 process.once('disconnect', () => process.exit())
 
 register('./small-caps.js', import.meta.url)
