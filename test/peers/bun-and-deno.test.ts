@@ -264,8 +264,9 @@ describePeer('Bun and Deno', lacksPackage(), () => {
       const manager = await openManager('Node')
       const node = await open(runtime, 'openNode', { token: manager.token, managers: [manager.address] })
       await manager.call('secrets.create', { name: 'word', value: 'sesame' })
+      // A subshell opens the pipe. Otherwise `ls` could find it among the program's descriptors.
       const script =
-        'grep -q sesame "$LEASTWISE_SECRETS_DIR/word" && ! ls -l /proc/$$/fd | grep -vE "^total| [012] ->|null$"'
+        'grep -q sesame "$LEASTWISE_SECRETS_DIR/word" && (! ls -l /proc/$$/fd | grep -vE "^total| [012] ->|null$") && exit 0'
       const task = { nodeId: node.opened, command: ['/bin/sh', '-c', script], secrets: { word: 'word' } }
       const { id } = await manager.call<{ id: string }>('tasks.create', task, { readyWithinMs: 30_000 })
       expect(await manager.call('tasks.ended', id)).toMatchObject({ state: 'complete' })
