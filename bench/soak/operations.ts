@@ -49,7 +49,7 @@ const EVICTION_BYTES = 700
 
 const renewalOf = (side: keyof Parties): Operation => ({
   ...onBlocks((parties) => repeat(parties[side], 'renew'), { lifetimeMs: 10_000 }),
-  steps: 12,
+  steps: 24,
   recordBytes: EVICTION_BYTES,
 })
 
