@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { issueCertificate, parseNodeId, parseZone, verifyCsr, verifyPeer } from 'leastwise/identity'
+import { issueCertificate, verifyCsr, verifyPeer } from 'leastwise/identity'
 import { mintJoinToken, parseJoinToken, redeemJoinToken, tokenRegistry, verifyTrustBundle } from 'leastwise/tokens'
 import { clusterId, createCa, csrForNewKey, HOUR_MS, ports } from './fixtures.mjs'
 
@@ -28,8 +28,7 @@ function createServer(ca) {
     // A key that repeats its join gets the same id.
     if (evicted.has(nodeId)) throw new Error('the node is evicted')
 
-    const grant = { clusterId, nodeId: parseNodeId(nodeId), role, lifetimeMs: HOUR_MS }
-    if (zone !== undefined) grant.zone = parseZone(zone)
+    const grant = { clusterId, nodeId, role, zone, lifetimeMs: HOUR_MS }
     return await issueCertificate(ca, csr, grant, ports)
   }
 

@@ -1,6 +1,6 @@
-import { openAuthority, parseClusterId, selfSignedRoot, verifyPeer } from '@leastwise/identity'
+import { parseClusterId, selfSignedRoot, verifyPeer } from '@leastwise/identity'
 import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leastwise/identity/node'
-import { createHold, deliver, memoryMount, planDelivery } from '@leastwise/secrets'
+import { planDelivery } from '@leastwise/secrets'
 import { describe, expect, it } from 'vitest'
 
 describe('a pure call from JavaScript', () => {
@@ -9,14 +9,11 @@ describe('a pure call from JavaScript', () => {
     const [signer, clusterId] = [createNodeKey(), parseClusterId('vfgkpn7tce3c9wfgy2q6c6l99')]
     const root = await selfSignedRoot(signer, ports)
     const pem = root.pem as never
-    await expect(openAuthority({ certificate: pem, signer }, ports)).rejects.toThrow('parseCertificate')
     await expect(verifyPeer([root], { ...ports, clusterId, roots: [pem] })).rejects.toThrow('parseCertificate')
   })
 
-  it('names a missing last argument of a delivery', async () => {
+  it('names a missing last argument of a delivery', () => {
     const missing = undefined as never
     expect(() => planDelivery('web', [], missing)).toThrow('consumer must be an object')
-    const delivered = deliver(memoryMount(), planDelivery('web', [], null), createHold().reader('web'), missing)
-    await expect(delivered).rejects.toThrow('options must be an object')
   })
 })

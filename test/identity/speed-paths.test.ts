@@ -1,5 +1,4 @@
 import { createPublicKey } from 'node:crypto'
-import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import {
   type Certificate,
   createCsr,
@@ -12,7 +11,8 @@ import {
   parseNodeId,
   parseNodeSubject,
   type Role,
-} from '@leastwise/identity/parts'
+} from '@leastwise/identity/internal'
+import { createNodeKey, openSigner, systemDigest, systemVerifier } from '@leastwise/identity/node'
 import { createRoot } from '@leastwise/identity/x509'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'

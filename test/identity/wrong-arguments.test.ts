@@ -63,7 +63,7 @@ const CASES: readonly (readonly [string, () => unknown, string])[] = [
   ['a URL as a SPIFFE ID', () => issue({ spiffeId: 'https://example.org/a/b' }), 'spiffeId'],
   ['text as a lifetime', () => issue({ lifetimeMs: '3600000' }), 'lifetimeMs'],
   ['a date as the time of issuing', () => issue({}, { now: new Date(now) }), 'now'],
-  ['PEM as a parsed request', () => identity.issueCertificate(authority, wrong(csr.pem), grant, needs), 'csr'],
+  ['an object as a request', () => identity.issueCertificate(authority, wrong({}), grant, needs), 'csr'],
   ['an unknown role for cfssl', () => identity.encodeCfsslRequest(csr, wrong({ ...grant, role: 1 }), needs), 'role'],
   ['a name as an operator id', () => issueOperator({ operatorId: 'root' }), 'operatorId'],
   ['text as the lifetime of an operator', () => issueOperator({ lifetimeMs: '3600000' }), 'lifetimeMs'],

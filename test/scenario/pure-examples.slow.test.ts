@@ -8,15 +8,19 @@ import { tempDir } from '../support/temp-dir.ts'
 const FILES = filesOf('examples/pure')
 
 describe('examples/pure', () => {
-  it.each(['ca.test.mjs', 'join.test.mjs', 'renewal.test.mjs', 'envelope.test.mjs', 'secrets.test.mjs'])(
-    'passes %s',
-    (file) => {
-      const cwd = tempDir()
-      symlinkSync(resolve(import.meta.dirname, '../../node_modules'), join(cwd, 'node_modules'), 'junction')
-      for (const [name, text] of FILES) writeFileSync(join(cwd, name), text.replaceAll("'leastwise/", "'@leastwise/"))
-      const options = { cwd, env: {}, encoding: 'utf8', timeout: 100_000 } as const
-      const { stdout, status } = spawnSync(process.execPath, ['--test', file], options)
-      expect(status, stdout).toBe(0)
-    },
-  )
+  it.each([
+    'ca.test.mjs',
+    'join.test.mjs',
+    'https.test.mjs',
+    'renewal.test.mjs',
+    'envelope.test.mjs',
+    'secrets.test.mjs',
+  ])('passes %s', (file) => {
+    const cwd = tempDir()
+    symlinkSync(resolve(import.meta.dirname, '../../node_modules'), join(cwd, 'node_modules'), 'junction')
+    for (const [name, text] of FILES) writeFileSync(join(cwd, name), text.replaceAll("'leastwise/", "'@leastwise/"))
+    const options = { cwd, env: {}, encoding: 'utf8', timeout: 100_000 } as const
+    const { stdout, status } = spawnSync(process.execPath, ['--test', file], options)
+    expect(status, stdout).toBe(0)
+  })
 })

@@ -73,7 +73,7 @@ describe('Secret', () => {
     expect(secret.equals(Secret.copyOf(marked().map((byte, at) => (at === 3 ? byte ^ 1 : byte))))).toBe(false)
   })
 
-  it('takes bytes only', () => {
-    expect(() => new Secret(MARK as unknown as Uint8Array)).toThrow(TypeError)
+  it('takes only bytes or a string', () => {
+    expect(() => new Secret(42 as unknown as Uint8Array)).toThrow(TypeError)
   })
 })

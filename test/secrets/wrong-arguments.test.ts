@@ -44,6 +44,7 @@ const NOT_BYTES = [
   null,
   undefined,
 ]
+const NOT_VALUES = NOT_BYTES.filter((value) => typeof value !== 'string')
 const NOT_IDS = [Number.NaN, ['a'], bytesOf('a'), null, undefined]
 const NOT_STRINGS = [5, ...NOT_IDS]
 const NOT_TIMES = [new Date(0), '1000', 1000n, null, undefined]
@@ -57,13 +58,13 @@ const grant = grantTask('t2', 'n1', 's1')
 describe('a value of a wrong type from plain JavaScript', () => {
   it.each<readonly [string, object, readonly unknown[]]>([
     ['type', create, ['Create', undefined]],
-    ['value', create, NOT_BYTES],
+    ['value', create, NOT_VALUES],
     ['id', create, NOT_IDS],
     ['name', create, NOT_IDS],
     ['now', create, NOT_TIMES],
     ['labels', create, ['a', ['a'], { a: {} }, { a: undefined }, new Map([['a', 'b']]), null]],
     ['zones', create, ['eu', [undefined], [['eu']]]],
-    ['value', update, NOT_BYTES],
+    ['value', update, NOT_VALUES],
     ['now', update, NOT_TIMES],
     ['expiresAt', update, [new Date(9000), '9000']],
     ['keep', update, NOT_NUMBERS],
@@ -101,7 +102,7 @@ describe('a value of a wrong type from plain JavaScript', () => {
   } as const
 
   it.each<readonly [string, (value: never) => unknown, readonly unknown[]]>([
-    ['new Secret', (value) => new Secret(value), [...NOT_BYTES, [1, 2], new ArrayBuffer(2)]],
+    ['new Secret', (value) => new Secret(value), [...NOT_VALUES, [1, 2], new ArrayBuffer(2)]],
     ['Secret.copyOf', (value) => Secret.copyOf(value), NOT_BYTES],
     ['secretHasValue', (value) => secretHasValue(state, 's1', value), NOT_BYTES],
     ['inspectSecret', (value) => inspectSecret(state, value), NOT_IDS],

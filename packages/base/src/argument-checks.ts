@@ -230,3 +230,10 @@ export function checkOptions<Options extends object, Type extends string>(
   }
   return options
 }
+
+/** The current time in epoch milliseconds. In options that you keep, give a function such as `Date.now`. */
+export type Now = number | (() => number)
+
+/** Reads the option `now`. A call does so once, so that all its checks see the same time. */
+export const readNow = (options: { readonly now: Now }): number =>
+  typeof options.now === 'function' ? options.now() : options.now

@@ -2,7 +2,7 @@
 
 export type { KeyType, NodeKeyType, SignatureAlgorithm } from './algorithms.ts'
 export type { AltName } from './certificate/alt-names.ts'
-export { type Certificate, MAX_CERTIFICATE_BYTES, parseCertificate } from './certificate/certificate.ts'
+export { type Certificate, MAX_CERTIFICATE_BYTES } from './certificate/certificate.ts'
 export { encodeEcdsaSignature } from './certificate/ecdsa-signature.ts'
 export { CLIENT_AUTH, type Extensions, type KeyUsage, SERVER_AUTH } from './certificate/extensions.ts'
 export type { PathRules } from './certificate/issuer-rules.ts'
@@ -200,7 +200,7 @@ export {
 } from './former-names.ts'
 export { managerOfIntermediate, ofEvictedManager } from './intermediate/intermediate-manager.ts'
 export { type Authority, type AuthorityParts, openAuthority } from './issuing/authority.ts'
-export { type Csr, createCsr, MAX_CSR_BYTES, parseCsr, verifyCsr } from './issuing/csr.ts'
+export { type Csr, createCsr, MAX_CSR_BYTES, verifyCsr } from './issuing/csr.ts'
 export {
   allowShortLifetime,
   type Grant,
@@ -261,6 +261,7 @@ export {
   type OperatorGrant,
 } from './operator/issue-operator.ts'
 export { OPERATOR_UNIT, type OperatorSubject, parseOperatorSubject } from './operator/operator-identity.ts'
+export { parseCertificate, parseCertificateChain, parseCsr, parseTrustBundle } from './parse.ts'
 export { type PemFileKind, pemInFile } from './pem-file.ts'
 export type {
   Clock,
@@ -379,11 +380,10 @@ export {
   mayRenew,
   member,
 } from './verifying/authorizer.ts'
-export { formatCertificateChain, MAX_CHAIN_CERTIFICATES, parseCertificateChain } from './verifying/chain.ts'
+export { formatCertificateChain, MAX_CHAIN_CERTIFICATES } from './verifying/chain.ts'
 export {
   MAX_TRUST_BUNDLE_BYTES,
   MAX_TRUST_BUNDLE_ROOTS,
-  parseTrustBundle,
   type TrustBundle,
   verifyTrustBundleRoots,
 } from './verifying/trust-bundle.ts'

@@ -1,4 +1,4 @@
-import { encodeBase64 } from '@leastwise/base'
+import { encodeBase64, isBytes, OPTION_TYPES, tagOf } from '@leastwise/base'
 import { INTEGER, OCTET_STRING, SEQUENCE } from './der/tags.ts'
 import { IdentityError, type IdentityErrorCode } from './errors.ts'
 
@@ -38,7 +38,7 @@ const TOO_LARGE = {
 const MAX_PEM_FILE_BYTES = 16 * 1024 * 1024
 
 /** Refuses a file above the limit, before any work on it. */
-export function checkPemFileSize(kind: PemFileKind, file: string | Uint8Array, name: string, maxBytes: number): void {
+function checkPemFileSize(kind: PemFileKind, file: string | Uint8Array, name: string, maxBytes: number): void {
   if (file.length > maxBytes)
     throw new IdentityError(TOO_LARGE[kind], `${name} is larger than ${maxBytes} bytes; pass only the ${kind}`)
 }
@@ -76,6 +76,9 @@ function blocksIn(letters: string): readonly Block[] {
     return label === undefined || parts[at + 2] !== `END ${label}` ? [] : [{ label, body: parts[at + 1] ?? '' }]
   })
 }
+
+/** Whether a file begins as a SEQUENCE of at least 128 bytes. No text in UTF-8 begins so. */
+const isLongDer = (file: string | Uint8Array): boolean => file[0] === SEQUENCE && (Number(file[1]) & 0xfc) === 0x80
 
 /** Returns the content of a DER file's outer SEQUENCE. Returns no bytes if the file does not begin with a SEQUENCE. */
 function derBeginning(file: string | Uint8Array): Uint8Array {
@@ -124,7 +127,8 @@ export function pemInFile(kind: PemFileKind, file: string | Uint8Array, name = '
   const { labels, label: strict, code } = KINDS[kind]
   checkPemFileSize(kind, file, name, MAX_PEM_FILE_BYTES)
   const letters = lettersOf(file)
-  const blocks = blocksIn(letters)
+  // An extension of a DER certificate can contain the PEM of another one.
+  const blocks = isLongDer(file) ? [] : blocksIn(letters)
   const found = new Set<string>()
   for (const { label, body } of blocks) {
     if (!labels.test(label)) continue
@@ -138,4 +142,52 @@ export function pemInFile(kind: PemFileKind, file: string | Uint8Array, name = '
   if (label === null || typeof file === 'string')
     throw new IdentityError(code, `${name} ${problemOf(kind, letters, blocks, beginning)}`)
   return format(label, decoder.decode(encodeBase64(file)))
+}
+
+/**
+ * A certificate or a certificate request: PEM, DER, or an `X509Certificate` or `Pkcs10CertificateRequest` of
+ * `@peculiar/x509`.
+ */
+export type X509Input = string | Uint8Array | { readonly rawData: ArrayBuffer }
+
+export const isX509Input = (value: unknown): value is X509Input =>
+  OPTION_TYPES['a string or bytes'](value) ||
+  Object.prototype.toString.call(Reflect.get(Object(value) as object, 'rawData')) === '[object ArrayBuffer]'
+
+const fileOf = (given: X509Input): string | Uint8Array =>
+  typeof given === 'string' || isBytes(given) ? given : new Uint8Array(given.rawData)
+
+/** No accepted file comes near this size, also in UTF-16 and with text around the PEM blocks. */
+const MAX_FILE_BYTES = 256 * 1024
+
+/**
+ * Converts a certificate, request or key from the caller to canonical PEM. A file may have any line ends, encoding and
+ * comments.
+ */
+export function readPem(kind: PemFileKind, given: X509Input, name: string): string {
+  const file = fileOf(given)
+  checkPemFileSize(kind, file, name, MAX_FILE_BYTES)
+  return pemInFile(kind, file, name)
+}
+
+/** Parses what {@link readPem} accepts. Canonical input costs only the first attempt. */
+export function parseGiven<Parsed>(
+  kind: PemFileKind,
+  strict: (file: string | Uint8Array) => Parsed,
+  given: X509Input | ArrayBuffer,
+): Parsed {
+  const input = tagOf(given) === 'ArrayBuffer' ? { rawData: given } : given
+  if (!isX509Input(input)) return strict(given as string)
+  const file = fileOf(input)
+  try {
+    return strict(file)
+  } catch (error) {
+    if (file.length > MAX_FILE_BYTES) throw error
+    const blocks = lettersOf(file).split(`${BOUNDARY}BEGIN`).length
+    if (blocks === 1 && !isLongDer(file)) throw error
+    const pem = readPem(kind, file, 'the input')
+    // A caller may hand its text to TLS, which also trusts a skipped block such as a TRUSTED CERTIFICATE.
+    if (kind === 'root certificate' && blocks > pem.split(`${BOUNDARY}BEGIN`).length) throw error
+    return strict(pem)
+  }
 }

@@ -16,6 +16,8 @@ export interface AssignedSecret {
   readonly value: Secret
   /** The version of the value. It is absent if the manager does not support versions. */
   readonly valueVersion?: number
+  /** Tells the secret from a removed one with the same id, whose versions no longer count. */
+  readonly createdAt?: number
 }
 
 /** Everything that is assigned to one node: its tasks, and exactly the secrets that those tasks need. */

@@ -45,7 +45,9 @@ export function applySet<Task extends AssignedTask>(
     const { id, valueVersion = 1 } = secret
     const held = values.get(id) ?? former.get(id)
     former.delete(id)
-    if (valueVersion < (held?.version ?? withdrawn.get(id) ?? 0)) {
+    const last = held ?? withdrawn.get(id)
+    const isCreatedAgain = (secret.createdAt ?? -Infinity) > (last?.createdAt ?? Infinity)
+    if (valueVersion < (last?.version ?? 0) && !isCreatedAgain) {
       refused.push({ secretId: id, valueVersion })
       if (held !== undefined) store(id, held)
       return
@@ -64,7 +66,7 @@ export function applySet<Task extends AssignedTask>(
         const held = values.get(id)
         if (held !== undefined) {
           changed.add(id)
-          withdrawn.set(id, held.version)
+          withdrawn.set(id, held)
         }
         discard(id)
         wiped.delete(id)
@@ -89,10 +91,10 @@ export function applySet<Task extends AssignedTask>(
     }
   }
   for (const id of removed) ended.delete(id)
-  for (const [id, { value, version }] of former) {
+  for (const [id, { value, ...last }] of former) {
     value[Symbol.dispose]()
     changed.add(id)
-    withdrawn.set(id, version)
+    withdrawn.set(id, last)
   }
   for (const id of withdrawn.keys()) if (!needs.has(id)) withdrawn.delete(id)
   settle(loose)

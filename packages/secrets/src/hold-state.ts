@@ -6,6 +6,7 @@ import { fingerprintOf } from './task-fingerprint.ts'
 export interface HeldValue {
   readonly value: Secret
   readonly version: number
+  readonly createdAt: number | undefined
 }
 
 /** Returns the id `SECRET.TASK`. Docker's manager uses this id for a value that is meant for only one task. */
@@ -32,7 +33,7 @@ export interface HoldState<Task extends AssignedTask> {
   /** The ids of values that this worker has wiped, although the manager assumes that the worker holds them. */
   readonly wiped: Set<string>
   /** The last version of each value that was removed while a task needed it. Older versions are refused. */
-  readonly withdrawn: Map<string, number>
+  readonly withdrawn: Map<string, Omit<HeldValue, 'value'>>
   /** Wipes a value, and forgets it. */
   readonly discard: (id: string) => void
   readonly store: (id: string, held: HeldValue) => void
@@ -55,7 +56,7 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
   const unneeded = new Set<string>()
   const ended = new Map<string, readonly string[]>()
   const wiped = new Set<string>()
-  const withdrawn = new Map<string, number>()
+  const withdrawn = new Map<string, Omit<HeldValue, 'value'>>()
 
   const discard = (id: string): void => {
     values.get(id)?.value[Symbol.dispose]()
@@ -67,12 +68,12 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
     wiped.delete(id)
     if (!needs.has(id)) unneeded.add(id)
   }
-  const copyOf = ({ value, valueVersion = 1 }: AssignedSecret): HeldValue => {
+  const copyOf = ({ value, valueVersion = 1, createdAt }: AssignedSecret): HeldValue => {
     const memory = allocate(value.sizeBytes)
     value.expose((bytes) => {
       memory.set(bytes)
     })
-    return { value: new Secret(memory), version: valueVersion }
+    return { value: new Secret(memory), version: valueVersion, createdAt }
   }
   const enter = (task: Task): void => {
     tasks.set(task.id, task)

@@ -54,6 +54,8 @@ export interface PlaceOptions {
    * link `..data`, as in a Kubernetes volume.
    */
   readonly exchangeable?: boolean
+  /** Implies `exchangeable`, and replaces the task's exchangeable files. The directory's owner and mode must be the same. */
+  readonly replace?: boolean
 }
 
 /** A {@link SecretMount} that can replace the secret files of a running task. */

@@ -1,4 +1,4 @@
-import { checkBytes, equalBytes, toBytes, wrongArgument } from '@leastwise/base'
+import { checkBytes, equalBytes, isBytes, toBytes, wrongArgument } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 
 const REDACTED = '[secret]'
@@ -24,9 +24,10 @@ export class Secret implements Disposable {
   /**
    * Takes ownership of the bytes, without a copy. The caller must not use them afterwards.
    *
-   * @param bytes - The value. If the caller still needs the bytes, use {@link Secret.copyOf}.
+   * @param value - A string becomes UTF-8. If the caller still needs the bytes, use {@link Secret.copyOf}.
    */
-  constructor(bytes: Uint8Array) {
+  constructor(value: string | Uint8Array) {
+    const bytes = typeof value === 'string' ? bytesOfValue(value) : value
     checkBytes('the value of a secret', bytes)
     this.#bytes = bytes
   }
@@ -104,4 +105,20 @@ export const isSecret = (value: unknown): value is Secret =>
  */
 export function checkSecret(name: string, value: unknown): void {
   if (!isSecret(value)) throw wrongArgument(name, 'a Secret', value)
+}
+
+/** Encodes a string as UTF-8. Bytes are not copied. */
+export function bytesOfValue(value: unknown): Uint8Array {
+  if (typeof value !== 'string') return toBytes('value', value)
+  if (/\p{Surrogate}/u.test(value))
+    throw new TypeError('the value of a secret has half a surrogate pair, which UTF-8 cannot hold; give bytes')
+  return new TextEncoder().encode(value)
+}
+
+/** Copies the value of a secret. A string becomes UTF-8. */
+export function copyValue(value: unknown): Secret {
+  if (isSecret(value)) return value.clone()
+  if (isBytes(value)) return Secret.copyOf(value)
+  if (typeof value === 'string') return new Secret(value)
+  throw wrongArgument('the value of a secret', 'a string, a Uint8Array or a Secret', value)
 }

@@ -1,10 +1,10 @@
-import { createNodeKey } from '@leastwise/identity/node'
 import {
   MAX_CERTIFICATE_BYTES,
   MAX_CHAIN_CERTIFICATES,
   parseCertificateChain,
   parseTrustBundle,
-} from '@leastwise/identity/parts'
+} from '@leastwise/identity/internal'
+import { createNodeKey } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
 import { pemSizeOf } from '../../../packages/identity/src/certificate/document.ts'
 import { encodeOctets } from '../../../packages/identity/src/der/writer.ts'

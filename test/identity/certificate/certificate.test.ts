@@ -1,11 +1,11 @@
-import { createNodeKey } from '@leastwise/identity/node'
 import {
   formatCertificateChain,
   MAX_CERTIFICATE_BYTES,
   MAX_CHAIN_CERTIFICATES,
   parseCertificate,
   parseCertificateChain,
-} from '@leastwise/identity/parts'
+} from '@leastwise/identity/internal'
+import { createNodeKey } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import {
   encodeBitString,

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
+import { createCsr, IdentityError, MAX_CSR_BYTES, parseCsr, verifyCsr } from '@leastwise/identity/internal'
 import { createNodeKey, openSigner, systemVerifier } from '@leastwise/identity/node'
-import { createCsr, IdentityError, MAX_CSR_BYTES, parseCsr, verifyCsr } from '@leastwise/identity/parts'
 import { toPkcs10 } from '@leastwise/identity/x509'
 import { describe, expect, it } from 'vitest'
 import { encodeSignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'

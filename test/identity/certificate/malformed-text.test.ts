@@ -1,4 +1,4 @@
-import { MAX_CERTIFICATE_BYTES, parseCertificate, pemInFile, readNodeNames } from '@leastwise/identity/parts'
+import { MAX_CERTIFICATE_BYTES, parseCertificate, pemInFile, readNodeNames } from '@leastwise/identity/internal'
 import { describe, expect, it } from 'vitest'
 import { parseIpAddress } from '../../../packages/identity/src/address/parse.ts'
 import { isDnsName } from '../../../packages/identity/src/certificate/certified-names.ts'

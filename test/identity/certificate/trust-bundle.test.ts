@@ -1,4 +1,3 @@
-import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import {
   MAX_TRUST_BUNDLE_BYTES,
   MAX_TRUST_BUNDLE_ROOTS,
@@ -6,7 +5,8 @@ import {
   parseTrustBundle,
   type SignatureVerifier,
   verifyTrustBundleRoots,
-} from '@leastwise/identity/parts'
+} from '@leastwise/identity/internal'
+import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { formatPem } from '../../../packages/identity/src/pem.ts'
 import {

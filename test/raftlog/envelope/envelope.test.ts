@@ -35,7 +35,7 @@ describe('openEnvelope', () => {
     [{ unlockKey: [] }, /one key, or the pair/],
     [{ unlockKey: [KEY, KEY, KEY] }, /one key, or the pair/],
     [{ unlockKey: [KEY, clearWrapper] }, /must not have clearWrapper/],
-    [{ unlockKey: Buffer.from(KEY) }, /unlockKey must be the text SWMKEY/],
+    [{ unlockKey: 42 }, /unlockKey must be the text SWMKEY/],
     [{ logId: 'node 1' }, /visible ASCII/],
     [{ clusterId: '' }, /visible ASCII/],
     [{ create: 'false' }, /create is a string/],

@@ -70,25 +70,7 @@ const DOCUMENT: DerText = {
   refusal: CERTIFICATE_REFUSAL,
 }
 
-/**
- * Parses one certificate from PEM (a string or bytes) or from DER. It accepts only version 3, strict DER and canonical
- * PEM, without any surrounding text.
- *
- * @throws {@link IdentityError} `CERTIFICATE_MALFORMED` if the input is not a certificate, `CERTIFICATE_TOO_LARGE`
- *   above {@link MAX_CERTIFICATE_BYTES}, `CERTIFICATE_UNSUPPORTED` if the key type or the signature algorithm is not
- *   accepted.
- * @see RFC 5280 section 4.1
- *
- * @example
- * ```ts
- * import { parseCertificate } from 'leastwise/identity'
- * import { memoryStore, openCa } from 'leastwise/identity/node'
- *
- * await using ca = await openCa({ store: memoryStore() })
- * const { isCa, notAfter } = parseCertificate(ca.trustBundle)
- * assert.ok(isCa && notAfter > Date.now())
- * ```
- */
+/** Accepts only canonical PEM, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
 export function parseCertificate(input: string | Uint8Array): Certificate {
   return readCertificate(readDocument(input, DOCUMENT))
 }

@@ -1,3 +1,5 @@
+import { checkComparableTime } from '@leastwise/base'
+
 /** The system clock is believed if it is less than this far ahead. It is half of the shortest margin of an eviction. */
 const MAX_BELIEVED_LEAD_MS = 43_200_000
 
@@ -10,4 +12,7 @@ const MAX_BELIEVED_LEAD_MS = 43_200_000
  *   since.
  * @param now - The time of the system clock.
  */
-export const trustedTime = (proven: number, now: number): number => (now - proven < MAX_BELIEVED_LEAD_MS ? now : proven)
+export function trustedTime(proven: number, now: number): number {
+  if (typeof now !== 'number') checkComparableTime('now', now)
+  return now - proven < MAX_BELIEVED_LEAD_MS ? now : proven
+}

@@ -16,7 +16,9 @@ import { readSmallInteger, skipBitString } from '../der/values.ts'
 import { encodeElement, encodeSequence, encodeSigned, encodeUnsigned } from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
 import { formatPem } from '../pem.ts'
+import { isX509Input, parseGiven, type X509Input } from '../pem-file.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
+import { webVerifier } from '../verifying/web-verifier.ts'
 import { skipAttributes, skipWishedName } from './csr-wishes.ts'
 
 // Table (certificate request):
@@ -67,29 +69,13 @@ const VERSION = encodeUnsigned(Uint8Array.of(0))
 const NO_SUBJECT = encodeSequence()
 const NO_ATTRIBUTES = encodeElement(explicit(0))
 
-/**
- * Parses a certificate signing request from PEM (a string or bytes) or from DER. It accepts only strict DER and
- * canonical PEM, without any surrounding text.
- *
- * This function does not verify the signature. {@link verifyCsr} does.
- *
- * @throws {@link IdentityError} `CSR_MALFORMED` if the input is not a CSR, `CSR_TOO_LARGE` above {@link MAX_CSR_BYTES},
- *   `CSR_KEY_UNSUPPORTED` if nodes cannot use its key type or signature algorithm.
- * @see RFC 2986 section 4
- *
- * @example
- * ```ts
- * import { createCsr, parseCsr } from 'leastwise/identity'
- * import { createNodeKey } from 'leastwise/identity/node'
- *
- * const { pem } = await createCsr(createNodeKey('ed25519')) // the body of a request to your server
- * assert.equal(parseCsr(pem).keyType, 'ed25519')
- * assert.throws(() => parseCsr('hello'), { code: 'CSR_MALFORMED' })
- * ```
- */
+/** Accepts only canonical PEM, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
 export function parseCsr(input: string | Uint8Array): Csr {
   return readCsr(readDocument(input, CSR_DOCUMENT))
 }
+
+export const toCsr = (given: Csr | X509Input): Csr =>
+  isX509Input(given) ? parseGiven('certificate request', parseCsr, given) : given
 
 function readCsr(der: Uint8Array<ArrayBuffer>): Csr {
   const reader = openDer(der, CSR_DOCUMENT.refusal)
@@ -194,6 +180,7 @@ const provenBy = new WeakMap<Csr, SignatureVerifier>()
 /**
  * Verifies the signature of a CSR, which proves that its creator has the private key.
  *
+ * @param verifier - The default uses Web Crypto.
  * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID` if the CSR is not signed by its own key.
  * @see RFC 2986 section 3
  *
@@ -209,7 +196,8 @@ const provenBy = new WeakMap<Csr, SignatureVerifier>()
  * await assert.rejects(verifyCsr(parseCsr(forged), systemVerifier), { code: 'CSR_SIGNATURE_INVALID' })
  * ```
  */
-export async function verifyCsr(request: Csr, verifier: SignatureVerifier): Promise<void> {
+export async function verifyCsr(given: Csr | X509Input, verifier: SignatureVerifier = webVerifier): Promise<void> {
+  const request = toCsr(given)
   if (provenBy.get(request) === verifier) return
   const { signatureAlgorithm, tbs, signature } = request
   if (!isBytes(tbs)) throw wrongArgument('csr', 'a result of parseCsr or createCsr', request)

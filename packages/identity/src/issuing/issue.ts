@@ -1,4 +1,4 @@
-import { checkNumberType } from '@leastwise/base'
+import { checkNumberType, type Now, readNow } from '@leastwise/base'
 import { checkClusterId, checkNodeId, checkRole, checkSpiffeId, checkZone } from '../argument-checks.ts'
 import { type Certificate, ownCertificate } from '../certificate/certificate.ts'
 import type { Validity } from '../certificate/validity.ts'
@@ -6,11 +6,12 @@ import { encodeSigned } from '../der/writer.ts'
 import { inWords } from '../duration.ts'
 import { IdentityError } from '../errors.ts'
 import type { ClusterId, NodeId, Role } from '../membership/node-identity.ts'
+import { type X509Input } from '../pem-file.ts'
 import type { Digest, RandomSource, SignatureVerifier } from '../ports.ts'
 import { type SpiffeId, spiffePathOf } from '../spiffe/spiffe-id.ts'
 import type { Zone } from '../zone.ts'
 import { type Authority, compiledOf } from './authority.ts'
-import { type Csr, verifyCsr } from './csr.ts'
+import { type Csr, toCsr, verifyCsr } from './csr.ts'
 import { encodeLeaf } from './leaf-template.ts'
 import { backdateFor, MAX_BACKDATE_MS, MIN_LIFETIME_MS, periodAround } from './lifetime.ts'
 import { drawSerial } from './new-certificate.ts'
@@ -84,9 +85,8 @@ export const longestLifetimeMs = (authority: Authority, now: number): number =>
  * ```ts
  * import { createCsr, DEFAULT_LIFETIME_MS, issueCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
  * import { parseClusterId, parseNodeId } from 'leastwise/identity'
- * import { createNodeKey, systemDigest, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ * import { createNodeKey, systemPorts as options } from 'leastwise/identity/node'
  *
- * const options = { now: Date.now(), random: systemRandom, digest: systemDigest, verifier: systemVerifier }
  * const rootKey = createNodeKey()
  * const root = await selfSignedRoot(rootKey, options)
  * const authority = await openAuthority({ certificate: root, signer: rootKey }, options)
@@ -101,15 +101,22 @@ export const longestLifetimeMs = (authority: Authority, now: number): number =>
  */
 export async function issueCertificate(
   authority: Authority,
-  csr: Csr,
-  grant: Grant,
-  options: IssueOptions,
+  request: Csr | X509Input,
+  terms: Omit<Grant, 'clusterId' | 'nodeId' | 'zone'> & {
+    readonly clusterId: string
+    readonly nodeId: string
+    readonly zone?: string | undefined
+  },
+  options: Omit<IssueOptions, 'now'> & { readonly now: Now },
 ): Promise<Certificate> {
   const { algorithmDer, leafOf } = compiledOf(authority)
+  const grant = terms as Grant
   checkGrant(grant)
   if (grant.spiffeId !== undefined && spiffePathOf(grant.spiffeId) === '')
     throw new TypeError('spiffeId must name a workload, not a trust domain')
-  const { notBefore, notAfter } = withinIssuer(askedValidity(grant, options.now), authority, options.now)
+  const now = readNow(options)
+  const { notBefore, notAfter } = withinIssuer(askedValidity(grant, now), authority, now)
+  const csr = toCsr(request)
   await verifyCsr(csr, options.verifier)
   const serial = drawSerial(options.random)
   // The key identifier is the first 160 bits of the SHA-256 of the key bits (RFC 7093 section 2, method 1).

@@ -1,4 +1,4 @@
-import { checkNumberType, checkString } from '@leastwise/base'
+import { checkNumberType, checkString, type Now, readNow } from '@leastwise/base'
 import { signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
 import { checkClusterId, checkTrustDomain } from '../argument-checks.ts'
 import { URI } from '../certificate/alt-names.ts'
@@ -58,7 +58,10 @@ function keyBitsOf(publicKey: Uint8Array): Uint8Array<ArrayBuffer> {
   return own.subarray(bitsAt, end)
 }
 
-function extensionsOf(signer: Signer, { trustDomain }: SelfSignedRootOptions): readonly Uint8Array[] {
+function extensionsOf(
+  signer: Signer,
+  { trustDomain }: Pick<SelfSignedRootOptions, 'trustDomain'>,
+): readonly Uint8Array[] {
   // The key identifier is the SHA-1 of the key bits (RFC 5280 section 4.2.1.2, method 1). A CA that cross-signs this
   // root for a rotation uses the same rule, and both identifiers must match.
   const keyId = sha1(keyBitsOf(signer.publicKey))
@@ -95,15 +98,19 @@ function extensionsOf(signer: Signer, { trustDomain }: SelfSignedRootOptions): r
  * @example
  * ```ts
  * import { selfSignedRoot } from 'leastwise/identity'
- * import { createNodeKey, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ * import { createNodeKey, systemPorts } from 'leastwise/identity/node'
  *
- * const options = { now: Date.now(), random: systemRandom, verifier: systemVerifier, commonName: 'Example root' }
+ * const options = { ...systemPorts, commonName: 'Example root' }
  * const root = await selfSignedRoot(createNodeKey(), options)
  * assert.match(root.pem, /^-----BEGIN CERTIFICATE-----/) // the trust bundle of the new cluster
  * ```
  */
-export async function selfSignedRoot(signer: Signer, options: SelfSignedRootOptions): Promise<Certificate> {
-  const { now, commonName = 'swarm-ca', clusterId, lifetimeMs = DEFAULT_LIFETIME_MS } = options
+export async function selfSignedRoot(
+  signer: Signer,
+  options: Omit<SelfSignedRootOptions, 'clusterId' | 'now'> & { readonly clusterId?: string; readonly now: Now },
+): Promise<Certificate> {
+  const now = readNow(options)
+  const { commonName = 'swarm-ca', clusterId, lifetimeMs = DEFAULT_LIFETIME_MS } = options
   checkNumberType('now', now)
   checkNumberType('lifetimeMs', lifetimeMs)
   checkString('commonName', commonName)

@@ -429,14 +429,8 @@ export type {
   X509Input,
 } from './parts.ts'
 
-/** @deprecated Import {@link parts.anonymousContextOptions} from `leastwise/identity/node/parts`. */
-export const anonymousContextOptions: typeof parts.anonymousContextOptions = parts.anonymousContextOptions
-
 /** @deprecated Import {@link parts.clearWrapper} from `leastwise/identity/node/parts`. */
 export const clearWrapper: typeof parts.clearWrapper = parts.clearWrapper
-
-/** @deprecated Import {@link parts.clientContextOptions} from `leastwise/identity/node/parts`. */
-export const clientContextOptions: typeof parts.clientContextOptions = parts.clientContextOptions
 
 /** @deprecated Import {@link parts.connectExternalCa} from `leastwise/identity/node/parts`. */
 export const connectExternalCa: typeof parts.connectExternalCa = parts.connectExternalCa
@@ -532,9 +526,6 @@ export const operatorServerOptions: typeof parts.operatorServerOptions = parts.o
 /** @deprecated Import {@link parts.patientConnect} from `leastwise/identity/node/parts`. */
 export const patientConnect: typeof parts.patientConnect = parts.patientConnect
 
-/** @deprecated Import {@link parts.peerOf} from `leastwise/identity/node/parts`. */
-export const peerOf: typeof parts.peerOf = parts.peerOf
-
 /** @deprecated Import {@link parts.resetsApart} from `leastwise/identity/node/parts`. */
 export const resetsApart: typeof parts.resetsApart = parts.resetsApart
 
@@ -546,9 +537,6 @@ export const secureWithin: typeof parts.secureWithin = parts.secureWithin
 
 /** @deprecated Import {@link parts.serveGrpc} from `leastwise/identity/node/parts`. */
 export const serveGrpc: typeof parts.serveGrpc = parts.serveGrpc
-
-/** @deprecated Import {@link parts.serverContextOptions} from `leastwise/identity/node/parts`. */
-export const serverContextOptions: typeof parts.serverContextOptions = parts.serverContextOptions
 
 /** @deprecated Import {@link parts.socketOfGrpcCall} from `leastwise/identity/node/parts`. */
 export const socketOfGrpcCall: typeof parts.socketOfGrpcCall = parts.socketOfGrpcCall

@@ -80,6 +80,7 @@ export { type OperatorTrust, operatorOf, operatorServerOptions } from './extras/
 export { type LearnBridgesOptions, learnBridges } from './extras/phased-rotation/learn-bridges.ts'
 export { observePeer } from './extras/phased-rotation/observe-peer.ts'
 export { type SvidTrust, svidOf } from './extras/spiffe/svid-of.ts'
+export { openSigner } from './keys/given-key.ts'
 export { clearWrapper, type KeyFile, type KeyFileOptions, openKeyFile } from './keys/key-file.ts'
 export {
   CLEAR_WRAPPER_ID,
@@ -90,7 +91,8 @@ export {
 } from './keys/key-file-content.ts'
 export { createPendingKey, type PendingKey } from './keys/next-key.ts'
 export { createRenewer, type NextKey, type Renewer, type RenewerOptions } from './keys/renewer.ts'
-export { createNodeKey, exportPrivateKey, type LocalSigner, openSigner, systemVerifier } from './keys/signer.ts'
+export { createNodeKey, exportPrivateKey, type LocalSigner, systemVerifier } from './keys/signer.ts'
+export { systemPorts } from './system-ports.ts'
 export {
   type Connection,
   type ConnectionRegistry,

@@ -10,25 +10,7 @@ export const MAX_CHAIN_CERTIFICATES = 3
 const MAX_CHAIN_BYTES = MAX_CHAIN_CERTIFICATES * pemSizeOf(MAX_CERTIFICATE_BYTES)
 const REFUSAL: Refusal = { code: 'CERTIFICATE_MALFORMED', document: 'certificate chain' }
 
-/**
- * Parses a node's certificate chain from PEM: its own certificate, followed by intermediates. It does not check the
- * order or the signatures.
- *
- * @throws {@link IdentityError} `CERTIFICATE_MALFORMED` unless the text is 1 to {@link MAX_CHAIN_CERTIFICATES}
- *   certificates in canonical PEM, `CERTIFICATE_TOO_LARGE` or `CERTIFICATE_UNSUPPORTED` as for a single certificate.
- *
- * @example
- * ```ts
- * import { parseCertificateChain } from 'leastwise/identity'
- * import { openCa, openIdentity } from 'leastwise/identity/node'
- *
- * await using ca = await openCa({ directory: 'ca' })
- * await using me = await openIdentity({ directory: 'identity', ca })
- *
- * const [own] = parseCertificateChain(me.certificate)
- * assert.ok(own !== undefined && own.notAfter > Date.now()) // the end of the certificate, in milliseconds
- * ```
- */
+/** Accepts only canonical PEM, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
 export function parseCertificateChain(pem: string | Uint8Array): readonly Certificate[] {
   if (pem.length > MAX_CHAIN_BYTES)
     throw new IdentityError(
@@ -58,9 +40,8 @@ export function parseCertificateChain(pem: string | Uint8Array): readonly Certif
  * @example
  * ```ts
  * import { formatCertificateChain, parseCertificateChain, selfSignedRoot } from 'leastwise/identity'
- * import { createNodeKey, systemRandom, systemVerifier } from 'leastwise/identity/node'
+ * import { createNodeKey, systemPorts as options } from 'leastwise/identity/node'
  *
- * const options = { now: Date.now(), random: systemRandom, verifier: systemVerifier }
  * const root = await selfSignedRoot(createNodeKey(), options)
  *
  * const pem = formatCertificateChain([root]) // for a file, or for the option `cert` of TLS

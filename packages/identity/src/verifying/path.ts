@@ -1,4 +1,5 @@
 import { equalBytes } from '@leastwise/base'
+import { isYes } from '../argument-checks.ts'
 import { type Certificate, couldSign } from '../certificate/certificate.ts'
 import { isFitIntermediate, isFitRoot, isSelfIssued, type PathRules } from '../certificate/issuer-rules.ts'
 import { IdentityError } from '../errors.ts'
@@ -103,7 +104,7 @@ function problemOf(path: TrustPath, now: number, rules: PathRules): Problem | nu
     if (!(isRoot ? isFitRoot(issuer, now, rules) : isFitIntermediate(issuer, now, rules))) return 'PEER_ISSUER_UNFIT'
     if ((issuer.pathLength !== null && counted > issuer.pathLength) || counted > maxIntermediates)
       return 'PEER_ISSUER_UNFIT'
-    if (!isRoot && isRevokedIssuer?.(issuer) === true) return 'PEER_ISSUER_REVOKED'
+    if (!isRoot && isYes('isRevokedIssuer', isRevokedIssuer?.(issuer))) return 'PEER_ISSUER_REVOKED'
   }
   return null
 }
@@ -149,7 +150,7 @@ export function firstSignedSync(paths: readonly TrustPath[], verifier: SyncSigna
     const holds = path
       .toReversed()
       .every(({ certificate: { signatureAlgorithm, tbs, signature }, issuer }) =>
-        verifier.verify(issuer, signatureAlgorithm, tbs, signature),
+        isYes('the verifier', verifier.verify(issuer, signatureAlgorithm, tbs, signature)),
       )
     if (holds && keepsNames(path)) return path
     signed ||= holds

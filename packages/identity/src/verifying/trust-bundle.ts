@@ -36,26 +36,7 @@ export const MAX_TRUST_BUNDLE_BYTES: number = 64 * 1024
 
 const REFUSAL: Refusal = { code: 'TRUST_BUNDLE_MALFORMED', document: 'trust bundle' }
 
-/**
- * Parses a trust bundle, which consists only of certificates in canonical PEM, without duplicates.
- *
- * Parsing does not establish trust. {@link verifyTrustBundleRoots} checks that each certificate is a valid root, and
- * the digest in a join token proves that it is the right bundle.
- *
- * @throws {@link IdentityError} `TRUST_BUNDLE_MALFORMED` if the format is wrong, `TRUST_BUNDLE_TOO_LARGE` above
- *   {@link MAX_TRUST_BUNDLE_BYTES} or {@link MAX_TRUST_BUNDLE_ROOTS}, `CERTIFICATE_MALFORMED`, `CERTIFICATE_TOO_LARGE`
- *   or `CERTIFICATE_UNSUPPORTED` if a block is not an accepted certificate.
- *
- * @example
- * ```ts
- * import { parseTrustBundle } from 'leastwise/identity'
- * import { memoryStore, openCa } from 'leastwise/identity/node'
- *
- * await using ca = await openCa({ store: memoryStore() })
- * const { roots } = parseTrustBundle(ca.trustBundle) // for `verifyPeer`
- * assert.equal(roots.length, 1)
- * ```
- */
+/** Accepts only canonical PEM, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
 export function parseTrustBundle(pem: string | Uint8Array): TrustBundle {
   if (pem.length > MAX_TRUST_BUNDLE_BYTES) throw tooLarge()
   const bytes = Uint8Array.from(pemBytes(pem))

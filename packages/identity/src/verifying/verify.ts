@@ -1,3 +1,4 @@
+import { type Now, readNow } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { NODE_RULES } from '../certificate/issuer-rules.ts'
 import type { Validity } from '../certificate/validity.ts'
@@ -93,15 +94,20 @@ export interface SyncVerifyPeerOptions extends VerifyPeerOptions {
  *
  * const chain = parseCertificateChain(identity.certificate)
  * const { roots } = parseTrustBundle(ca.trustBundle)
- * const options = { roots, clusterId: parseClusterId(ca.clusterId), now: Date.now(), verifier: systemVerifier }
+ * const options = { roots, clusterId: parseClusterId(ca.clusterId), now: Date.now, verifier: systemVerifier }
  * const peer = await verifyPeer(chain, options)
  * assert.equal(peer.nodeId, identity.nodeId)
  * await assert.rejects(verifyPeer(chain, { ...options, now: peer.notAfter + 1 }), { code: 'PEER_EXPIRED' })
  * ```
  */
-export async function verifyPeer(chain: readonly Certificate[], options: VerifyPeerOptions): Promise<PeerIdentity> {
-  const prepared = prepare(chain, options)
-  return conclude(prepared, await firstSigned(prepared.paths, options.verifier), options)
+export async function verifyPeer(
+  chain: readonly Certificate[],
+  trust: Omit<VerifyPeerOptions, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
+): Promise<PeerIdentity> {
+  const options = trust as VerifyPeerOptions
+  const now = readNow(trust)
+  const prepared = prepare(chain, options, now)
+  return conclude(prepared, await firstSigned(prepared.paths, options.verifier), options, now)
 }
 
 /**
@@ -110,13 +116,14 @@ export async function verifyPeer(chain: readonly Certificate[], options: VerifyP
  * @throws {@link IdentityError} with the codes of {@link verifyPeer}.
  */
 export function verifyPeerSync(chain: readonly Certificate[], options: SyncVerifyPeerOptions): PeerIdentity {
-  const prepared = prepare(chain, options)
-  return conclude(prepared, firstSignedSync(prepared.paths, options.verifier), options)
+  const prepared = prepare(chain, options, options.now)
+  return conclude(prepared, firstSignedSync(prepared.paths, options.verifier), options, options.now)
 }
 
 function prepare(
   chain: readonly Certificate[],
-  { roots, now, isRevokedIssuer }: VerifyPeerOptions,
+  { roots, isRevokedIssuer }: VerifyPeerOptions,
+  now: number,
 ): PreparedPath<NodeSubject> {
   const rules = isRevokedIssuer === undefined ? NODE_RULES : { ...NODE_RULES, isRevokedIssuer }
   return preparePath(chain, roots, now, rules, ({ subject }) => parseNodeSubject(subject))
@@ -125,7 +132,8 @@ function prepare(
 function conclude(
   { leaf, identity: subject }: PreparedPath<NodeSubject>,
   path: TrustPath | null,
-  { now, clusterId, digest, trustDomain }: VerifyPeerOptions,
+  { clusterId, digest, trustDomain }: VerifyPeerOptions,
+  now: number,
 ): PeerIdentity {
   const zone = zoneOf(leaf, subject, provenPath(path))
   checkTime(leaf, now)

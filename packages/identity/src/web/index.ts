@@ -1,2 +1,3 @@
 export { webClock, webDigest, webRandom } from '@leastwise/base/web'
-export { createWebKey, webVerifier } from './signatures.ts'
+export { webVerifier } from '../verifying/web-verifier.ts'
+export { createWebKey } from './signatures.ts'

@@ -1,60 +1,8 @@
-import { checkOneOf, concatBytes, equalBytes } from '@leastwise/base'
-import { canSign, type KeyType, type NodeKeyType, type SignatureAlgorithm } from '../algorithms.ts'
-import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
-import { enter, openDer } from '../der/reader.ts'
-import { SEQUENCE } from '../der/tags.ts'
-import { readInteger } from '../der/values.ts'
-import { SCALAR_BYTES, webCryptoSigner } from '../issuing/web-crypto-signer.ts'
-import type { SignatureVerifier, Signer } from '../ports.ts'
-
-const KEY_ALGORITHMS = {
-  p256: { name: 'ECDSA', namedCurve: 'P-256' },
-  p384: { name: 'ECDSA', namedCurve: 'P-384' },
-  p521: { name: 'ECDSA', namedCurve: 'P-521' },
-  ed25519: { name: 'Ed25519' },
-  rsa: { name: 'RSASSA-PKCS1-v1_5' },
-} as const
-
-/** Converts an ECDSA signature from DER to r and s of a fixed size. Throws for any other encoding. */
-function toRawSignature(der: Uint8Array, scalarBytes: number): Uint8Array<ArrayBuffer> {
-  const reader = enter(openDer(new Uint8Array(der), { code: 'SIGNER_FAILED', document: 'signature' }), SEQUENCE)
-  const raw = concatBytes(
-    [readInteger(reader), readInteger(reader)].map((scalar) =>
-      concatBytes([new Uint8Array(scalarBytes), scalar]).subarray(-scalarBytes),
-    ),
-  )
-  // Encoding the result again detects negative numbers, numbers that are too long, and trailing bytes.
-  if (!equalBytes(encodeEcdsaSignature(raw) ?? new Uint8Array(), der))
-    throw new RangeError('the signature is not in DER')
-  return raw
-}
-
-const withHash = (keyType: KeyType, algorithm: SignatureAlgorithm) => ({
-  ...KEY_ALGORITHMS[keyType],
-  ...(keyType === 'ed25519' ? {} : { hash: `SHA-${algorithm.slice(-3)}` }),
-})
-
-/** Verifies signatures with Web Crypto. If the browser does not support a key type, the result is `false`. */
-export const webVerifier: SignatureVerifier = {
-  verify: async ({ keyType, publicKey }, algorithm, data, signature) => {
-    // Outside a secure context, `crypto.subtle` is missing. This line then throws, instead of reporting a wrong
-    // signature.
-    const verify = crypto.subtle.verify.bind(crypto.subtle)
-    if (!canSign(keyType, algorithm)) return false
-    try {
-      const parameters = withHash(keyType, algorithm)
-      const raw =
-        keyType === 'rsa' || keyType === 'ed25519'
-          ? concatBytes([signature])
-          : toRawSignature(signature, SCALAR_BYTES[keyType])
-      const signed = concatBytes([data])
-      const key = await crypto.subtle.importKey('spki', concatBytes([publicKey]), parameters, false, ['verify'])
-      return await verify(parameters, key, raw, signed)
-    } catch {
-      return false
-    }
-  },
-}
+import { checkOneOf } from '@leastwise/base'
+import type { NodeKeyType } from '../algorithms.ts'
+import { webCryptoSigner } from '../issuing/web-crypto-signer.ts'
+import type { Signer } from '../ports.ts'
+import { KEY_ALGORITHMS } from '../verifying/web-verifier.ts'
 
 /** Creates a key with Web Crypto. The private key cannot be exported, so no script can copy it. */
 export async function createWebKey(keyType: NodeKeyType = 'p256'): Promise<Signer> {

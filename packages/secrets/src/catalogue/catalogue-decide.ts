@@ -1,10 +1,16 @@
-import { toBytes } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkId, checkLabels, checkValueSize } from '../limits.ts'
 import { checkPlace, checkReach, checkReachSpelling } from '../reach.ts'
 import { checkOwnership, checkTarget, forFile, MAX_REFERENCES } from '../reference.ts'
+import { bytesOfValue } from '../secret.ts'
 import { nameKey, parseSecretName } from '../secret-name.ts'
-import type { GrantReference, SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue-events.ts'
+import {
+  type GivenCommand,
+  type GrantReference,
+  type SecretCatalogueCommand,
+  type SecretCatalogueEvent,
+  withDefaults,
+} from './catalogue-events.ts'
 import type { CataloguedSecret, CatalogueParts, SecretCatalogueState } from './catalogue-parts.ts'
 import { partsOf } from './catalogue-state.ts'
 import { checkCommandTypes } from './command-types.ts'
@@ -125,18 +131,10 @@ function checkReferences(parts: CatalogueParts, { references, now, ...place }: C
 }
 
 function grant(parts: CatalogueParts, command: CommandOf<'grant'>): readonly SecretCatalogueEvent[] {
-  const { taskId, nodeId } = command
+  const { taskId, nodeId, references } = command
   checkId(taskId, 'task')
   checkId(nodeId, 'node')
   checkReferences(parts, command)
-  const references = command.references.map(({ secretId, target, uid, gid, mode, version }) => ({
-    secretId,
-    target,
-    uid,
-    gid,
-    mode,
-    ...(version === undefined ? {} : { version }),
-  }))
   const before = parts.tasks.get(taskId)
   if (before === undefined) return [{ type: 'task-granted', taskId, nodeId, references }]
   // A caller that has lost the answer repeats the command. So an identical grant is not an error.
@@ -153,17 +151,21 @@ function grant(parts: CatalogueParts, command: CommandOf<'grant'>): readonly Sec
  *
  * Releasing an unknown task, or repeating an existing grant, causes no event. So both commands are safe to retry.
  */
-export function decide(state: SecretCatalogueState, command: SecretCatalogueCommand): readonly SecretCatalogueEvent[] {
+export function decide(state: SecretCatalogueState, command: GivenCommand): readonly SecretCatalogueEvent[] {
   const parts = partsOf(state)
   checkCommandTypes(command)
   switch (command.type) {
     case 'create':
-      return create(parts, { ...command, value: toBytes('value', command.value) })
+      return create(parts, {
+        ...command,
+        labels: command.labels === undefined ? {} : command.labels,
+        value: bytesOfValue(command.value),
+      })
     case 'update-labels':
       return updateLabels(parts, command)
     case 'update':
       checkSameReach(existing(parts, command.id), command)
-      return update(parts, existing(parts, command.id), { ...command, value: toBytes('value', command.value) })
+      return update(parts, existing(parts, command.id), { ...command, value: bytesOfValue(command.value) })
     case 'rollback':
       return rollback(parts, existing(parts, command.id), command)
     case 'switch':
@@ -175,7 +177,7 @@ export function decide(state: SecretCatalogueState, command: SecretCatalogueComm
     case 'remove':
       return remove(parts, command.id)
     case 'grant':
-      return grant(parts, command)
+      return grant(parts, { ...command, references: command.references.map(withDefaults) })
     case 'release':
       return parts.tasks.has(command.taskId) ? [{ type: 'task-released', taskId: command.taskId }] : []
     case 'release-node': {

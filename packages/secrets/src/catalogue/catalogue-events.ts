@@ -1,5 +1,5 @@
 import type { Reach } from '../reach.ts'
-import type { Reference } from '../reference.ts'
+import { DEFAULT_FILE_MODE, type Reference } from '../reference.ts'
 
 /**
  * Says which secret a task gets, and as which file. It names the secret by id, because a name may later belong to
@@ -8,6 +8,32 @@ import type { Reference } from '../reference.ts'
 export interface GrantReference extends Omit<Reference, 'source'> {
   readonly secretId: string
 }
+
+/** By default, a file belongs to the task's user, and has the mode 0o400. */
+export type GivenReference = Pick<GrantReference, 'secretId' | 'target'> & Partial<GrantReference>
+
+export function withDefaults({
+  secretId,
+  target,
+  uid = null,
+  gid = null,
+  mode = DEFAULT_FILE_MODE,
+  version,
+}: GivenReference): GrantReference {
+  return { secretId, target, uid, gid, mode, ...(version === undefined ? {} : { version }) }
+}
+
+/** A command that may leave out the fields with defaults, and may have a string as its value. */
+export type GivenCommand =
+  | SecretCatalogueCommand
+  | (Omit<Extract<SecretCatalogueCommand, { type: 'create' }>, 'labels' | 'value'> & {
+      readonly value: string | Uint8Array
+      readonly labels?: Readonly<Record<string, string>>
+    })
+  | (Omit<Extract<SecretCatalogueCommand, { type: 'update' }>, 'value'> & { readonly value: string | Uint8Array })
+  | (Omit<Extract<SecretCatalogueCommand, { type: 'grant' }>, 'references'> & {
+      readonly references: readonly GivenReference[]
+    })
 
 /** The fields of every `value-updated` event. */
 interface Update {

@@ -176,10 +176,12 @@ function assignedTo(
   { version }: Pick<GrantReference, 'version'>,
   secret: CataloguedSecret,
 ): readonly AssignedSecret[] {
-  const { id, name, values } = secret
+  const { id, name, values, createdAt } = secret
   const one = (as: string, valueVersion: number | null): readonly AssignedSecret[] => {
     const value = valueVersion === null ? null : versionOf(values, valueVersion)?.value
-    return valueVersion === null || value === undefined || value === null ? [] : [{ id: as, name, value, valueVersion }]
+    return valueVersion === null || value === undefined || value === null
+      ? []
+      : [{ id: as, name, value, valueVersion, createdAt }]
   }
   if (version !== undefined) return one(`${id}.${taskId}`, version)
   return [...one(id, values.current), ...one(`${id}.next`, values.next), ...one(`${id}.previous`, values.previous)]

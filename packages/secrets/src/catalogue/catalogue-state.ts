@@ -21,7 +21,8 @@ const rebuilt = new WeakMap<object, CatalogueParts>()
 export function partsOf(state: SecretCatalogueState): CatalogueParts {
   const parts = state as unknown as Partial<CatalogueParts> | null | undefined
   if (parts?.secrets instanceof PersistentMap) return parts as CatalogueParts
-  if (!isOpaqueState(state)) throw wrongArgument('state', 'a state of secretCatalogue', state)
+  if (!isOpaqueState(state))
+    throw wrongArgument('state (store a snapshot with catalogueHistory)', 'a state of secretCatalogue', state)
   const events = (): readonly SecretCatalogueEvent[] => state[STORED_FORM]() as readonly SecretCatalogueEvent[]
   const found = rebuilt.get(state) ?? partsOf(events().reduce(evolve, initial))
   rebuilt.set(state, found)

@@ -1,6 +1,6 @@
 import type { Decider } from '../ports.ts'
 import { decide } from './catalogue-decide.ts'
-import type { SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue-events.ts'
+import type { GivenCommand, SecretCatalogueEvent } from './catalogue-events.ts'
 import type { SecretCatalogueState } from './catalogue-parts.ts'
 import { evolve, initial } from './catalogue-state.ts'
 
@@ -13,7 +13,7 @@ import { evolve, initial } from './catalogue-state.ts'
  * States are immutable and share their structure. So an older state stays valid, and a command does not copy the whole
  * state, however large the cluster is.
  */
-export const secretCatalogue: Decider<SecretCatalogueState, SecretCatalogueCommand, SecretCatalogueEvent> = {
+export const secretCatalogue: Decider<SecretCatalogueState, GivenCommand, SecretCatalogueEvent> = {
   initial,
   decide,
   evolve,

@@ -98,9 +98,6 @@ export const allocateTaskUser: typeof parts.allocateTaskUser = parts.allocateTas
 /** @deprecated Import {@link parts.cachedReader} from `leastwise/secrets/node/parts`. */
 export const cachedReader: typeof parts.cachedReader = parts.cachedReader
 
-/** @deprecated Import {@link parts.chooseTmpfs} from `leastwise/secrets/node/parts`. */
-export const chooseTmpfs: typeof parts.chooseTmpfs = parts.chooseTmpfs
-
 /** @deprecated Import {@link parts.drawTaskUser} from `leastwise/secrets/node/parts`. */
 export const drawTaskUser: typeof parts.drawTaskUser = parts.drawTaskUser
 

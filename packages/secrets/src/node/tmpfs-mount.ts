@@ -1,5 +1,6 @@
 import { closeSync, constants, mkdirSync, openSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { checkFiles, withdrawn } from '../delivery.ts'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
@@ -61,15 +62,21 @@ function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<Tmp
   const { run: work, running: works } = createTaskWorks(checkOpen)
   /** The sets of files by task id, for the tasks whose files are exchangeable. */
   const setsOf = new Map<string, TaskSets>()
-  return {
+  const mount: ReturnType<typeof mountAt> = {
     root,
     swept: sweep(anchor()).swept,
-    place: async (taskId, owner, files, { signal, exchangeable = false }: PlaceOptions) => {
+    place: async (taskId, owner, files, { signal, replace = false, exchangeable = replace }: PlaceOptions) => {
       checkOpen()
       checkFiles(taskId, files)
       if (exchangeable) checkSetNames(files)
       signal.throwIfAborted()
       held.restore()
+      if (replace && isDeepStrictEqual(setsOf.get(taskId)?.owner, owner) && isThere(join(anchor(), taskId))) {
+        const removeFormer = await mount.exchange(taskId, files, { signal })
+        // A program that is reading a former file must not get zeros.
+        await removeFormer({ unlinkOnly: true })
+        return join(root, taskId)
+      }
       if (works.has(taskId) || ['', ARRIVING, LEAVING].some((prefix) => isThere(join(anchor(), prefix + taskId)))) {
         throw new SecretsError('TASK_DELIVERED', 'the task has its files already; withdraw them first')
       }
@@ -155,6 +162,7 @@ function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<Tmp
     },
     [Symbol.dispose]: close,
   }
+  return mount
 }
 
 /**

@@ -1,4 +1,3 @@
-import { createPrivateKey } from 'node:crypto'
 import { checkOption, equalBytes, isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { type Certificate } from '../../certificate/certificate.ts'
@@ -8,7 +7,8 @@ import type { SigningAuthority } from '../../external/signing-authority.ts'
 import { selfSignedRoot } from '../../issuing/self-signed-root.ts'
 import { type SubtleSigning, webCryptoSigner } from '../../issuing/web-crypto-signer.ts'
 import type { ExternalCaOptions } from '../../node/external/connect-external-ca.ts'
-import { createNodeKey, exportPrivateKey, openSigner, systemVerifier } from '../../node/keys/signer.ts'
+import { openSigner } from '../../node/keys/given-key.ts'
+import { createNodeKey, exportPrivateKey, systemVerifier } from '../../node/keys/signer.ts'
 import type { Signer } from '../../ports.ts'
 import { importAuthority } from '../../rotation/import-authority.ts'
 import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '../../verifying/chain.ts'
@@ -62,20 +62,9 @@ interface Subtle extends SubtleSigning<WebCryptoKey> {
 
 export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
 
-function signerOfFile(file: string | Uint8Array): Signer {
-  const pem = readPem('private key', file, 'key')
-  try {
-    return openSigner(createPrivateKey(pem).export({ format: 'der', type: 'pkcs8' }))
-  } catch (error) {
-    if (error instanceof IdentityError) throw error
-    // The error has no cause, because the original error may quote the key.
-    throw new IdentityError('PRIVATE_KEY_MALFORMED', 'key holds a damaged private key; copy the file again')
-  }
-}
-
 export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
   if (key === undefined) return null
-  if (isKeyFile(key)) return signerOfFile(key)
+  if (isKeyFile(key)) return openSigner(key)
   const given = Object(key) as typeof key
   if ('sign' in given) return given
   const subtle = (crypto ?? globalThis.crypto).subtle as Subtle

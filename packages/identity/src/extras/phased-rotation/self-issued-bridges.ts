@@ -1,4 +1,5 @@
 import { equalBytes } from '@leastwise/base'
+import { isYes } from '../../argument-checks.ts'
 import { type Certificate, couldSign } from '../../certificate/certificate.ts'
 import { maySign } from '../../certificate/issuer-rules.ts'
 import { isWithin } from '../../certificate/validity.ts'
@@ -40,4 +41,4 @@ const canVouch = (ca: Certificate, now: number): boolean =>
 const hasSigned = (root: Certificate, certificate: Certificate, verifier: SyncSignatureVerifier): boolean =>
   equalBytes(root.subject.der, certificate.issuer.der) &&
   couldSign(root, certificate) &&
-  verifier.verify(root, certificate.signatureAlgorithm, certificate.tbs, certificate.signature)
+  isYes('the verifier', verifier.verify(root, certificate.signatureAlgorithm, certificate.tbs, certificate.signature))

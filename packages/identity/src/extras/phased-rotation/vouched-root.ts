@@ -1,4 +1,5 @@
 import { equalBytes } from '@leastwise/base'
+import { isYes } from '../../argument-checks.ts'
 import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
@@ -34,7 +35,7 @@ function hasSigned(
     equalBytes(twin.publicKey, root.publicKey) &&
     equalBytes(twin.issuer.der, issuer.subject.der) &&
     couldSign(issuer, twin) &&
-    verifier.verify(issuer, twin.signatureAlgorithm, twin.tbs, twin.signature)
+    isYes('the verifier', verifier.verify(issuer, twin.signatureAlgorithm, twin.tbs, twin.signature))
   )
 }
 

@@ -1,3 +1,4 @@
+import { checkComparableTime } from '@leastwise/base'
 import { type Membership } from '../../membership/membership-state.ts'
 import type { NodeId } from '../../membership/node-identity.ts'
 import type { NodeRecord } from '../../membership/node-record.ts'
@@ -34,7 +35,10 @@ export interface ShorteningOptions extends OverlongOptions {
   readonly window?: number
 }
 
-const endOf = ({ lifetimeMs, now }: OverlongOptions): number => now + lifetimeMs + SKEW_TOLERANCE_MS
+function endOf({ lifetimeMs, now }: OverlongOptions): number {
+  checkComparableTime('now', now)
+  return now + lifetimeMs + SKEW_TOLERANCE_MS
+}
 
 const outlives = ({ notAfter }: NodeRecord, end: number): boolean => notAfter !== null && notAfter > end
 

@@ -73,23 +73,7 @@ export function createNodeKey(keyType: NodeKeyType = 'p256'): LocalSigner {
   return signerOf(privateKey, encodePublicJwk(publicKey, keyType), keyType)
 }
 
-/**
- * Creates a signer from an unencrypted private key in PKCS #8 DER.
- *
- * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED` if the bytes are not such a key, `PRIVATE_KEY_UNSUPPORTED` if
- *   its type or size is not accepted.
- *
- * @example
- * ```ts
- * import { generateKeyPairSync } from 'node:crypto'
- * import { createCsr } from 'leastwise/identity'
- * import { openSigner } from 'leastwise/identity/node'
- *
- * const { privateKey } = generateKeyPairSync('ed25519') // or `createPrivateKey` with the text of a PEM file
- * const signer = openSigner(privateKey.export({ format: 'der', type: 'pkcs8' }))
- * assert.equal((await createCsr(signer)).keyType, 'ed25519')
- * ```
- */
+/** Accepts only PKCS #8 DER, so that a caller may store the bytes. Hosts get that of `given-key.ts`. */
 export const openSigner = (pkcs8: Uint8Array): LocalSigner => signerOfKey(openPrivateKey(pkcs8))
 
 /**
@@ -149,24 +133,26 @@ function signerOf(key: KeyObject, publicKey: Uint8Array<ArrayBuffer>, keyType: K
 }
 
 /**
- * Exports the private key of a signer as unencrypted PKCS #8 DER, so that it can be saved in a key file.
+ * Exports the private key of a signer as unencrypted PKCS #8. The default is DER, which you can wipe after use.
  *
  * @throws TypeError if the signer was not made by {@link createNodeKey} or {@link openSigner}.
  *
  * @example
  * ```ts
- * import { createPrivateKey } from 'node:crypto'
  * import { createNodeKey, exportPrivateKey } from 'leastwise/identity/node'
  *
- * const pkcs8 = exportPrivateKey(createNodeKey())
- * const key = createPrivateKey({ key: Buffer.from(pkcs8), format: 'der', type: 'pkcs8' }) // for `node:crypto`
- * pkcs8.fill(0)
- * assert.equal(key.asymmetricKeyType, 'ec')
+ * assert.match(exportPrivateKey(createNodeKey(), 'pem'), /^-----BEGIN PRIVATE KEY-----/)
  * ```
  */
-export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer> {
+export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer>
+/** Exports the key in PEM, for a key file or for `node:tls`. */
+export function exportPrivateKey(signer: Signer, format: 'pem'): string
+/** Exports the key in DER. */
+export function exportPrivateKey(signer: Signer, format?: 'der'): Uint8Array<ArrayBuffer>
+export function exportPrivateKey(signer: Signer, format?: 'der' | 'pem'): string | Uint8Array<ArrayBuffer> {
   const key = privateKeys.get(signer)
   if (key === undefined) throw new TypeError('signer was not made by createNodeKey or openSigner')
+  if (format === 'pem') return key.export({ format, type: 'pkcs8' }).toString()
   const exported = key.export({ format: 'der', type: 'pkcs8' })
   const copy = new Uint8Array(exported)
   exported.fill(0)

@@ -1,5 +1,5 @@
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
-import { equalBytes } from '@leastwise/base'
+import { equalBytes, type Now, readNow } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type Certificate, ownCertificate, parseCertificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
@@ -167,8 +167,13 @@ const keptOf = (chain: readonly Certificate[]): readonly Certificate[] =>
  * @throws {@link IdentityError} with the codes of {@link verifyPeer} and {@link parseCertificate}, `PEER_UNTRUSTED` if
  *   only TLS refuses the chain, `PEER_DISCONNECTED` if the connection has closed. Destroy the socket after an error.
  */
-export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null {
-  const { roots, clusterId, trustDomain, now, isRevokedIssuer } = trust
+export function peerOf(
+  socket: TLSSocket,
+  options: Omit<PeerTrust, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
+): PeerIdentity | null {
+  const trust = options as PeerTrust
+  const { roots, clusterId, trustDomain, isRevokedIssuer } = trust
+  const now = readNow(options)
   const known = bound.get(socket)
   const same = known?.roots === roots && known.clusterId === clusterId && known.trustDomain === trustDomain
   const withdrawn = isRevokedIssuer !== undefined && known?.chain.slice(1).some(isRevokedIssuer) === true
@@ -179,6 +184,7 @@ export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null
   const chain = presentedChain(certificate, trust.knownIssuers, roots)
   const peer = verifyPeerSync(chain, {
     ...trust,
+    now,
     verifier: trust.verifier ?? systemVerifier,
     digest: trust.digest ?? systemDigest,
   })

@@ -1,7 +1,8 @@
 import { constants } from 'node:crypto'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions, type TlsOptions } from 'node:tls'
+import { decodeText, isBytes } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
-import { openPrivateKey } from '../keys/signer.ts'
+import { type GivenKey, readKey } from '../keys/given-key.ts'
 import { type ManagerTrust, managerCheck } from './manager-check.ts'
 
 /** The key and the certificate chain that a node presents in TLS, and the roots that it trusts. */
@@ -13,6 +14,15 @@ export interface TlsIdentity {
   /** The trusted roots in PEM. */
   readonly trustBundle: string
 }
+
+/** A {@link TlsIdentity}, also as the contents of its files. */
+interface GivenIdentity {
+  readonly privateKey: GivenKey
+  readonly certificateChain: string | Uint8Array
+  readonly trustBundle: string | Uint8Array
+}
+
+const textOf = (pem: string | Uint8Array): string => (isBytes(pem) ? decodeText(pem) : pem)
 
 // Table (connections of a node):
 // - trust bundle | none | none | the digest in the join token, which proves the answer
@@ -75,14 +85,18 @@ const CLIENT_PROTOCOLS: readonly AlpnProtocol[] = ['h2', 'http/1.1']
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
  *   chain is for another key.
  */
-export function secureContextOptions({ privateKey, certificateChain, trustBundle }: TlsIdentity): SecureContextOptions {
-  const key = openPrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString()
+export function secureContextOptions({
+  privateKey,
+  certificateChain,
+  trustBundle,
+}: GivenIdentity): SecureContextOptions {
+  const key = readKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString()
   const options: SecureContextOptions = {
     ...PROTOCOLS,
     honorCipherOrder: true,
     key,
-    cert: certificateChain,
-    ca: trustBundle,
+    cert: textOf(certificateChain),
+    ca: textOf(trustBundle),
   }
   try {
     createSecureContext(options)
@@ -107,7 +121,7 @@ export function secureContextOptions({ privateKey, certificateChain, trustBundle
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
  *   chain is for another key.
  */
-export function serverContextOptions(identity: TlsIdentity): TlsOptions {
+export function serverContextOptions(identity: GivenIdentity): TlsOptions {
   return { ...secureContextOptions(identity), ...serverChecks() }
 }
 
@@ -120,12 +134,13 @@ export function serverContextOptions(identity: TlsIdentity): TlsOptions {
  *   chain is for another key.
  */
 export function clientContextOptions(
-  identity: TlsIdentity,
+  identity: GivenIdentity,
   servername: ManagerServerName = 'swarm-manager',
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const checkServerIdentity = managerCheck(identity, trust)
+  const texts = { trustBundle: textOf(identity.trustBundle), certificateChain: textOf(identity.certificateChain) }
+  const checkServerIdentity = managerCheck(texts, trust)
   return { ...secureContextOptions(identity), ...clientChecks(servername, protocols), checkServerIdentity }
 }
 
@@ -137,13 +152,14 @@ export function clientContextOptions(
  *   speaks HTTP/2.
  */
 export function anonymousContextOptions(
-  trustBundle: string,
+  trustBundle: string | Uint8Array,
   servername: ManagerServerName = 'swarm-ca',
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const checkServerIdentity = managerCheck({ trustBundle, certificateChain: null }, trust)
-  return { ...PROTOCOLS, ca: trustBundle, ...clientChecks(servername, protocols), checkServerIdentity }
+  const ca = textOf(trustBundle)
+  const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, trust)
+  return { ...PROTOCOLS, ca, ...clientChecks(servername, protocols), checkServerIdentity }
 }
 
 /**

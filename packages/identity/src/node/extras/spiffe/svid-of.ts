@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls'
+import { type Now, readNow } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { listedIssuers, noEvictions, notEvicted } from '../../../eviction/eviction-view.ts'
@@ -48,7 +49,7 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
  *
  * // Make an X509-SVID for a server. A real server gets it from its cluster.
  * const trustDomain = parseTrustDomain('prod.example')
- * const ports = { now: Date.now(), random: systemRandom, digest: systemDigest, verifier: systemVerifier }
+ * const ports = { now: Date.now, random: systemRandom, digest: systemDigest, verifier: systemVerifier }
  * const [rootKey, serverKey] = [createNodeKey(), createNodeKey()]
  * const root = await selfSignedRoot(rootKey, { ...ports, trustDomain })
  * const authority = await openAuthority({ certificate: root, signer: rootKey }, ports)
@@ -70,8 +71,9 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
  * server.close()
  * ```
  */
-export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null {
-  const { now, isRevokedIssuer, evictions } = trust
+export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { readonly now: Now }): SvidIdentity | null {
+  const { isRevokedIssuer, evictions } = trust
+  const now = readNow(trust)
   const from = { readView: () => evictions?.view ?? noEvictions, now: () => now }
   const isListed = listedIssuers(from)
   const presented = certificateOf(socket)
@@ -79,9 +81,10 @@ export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null
   const chain: readonly Certificate[] = presentedChain(presented, trust.knownIssuers)
   const identity = verifySvidSync(chain, {
     ...trust,
+    now,
     verifier: trust.verifier ?? systemVerifier,
     digest: trust.digest ?? systemDigest,
-    isRevokedIssuer: (issuer) => isListed(issuer) || isRevokedIssuer?.(issuer) === true,
+    isRevokedIssuer: (issuer) => isListed(issuer) || (isRevokedIssuer?.(issuer) ?? false),
   })
   admitUntilEnd(socket, identity.notAfter, now, 'its trust domain')
   notEvicted({ ...from, whenStale: 'pass' })({ nodeId: nodeIdOf(chain[0]), serial: identity.serial })

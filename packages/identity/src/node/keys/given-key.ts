@@ -1,0 +1,52 @@
+import { createPrivateKey, KeyObject, type webcrypto } from 'node:crypto'
+import { types } from 'node:util'
+import { isBytes } from '@leastwise/base'
+import { IdentityError } from '../../errors.ts'
+import { readPem } from '../../pem-file.ts'
+import { keyOfSigner, type LocalSigner, openPrivateKey, signerOfKey } from './signer.ts'
+
+/** A private key without a passphrase. A file may have PKCS #8, SEC1 or PKCS #1, in PEM or DER. */
+export type GivenKey = string | Uint8Array | KeyObject | webcrypto.CryptoKey | LocalSigner
+
+function keyOfFile(file: string | Uint8Array): KeyObject {
+  const pem = readPem('private key', file, 'key')
+  try {
+    return createPrivateKey(pem)
+  } catch {
+    // The error has no cause, because the original error may quote the key.
+    throw new IdentityError('PRIVATE_KEY_MALFORMED', 'key holds a damaged private key; copy the file again')
+  }
+}
+
+export function readKey(given: GivenKey): KeyObject {
+  if (typeof given === 'string') return keyOfFile(given)
+  const key = types.isCryptoKey(given) && given.extractable ? KeyObject.from(given) : given
+  // This is a copy, because reading the details of a generated key can deadlock on Node 20.
+  if (types.isKeyObject(key) && key.type === 'private') return keyOfFile(key.export({ format: 'pem', type: 'pkcs8' }))
+  try {
+    // DER comes first, so that a stored key never becomes a string, which cannot be wiped.
+    return keyOfSigner(key as LocalSigner) ?? openPrivateKey(key as Uint8Array)
+  } catch {
+    if (isBytes(key)) return keyOfFile(key)
+    throw new IdentityError(
+      'PRIVATE_KEY_MALFORMED',
+      'key is not PEM, DER, or a private key that Node can export; for any other CryptoKey, use webCryptoSigner',
+    )
+  }
+}
+
+/**
+ * Creates a signer from the content of a key file, a `KeyObject`, or an extractable `CryptoKey` of Node.
+ *
+ * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED` if it is no private key or has a passphrase,
+ *   `PRIVATE_KEY_UNSUPPORTED` if its type or size is not accepted.
+ *
+ * @example
+ * ```ts
+ * import { createNodeKey, exportPrivateKey, openSigner } from 'leastwise/identity/node'
+ *
+ * const file = exportPrivateKey(createNodeKey('ed25519'), 'pem') // or readFileSync('ca.key')
+ * assert.equal(openSigner(file).keyType, 'ed25519')
+ * ```
+ */
+export const openSigner = (key: GivenKey): LocalSigner => signerOfKey(readKey(key))

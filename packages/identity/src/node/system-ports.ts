@@ -1,0 +1,14 @@
+import { systemClock, systemDigest, systemRandom } from '@leastwise/base/node'
+import type { IssueOptions } from '../issuing/issue.ts'
+import { systemVerifier } from './keys/signer.ts'
+
+/** The ports of the pure calls. `now` is a function, so a copy also has the current time. */
+export const systemPorts: Pick<IssueOptions, 'digest' | 'random'> & {
+  readonly now: () => number
+  readonly verifier: typeof systemVerifier
+} = {
+  now: () => systemClock.now(),
+  random: systemRandom,
+  digest: systemDigest,
+  verifier: systemVerifier,
+}
