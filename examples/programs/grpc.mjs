@@ -28,7 +28,7 @@ const service = new grpc.Server()
 service.addService(Stock.service, {
   count: (call, done) => done(null, `12 ${call.request} left, ${stock.tls.peerOf(call)?.zone}`),
 })
-const server = stock.tls.serveGrpc(grpc, service, { admit: (peer) => peer?.zone === 'shop' })
+const server = stock.tls.serveGrpc(grpc, service, { admit: (peer) => peer !== null && peer.zone === 'shop' })
 server.listen(0, '127.0.0.1')
 await once(server, 'listening')
 

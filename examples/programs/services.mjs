@@ -16,7 +16,7 @@ const [stock, shop, blog] = await Promise.all(['stock', 'shop', 'blog'].map(join
 const server = createServer(stock.tls.serverOptions(), (request, response) => {
   response.end(`12 left, ${stock.tls.peerOf(request).zone}`)
 })
-stock.tls.serve(server, { admit: (peer) => peer?.zone === 'shop' })
+stock.tls.serve(server, { admit: (peer) => peer !== null && peer.zone === 'shop' })
 server.listen(0, '127.0.0.1')
 await once(server, 'listening')
 

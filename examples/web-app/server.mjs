@@ -20,7 +20,7 @@ const app = express()
 // This replaces the check of a shared token.
 app.use('/api', async (request, response, next) => {
   response.locals.peer = await manager.http.peerOf(request)
-  if (response.locals.peer?.zone === 'agents') next()
+  if (response.locals.peer && response.locals.peer.zone === 'agents') next()
   else response.sendStatus(401)
 })
 app.get('/api/jobs', (_request, response) => {

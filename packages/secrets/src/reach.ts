@@ -82,12 +82,17 @@ export const reachOf = ({ zones, services }: Reach): Reach => ({
   ...(services === undefined ? {} : { services }),
 })
 
+/** A host's database may return a list as text, in which `includes` would find a part of a name. */
+const namesOf = (names: Reach['zones'] | string): Reach['zones'] =>
+  typeof names === 'string' ? (names.match(/[\w-]+/g) ?? []) : names
+
 /**
  * Checks that the zone and service of a task are among those to which a secret is restricted.
  *
  * @throws {@link SecretsError} `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` otherwise.
  */
-export function checkPlace({ zones, services }: Reach, { zone, service }: TaskPlace): void {
+export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
+  const [zones, services] = [namesOf(reach.zones), namesOf(reach.services)]
   if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
     throw new SecretsError(
       'SECRET_WRONG_ZONE',

@@ -28,6 +28,12 @@ const HOUR_MS = 3_600_000
 /** Returns the time at which an eviction expires in an {@link EvictionSet}: its `until`, rounded up to a full hour. */
 export const lastInstantOf = ({ until }: Pick<Eviction, 'until'>): number => Math.ceil(until / HOUR_MS) * HOUR_MS
 
+/** JSON turns a bucket into an object without a length, which would evict nobody. */
+function lengthOf({ length }: Words): number {
+  if (typeof length === 'number') return length
+  throw new TypeError('the eviction set is damaged, as by JSON; store the result of encodeEvictionView')
+}
+
 interface Key {
   readonly high: number
   readonly low: number
@@ -39,7 +45,7 @@ interface Key {
  * lands within a few entries. That reads one or two cache lines, where a binary search would read five.
  */
 function lowerBound(words: Words, high: number, low: number): number {
-  const { length } = words
+  const length = lengthOf(words)
   let at = Math.trunc((high / 2 ** 32) * (length / WORDS)) * WORDS
   while (at < length && isBelow(words, at, high, low)) at += WORDS
   while (at > 0 && !isBelow(words, at - WORDS, high, low)) at -= WORDS
@@ -98,7 +104,7 @@ function inWords(keys: Key[]): Uint32Array<ArrayBuffer> {
 
 /** Merges two sorted buckets. Entries with equal keys become one entry, which has the later expiry. */
 function merge(words: Words, added: Words): Uint32Array<ArrayBuffer> {
-  const out = new Uint32Array(words.length + added.length)
+  const out = new Uint32Array(lengthOf(words) + lengthOf(added))
   let from = 0
   let to = 0
   const put = (high: number, low: number, untilHour: number): void => {
@@ -169,7 +175,7 @@ export function withoutEnded(set: EvictionSet, now: number): EvictionSet {
   const changes: [number, Words | null][] = []
   for (const [bucket, words] of occupied(set.buckets)) {
     const kept: number[] = []
-    for (let at = 0; at < words.length; at += WORDS) {
+    for (let at = 0; at < lengthOf(words); at += WORDS) {
       const untilHour = words[at + 2] ?? 0
       if (now <= untilHour * HOUR_MS) kept.push(words[at] ?? 0, words[at + 1] ?? 0, untilHour)
     }

@@ -1,4 +1,4 @@
-import { checkComparableTime, checkOneOf } from '@leastwise/base'
+import { checkComparableTime, checkOneOf, wrongArgument } from '@leastwise/base'
 import { optional } from '../argument-checks.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
@@ -140,4 +140,11 @@ export function listedIssuers(from: Pick<NotEvictedOptions, 'readView' | 'now'>)
     const managerId = managerOfIntermediate(issuer)
     return isSerialEvicted(set, issuer.serial, now) || (managerId !== null && isNodeEvicted(set, managerId, now))
   }
+}
+
+/** Reads the option `evictions`. A promise, a view or a list in its place would evict nobody. */
+export function heldView(evictions: { readonly view: EvictionView } | undefined): EvictionView {
+  if (evictions && !('view' in Object(evictions)))
+    throw wrongArgument('evictions', 'a result of holdEvictions, or { view }', evictions)
+  return evictions?.view ?? noEvictions
 }

@@ -1,4 +1,4 @@
-import { type Now, readNow } from '@leastwise/base'
+import { type Now, PEER_LIMITS, readNow, warnOfIgnored } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { NODE_RULES } from '../certificate/issuer-rules.ts'
 import type { Validity } from '../certificate/validity.ts'
@@ -120,11 +120,10 @@ export function verifyPeerSync(chain: readonly Certificate[], options: SyncVerif
   return conclude(prepared, firstSignedSync(prepared.paths, options.verifier), options, options.now)
 }
 
-function prepare(
-  chain: readonly Certificate[],
-  { roots, isRevokedIssuer }: VerifyPeerOptions,
-  now: number,
-): PreparedPath<NodeSubject> {
+function prepare(chain: readonly Certificate[], options: VerifyPeerOptions, now: number): PreparedPath<NodeSubject> {
+  const limits = [...PEER_LIMITS, 'authorize', 'evictions']
+  warnOfIgnored('verifyPeer or peerOf', options, limits, 'omit it, and check the result')
+  const { roots, isRevokedIssuer } = options
   const rules = isRevokedIssuer === undefined ? NODE_RULES : { ...NODE_RULES, isRevokedIssuer }
   return preparePath(chain, roots, now, rules, ({ subject }) => parseNodeSubject(subject))
 }

@@ -1,6 +1,6 @@
 import type { ClientRequest } from 'node:http'
 import type { Agent } from 'node:https'
-import { checkClientSettings, checkHasProperty } from '@leastwise/base'
+import { checkClientSettings, checkHasProperty, warnUnchecked } from '@leastwise/base'
 import { ClusterError, validateOptions } from '@leastwise/contract'
 import { allowRoles, parseNodeId, parseZone, type Role } from '@leastwise/identity/internal'
 import {
@@ -160,6 +160,10 @@ export function createServiceClients(
     const { zone: given, role: named } = callee
     if (given === undefined && named === undefined)
       throw new TypeError(`${call}: give the zone or the role of the node that has to answer, or its nodeId`)
+    if ('zone' in callee && given === undefined)
+      warnUnchecked(`${call}: zone is undefined, so a node of any zone may answer; give one, or omit it`)
+    if ('role' in callee && named === undefined)
+      warnUnchecked(`${call}: role is undefined, so a worker may answer; give one, or omit it`)
     const zone = given === undefined ? null : parseZone(given)
     const role = named ?? 'worker'
     const name = `${role} ${zone ?? ''}`

@@ -1,3 +1,4 @@
+import { warnOfIgnored } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import { createSealedLog, openSealedLog, type SealedLogParts } from '../files/file-log.ts'
 import type { Clock, LogFiles, RandomSource } from '../ports.ts'
@@ -36,18 +37,21 @@ const loopTurn = async (): Promise<void> => {
 }
 
 /** Completes the options of a log with Node's file system, cryptography, clock and random source. */
-export const logParts = (options: LogOptions): SealedLogParts => ({
-  ...options,
-  files: options.files ?? nodeFiles(options.directory),
-  suite: nodeCipherSuite,
-  random: options.random ?? systemRandom,
-  cache: dataKeyCache({
-    maxKeys: MAX_KEYS,
-    maxAgeMs: options.keyMaxAgeMs ?? KEY_MAX_AGE_MS,
-    clock: options.clock ?? systemClock,
-  }),
-  turn: loopTurn,
-})
+export function logParts(options: LogOptions): SealedLogParts {
+  warnOfIgnored('a log', options, ['anchor'], 'give it in the option anchoring')
+  return {
+    ...options,
+    files: options.files ?? nodeFiles(options.directory),
+    suite: nodeCipherSuite,
+    random: options.random ?? systemRandom,
+    cache: dataKeyCache({
+      maxKeys: MAX_KEYS,
+      maxAgeMs: options.keyMaxAgeMs ?? KEY_MAX_AGE_MS,
+      clock: options.clock ?? systemClock,
+    }),
+    turn: loopTurn,
+  }
+}
 
 /**
  * Creates an empty encrypted log in a directory, and opens it. If an earlier call was interrupted, call it again: keys

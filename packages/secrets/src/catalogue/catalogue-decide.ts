@@ -1,3 +1,4 @@
+import { warnOfIgnored } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkId, checkLabels, checkValueSize } from '../limits.ts'
 import { checkPlace, checkReach, checkReachSpelling } from '../reach.ts'
@@ -27,6 +28,7 @@ function existing(parts: CatalogueParts, id: string): CataloguedSecret {
 
 function create(parts: CatalogueParts, command: CommandOf<'create'>): readonly SecretCatalogueEvent[] {
   checkReachSpelling(command)
+  warnOfIgnored('the command create', command, ['expiresAt'], 'give it to the command update')
   checkId(command.id, 'secret')
   const name = parseSecretName(command.name)
   checkValueSize(command.value.length)

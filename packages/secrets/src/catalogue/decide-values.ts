@@ -1,3 +1,4 @@
+import { readStoredTime } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkValueSize, MAX_KEPT_VALUES } from '../limits.ts'
 import { Secret } from '../secret.ts'
@@ -27,7 +28,8 @@ export function neededBy(tasks: readonly string[], what: string): SecretsError {
   return new SecretsError('SECRET_IN_USE', `${what} by task ${named}; end these first`, { taskIds })
 }
 
-const isExpired = ({ expiresAt }: ValueVersion, now: number): boolean => expiresAt !== undefined && expiresAt <= now
+const isExpired = ({ expiresAt }: ValueVersion, now: number): boolean =>
+  expiresAt !== undefined && (readStoredTime(expiresAt) ?? 0) <= now
 
 /** Returns a version with its value. Throws `SECRET_VERSION_UNKNOWN` if it does not exist, or its value is erased. */
 export function heldVersion(values: SecretValues, valueVersion: number): ValueVersion & { readonly value: Secret } {

@@ -1,4 +1,4 @@
-import { checkComparableTime } from '@leastwise/base'
+import { checkComparableTime, readStoredTime } from '@leastwise/base'
 import type { Id } from '../id.ts'
 import { emptyMap, get, type PersistentMap, values } from '../persistent-map.ts'
 import type { Role } from '../role.ts'
@@ -72,18 +72,13 @@ export interface Redemption {
   readonly role: Role
 }
 
-function endOf(expiresAt: number | null): number {
-  const end = Number(expiresAt ?? Infinity)
-  return Number.isNaN(end) ? Date.parse(String(expiresAt)) : end
-}
-
 // Revocation is checked first, and without the time. A manager whose clock is behind must not accept a revoked token.
 export function stateOf(token: StoredToken, now: number): TokenState {
   // `now` is checked, because with a missing time an expired token would count as live.
   checkComparableTime('now', now)
   if (token.revokedAt !== null) return 'revoked'
-  // A host's database may return a time that is no number, such as ISO text. An unreadable one counts as expired.
-  if (!(now < endOf(token.expiresAt))) return 'expired'
+  // `evolve` converts each time, but a snapshot of release 0.10 may still have text.
+  if ((readStoredTime(token.expiresAt) ?? Infinity) <= now) return 'expired'
   if (token.maxUses !== null && token.uses >= token.maxUses) return 'exhausted'
   return 'live'
 }

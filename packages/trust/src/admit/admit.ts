@@ -257,7 +257,7 @@ function judgeByRule(candidate: Candidate, rule: Rule, { task, node, now, reposi
 
 /**
  * Decides whether a node may run a task. The task must be signed by the signers that the policy requires, and may
- * request only what they have permitted.
+ * request only what they have permitted. Test the result's `allowed`, because the result itself is always truthy.
  *
  * A first call can ask for more information:
  *

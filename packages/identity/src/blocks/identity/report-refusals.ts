@@ -31,9 +31,10 @@ const NO_REFUSALS: ReadonlySet<string> = new Set(['ALREADY_CLOSED', 'PEER_DISCON
 /** Returns the host's `peerOf`. `serveHttps` reports its own refusals, because it also probes each new connection. */
 export function reportRefusals(peerOf: OpenIdentity['peerOf'], emit: Emit | undefined): OpenIdentity['peerOf'] {
   if (emit === undefined) return peerOf
-  return (request, wanted) => {
+  // `peerOf` tells an omitted argument from an undefined one.
+  return (request, ...limit) => {
     try {
-      return peerOf(request, wanted)
+      return peerOf(request, ...limit)
     } catch (error) {
       const code = errorCodeOf(error)
       if (typeof code === 'string' && !NO_REFUSALS.has(code))

@@ -1,9 +1,10 @@
 import { X509Certificate } from 'node:crypto'
 import { checkServerIdentity, type DetailedPeerCertificate, type PeerCertificate } from 'node:tls'
+import { PEER_LIMITS, warnOfIgnored } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
 import { ORGANIZATION } from '../../certificate/name.ts'
-import { listedIssuers, noEvictions, notEvicted } from '../../eviction/eviction-view.ts'
+import { heldView, listedIssuers, notEvicted } from '../../eviction/eviction-view.ts'
 import type { HeldEvictions } from '../../eviction/held-evictions.ts'
 import { type ClusterId, parseClusterId, parseNodeSubject, type Role } from '../../membership/node-identity.ts'
 import { allowRoles, type LeafAuthorizer } from '../../verifying/authorizer.ts'
@@ -52,7 +53,7 @@ export function managerBehind(
 ): PeerIdentity {
   const chain = presentedChain(presented)
   const [leaf] = chain
-  const from = { readView: () => evictions?.view ?? noEvictions, now: () => now }
+  const from = { readView: () => heldView(evictions), now: () => now }
   const peer = verifyPeerSync(chain, {
     roots,
     now,
@@ -119,8 +120,10 @@ function ownCluster(certificateChain: string): ClusterId | null {
  */
 export function managerCheck(
   { trustBundle, certificateChain }: { readonly trustBundle: string; readonly certificateChain: string | null },
-  { clusterId, evictions, authorize }: ManagerTrust = {},
+  trust: ManagerTrust = {},
 ): (name: string, certificate: PeerCertificate) => Error | undefined {
+  warnOfIgnored('the trust of a TLS client', trust, PEER_LIMITS, 'omit it, and check the server in authorize')
+  const { clusterId, evictions, authorize } = trust
   let rules: Omit<ManagerRules, 'now'> | null = null
   return (wanted, certificate) => {
     const name = wanted === 'swarm-node' ? roleNameIn(certificate) : wanted

@@ -1,4 +1,4 @@
-import { isError, isPromise } from '@leastwise/base'
+import { checkAuthorizerResult, isError, isPromise } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 
 /**
@@ -12,7 +12,10 @@ export function refusalBy<Facts extends readonly unknown[]>(
 ): Error | undefined {
   try {
     const result = check(...facts)
-    if (!isPromise(result)) return undefined
+    if (!isPromise(result)) {
+      checkAuthorizerResult(result)
+      return undefined
+    }
     result.catch(() => undefined)
     return new IdentityError('PEER_UNTRUSTED', 'the check of the peer returned a promise; make it synchronous')
   } catch (error) {

@@ -56,14 +56,15 @@ export interface VerifyBackupOptions {
  */
 export async function verifyBackup(
   source: AsyncIterable<Uint8Array>,
-  { suite, wrapper, digest: noted, signal }: VerifyBackupOptions,
+  { suite, wrapper: given, digest: noted, signal }: VerifyBackupOptions,
 ): Promise<VerifiedBackup> {
+  const wrapper = given ?? null
   let header: BackupHeader | null = null
   let digest: Uint8Array<ArrayBuffer> | null = null
   const names: string[] = []
   // With the key, `walkBackup` yields no step for the end part, so count that part here.
-  let parts = wrapper === undefined ? 0 : 1
-  for await (const step of walkBackup(source, { suite, wrapper: wrapper ?? null, signal })) {
+  let parts = wrapper === null ? 0 : 1
+  for await (const step of walkBackup(source, { suite, wrapper, signal })) {
     if (step.kind === 'header') header = step.header
     else if (step.kind === 'end') digest = step.digest
     else parts += 1
@@ -72,7 +73,7 @@ export async function verifyBackup(
   if (header === null || digest === null)
     throw new RaftLogError('BACKUP_TRUNCATED', 'the backup is empty; copy it again')
   checkNoted(digest, noted)
-  return wrapper === undefined
+  return wrapper === null
     ? { proven: 'structure', header, digest, parts, companions: null }
     : { proven: 'all', header, digest, parts, companions: names }
 }

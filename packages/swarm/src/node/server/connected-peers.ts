@@ -1,5 +1,6 @@
 import { constants, type IncomingHttpHeaders } from 'node:http2'
 import type { TLSSocket } from 'node:tls'
+import { checkAuthorizerResult } from '@leastwise/base'
 import type { Authorizer, PeerIdentity } from '@leastwise/identity/internal'
 import { findTunnelOfSocket, systemClock } from '@leastwise/identity/node/internal'
 import { formatManagerAddress } from '../../client/address.ts'
@@ -80,7 +81,7 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
 
 const isAuthorized = (authorize: Authorizer, peer: PeerIdentity): boolean => {
   try {
-    authorize(peer)
+    checkAuthorizerResult(authorize(peer))
     return true
   } catch {
     return false

@@ -7,7 +7,7 @@ import {
   type UniversalServerRequest,
 } from '@connectrpc/connect/protocol'
 import { createTransport } from '@connectrpc/connect/protocol-connect'
-import { joinSignals } from '@leastwise/base'
+import { checkAuthorizerResult, joinSignals } from '@leastwise/base'
 import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity/internal'
 import { callerKey, localAddressContextKey } from '../../access.ts'
 import { createServiceClients, type LinkTrust, type ManagerLink } from '../client/manager-link.ts'
@@ -56,7 +56,7 @@ export function createLocalSwarmServer(
 
   const isAuthorized = (peer: PeerIdentity | null): boolean => {
     try {
-      if (peer !== null) authorize(peer)
+      if (peer !== null) checkAuthorizerResult(authorize(peer))
       return true
     } catch {
       return false

@@ -2,7 +2,7 @@ import type { TLSSocket } from 'node:tls'
 import { type Now, readNow } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import type { Certificate } from '../../../certificate/certificate.ts'
-import { listedIssuers, noEvictions, notEvicted } from '../../../eviction/eviction-view.ts'
+import { heldView, listedIssuers, notEvicted } from '../../../eviction/eviction-view.ts'
 import type { HeldEvictions } from '../../../eviction/held-evictions.ts'
 import type { TrustDomainRoots } from '../../../extras/spiffe/federation.ts'
 import { type SvidIdentity, verifySvidSync } from '../../../extras/spiffe/verify-svid.ts'
@@ -74,7 +74,7 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
 export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { readonly now: Now }): SvidIdentity | null {
   const { isRevokedIssuer, evictions } = trust
   const now = readNow(trust)
-  const from = { readView: () => evictions?.view ?? noEvictions, now: () => now }
+  const from = { readView: () => heldView(evictions), now: () => now }
   const isListed = listedIssuers(from)
   const presented = certificateOf(socket)
   if (presented === null) return null

@@ -1,0 +1,44 @@
+// A host can believe in a check that does not happen. A correct program may look the same, so these only warn.
+
+import { isError, isPromise } from './realms.ts'
+
+interface Runtime {
+  readonly process: { readonly emitWarning: (message: string, options: { readonly code: string }) => void }
+  readonly console: { readonly warn: (message: string) => void }
+}
+
+const CODE = 'LEASTWISE_UNCHECKED'
+const warned = new Set<string>()
+
+/** Warns once for each message. So a message must not contain a value. */
+export function warnUnchecked(message: string): void {
+  if (warned.has(message)) return
+  warned.add(message)
+  const runtime = globalThis as unknown as Runtime
+  try {
+    runtime.process.emitWarning(message, { code: CODE })
+  } catch {
+    // A browser has no `process`, and Node throws if the host has frozen `Error.prototype`.
+    runtime.console.warn(`${CODE}: ${message}`)
+  }
+}
+
+/** The options with which other calls limit their peers. */
+export const PEER_LIMITS: readonly string[] = ['role', 'roles', 'zone', 'zones', 'nodeId']
+
+/** Warns of each of these fields that is defined in `options`. */
+export function warnOfIgnored(call: string, options: unknown, names: readonly string[], remedy: string): void {
+  for (const name of names)
+    if ((options as Readonly<Record<string, unknown>> | undefined)?.[name] !== undefined)
+      warnUnchecked(`${call} ignores ${name}; ${remedy}`)
+}
+
+/** Takes the result of an authorizer, which refuses by throwing. A returned error is thrown. */
+export function checkAuthorizerResult(result: unknown): void {
+  if (isError(result)) throw result
+  const type = isPromise(result) ? 'promise' : typeof result
+  if (type === 'boolean' || type === 'function' || type === 'promise')
+    warnUnchecked(
+      `a check of a peer returned a ${type}, which admits the peer; return nothing, and throw synchronously to refuse`,
+    )
+}
