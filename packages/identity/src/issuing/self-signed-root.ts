@@ -1,5 +1,5 @@
 import { checkNumberType, checkString, type Now, readNow } from '@leastwise/base'
-import { signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
+import { describeSignature, signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
 import { checkClusterId, checkTrustDomain } from '../argument-checks.ts'
 import { URI } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
@@ -135,7 +135,7 @@ export async function selfSignedRoot(
   if (!(await options.verifier.verify(root, signatureAlgorithmOf(signer.keyType), root.tbs, root.signature))) {
     throw new IdentityError(
       'AUTHORITY_KEY_MISMATCH',
-      'what the key signed does not verify under its public half; use the pair that was made together',
+      `what the key signed does not verify under its public half; use the pair that was made together; ${describeSignature(signer.keyType)}`,
     )
   }
   return root

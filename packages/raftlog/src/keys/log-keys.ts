@@ -65,6 +65,24 @@ export interface NextKey extends FileKeys {
 const changedByOther = (): RaftLogError =>
   new RaftLogError('LOG_BUSY', 'the key ring was replaced by another log or process; give each log a ring of its own')
 
+/** A key management service may allow encryption only, and a wrapper may lose bytes. A failure wipes `dek`. */
+async function wrapAndTest(
+  dek: Uint8Array,
+  owner: KeyOwner,
+  wrapper: KeyWrapper,
+  suite: CipherSuite,
+): Promise<Keyring> {
+  try {
+    const ring = await wrapBoundKey(dek, owner, { wrapper, suite })
+    const { current } = await openKeyring(decodeKeyring(encodeKeyring(ring)), wrapper, suite, owner)
+    current.dek.fill(0)
+    return ring
+  } catch (error) {
+    dek.fill(0)
+    throw error
+  }
+}
+
 /** Stores a key ring with a new data key, and opens it. If an interrupted creation has left a ring, it opens that. */
 export async function createLogKeys(parts: LogKeyParts & { readonly owner: KeyOwner }): Promise<LogKeys> {
   if ((await parts.store.load()) === null) {
@@ -124,7 +142,7 @@ export async function openLogKeys({
   const follow = async (dek: Uint8Array<ArrayBuffer>, nextWrapper: KeyWrapper): Promise<NextKey> => {
     if (owner === null) throw new TypeError('keys that are only read are never replaced')
     const id = formatHex(dekId(dek, suite))
-    const wrapped = await wrapBoundKey(dek, owner, { wrapper: nextWrapper, suite })
+    const wrapped = await wrapAndTest(dek, owner, nextWrapper, suite)
     return {
       writeKeyId: () => id,
       fileKey: async (_, at) => await Promise.resolve(derivedAead(dek, at)),

@@ -22,22 +22,25 @@ export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions):
   // `LRUCache` would treat 0 and NaN as "no limit".
   if (!isCount(maxKeys)) throw new RangeError('maxKeys must be a whole number of at least 1')
   if (!isCount(maxAgeMs)) throw new RangeError('maxAgeMs (keyMaxAgeMs of a log) must be a whole number of at least 1')
-  const cache = new LRUCache<string, Uint8Array>({
+  // `LRUCache` publishes its values on a diagnostics channel. A closure keeps the key out of a host's log.
+  const cache = new LRUCache<string, () => Uint8Array>({
     max: maxKeys,
     ttl: maxAgeMs,
     // Read the injected clock at each access. Otherwise `LRUCache` would cache the time, with a real timer.
     ttlResolution: 0,
-    perf: { now: clock.now },
-    dispose: (key) => {
-      key.fill(0)
+    perf: { now: () => clock.now() },
+    dispose: (read) => {
+      read().fill(0)
     },
     noDisposeOnSet: false,
   })
   return {
-    get: (id) => cache.get(id),
+    get: (id) => cache.get(id)?.(),
     set: (id, key) => {
       checkBytes('key', key)
-      cache.set(id, key)
+      // A new closure for the same array would make the cache wipe it.
+      const known = cache.peek(id, { allowStale: true })
+      cache.set(id, known?.() === key ? known : () => key)
     },
     delete: (id) => {
       cache.delete(id)

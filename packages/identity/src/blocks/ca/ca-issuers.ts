@@ -4,6 +4,7 @@ import {
   createDeadline,
   encodeRandomId,
   equalBytes,
+  errorCodeOf,
   ID_RANDOM_BYTES,
   type JoinedSignal,
   joinSignals,
@@ -157,8 +158,12 @@ export async function openIssuers(options: CaRootOptions, first: CaState, lifeti
   const givenKeyFor = async (root: Certificate, keys = [options.key, options.nextKey]): Promise<Signer | null> => {
     for (const key of keys) {
       const signer = key === undefined ? null : await openGivenKey({ ...options, key }, root)
-      if (signer !== null && equalBytes(signer.publicKey, root.publicKey) && (await isKeyOf(signer, root, verifier)))
-        return signer
+      try {
+        if (signer !== null && equalBytes(signer.publicKey, root.publicKey) && (await isKeyOf(signer, root, verifier)))
+          return signer
+      } catch (error) {
+        if (errorCodeOf(error) !== 'AUTHORITY_KEY_MISMATCH') throw error
+      }
     }
     return null
   }
