@@ -26,7 +26,7 @@ export interface Credentials extends TlsIdentity, NodeSubject, Validity {
 /** How long a download of the trust bundle, a join or a renewal may take. */
 export const REQUEST_TIMEOUT_MS = 60_000
 
-function leafOf([leaf]: readonly Certificate[]): Certificate {
+export function leafOf([leaf]: readonly Certificate[]): Certificate {
   if (leaf === undefined) throw new TypeError('a parsed chain is never empty')
   return leaf
 }

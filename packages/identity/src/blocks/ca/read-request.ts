@@ -26,7 +26,7 @@ export async function readRequest(given: X509Input | Csr, options: RequestOption
   if (!warned.has(options) && hasHostName(csr)) {
     warned.add(options)
     process.emitWarning(
-      'ca.sign drops the host names and IP addresses of a certificate request, because its certificates name nodes; curl and browsers refuse such a server, so connect with identity.clientOptions, or get a certificate for the host from another CA',
+      'ca.sign drops the host names and IP addresses of a certificate request, because its certificates name nodes; curl and browsers refuse such a server, so connect with identity.clientOptions, or get a certificate for the host from ca.signHost',
       { code: 'LEASTWISE_HOST_NAMES_DROPPED' },
     )
   }

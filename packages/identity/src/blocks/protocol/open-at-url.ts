@@ -125,6 +125,8 @@ function serverAt({ servers, clock }: UrlParts, onList: () => void): ServerAtUrl
         signal,
         async (server, via) => await sendMessage(server, 'secrets', { ...message }, via),
       ),
+    askHost: async (identity, csr, signal) =>
+      (await asMember(identity, signal, async (to, via) => await askFor('certificate', to, 'host', { csr }, via))).text,
     follow: async (identity, evictions, closed) => {
       const ask = async (message: Message, signal: AbortSignal): Promise<Message> =>
         (

@@ -11,6 +11,7 @@ import { IdentityError } from '../../errors.ts'
 import { verifyCsr } from '../../issuing/csr.ts'
 import { systemVerifier } from '../../node/keys/signer.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
+import { linkOf } from '../ca/ca-link.ts'
 import type { Ca } from '../ca/ca-types.ts'
 import { parseRequest } from '../ca/read-request.ts'
 import { tokenIdIn } from '../ca/token-id.ts'
@@ -99,6 +100,7 @@ export function createRoutes(
     health: readinessOf(ca, own, [linkOfTokens(tokens ?? null), secrets?.sync]),
     join: tokens && joinWith(ca, tokens, own.emit),
     renew: async ({ csr }, peerOf) => ({ certificate: await ca.renew(textOf(csr), peerOf) }),
+    host: async ({ csr }, peerOf) => ({ certificate: await linkOf(ca).signHostOf(textOf(csr), peerOf()) }),
     evictions: evictionsOf(ca),
     secrets: secrets && (async (message, peerOf, ...rest) => await secrets.answer(peerOf().nodeId, message, ...rest)),
   }

@@ -33,7 +33,7 @@ export interface Renewer<Held> extends Pick<PendingKeyStore, 'wasAsked'> {
 }
 
 /** Timers stand still while a machine is suspended. So the clock is read this often, to renew within a minute. */
-const CLOCK_CHECK_MS = 45_000
+export const CLOCK_CHECK_MS = 45_000
 
 /** The next attempt, which a caller of `renewNow` waits for. */
 interface Awaited {
