@@ -62,6 +62,8 @@ export const TOKEN_ERROR_CODES = [
   // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
   // revocations.
   'STORE_ROLLED_BACK',
+  // `moveBlocks` has taken this state, or has not brought it yet. Remedy: Open its target, or repeat the move.
+  'STATE_MOVED',
   // A later release wrote the state file. Remedy: Use the later release.
   'STATE_FILE_UNSUPPORTED_VERSION',
   // The data directory or a file in it belongs to another user. Cause: One start was with `sudo`, and another was not.

@@ -14,3 +14,4 @@ export {
   sqliteStore,
   storeTables,
 } from '@leastwise/base/node'
+export { moveBlocks } from './move-blocks.ts'

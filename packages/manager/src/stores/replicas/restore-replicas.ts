@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { emitWarning } from '@leastwise/base/node'
 import { ClusterError, syncDirectory } from '@leastwise/contract'
 import type { KeyValueStore } from '@leastwise/raftlog-etcd'
 import { buildPinCommands } from '../../ca/issuing/pinned-key.ts'
@@ -129,6 +130,10 @@ export async function moveIntoDatabase(
     throw error
   })
   rename(log, movedLog)
+  if (wasMoved)
+    emitWarning(
+      `${directory} was moved before; if a manager has run on that database, this copy lacks its changes, so remove its removed nodes again`,
+    )
   if (await storeClusterInDatabase(client, cluster, destination)) return cluster
   if (!wasMoved) rename(movedLog, log)
   throw clusterExistsError()
