@@ -154,7 +154,7 @@ describePeer('the production example of the blocks', PEERS, () => {
     write('new-value', 'second-key-5555')
     const [put, receipts] = step(PAGE, 'A stolen machine', 1).split('\n') as [string, string]
     await run(put)
-    const version = await run(`jq 'select(.operation == "secret/update") | .targets[0].version' log/*`)
+    const version = await run(`jq 'select(.operation == "secret/update") | .targets[0].version' log/*.jsonl`)
     const receipt = `["${honest.nodeId}",[{"name":"card","version":${version}}]]`
     await expect.poll(async () => await run(receipts), PATIENT).toContain(receipt)
     expect(honest.values()).toEqual(['second-key-5555'])
@@ -174,7 +174,7 @@ describePeer('the production example of the blocks', PEERS, () => {
     expect(await stopSecond!()).toBe(0)
     const [restore, repair] = step(PAGE, 'A restore', 1).split('\n') as [string, string]
     await run(restore)
-    expect(await run('node operator.mjs nodes'), 'a restore alone readmits the node').toContain(stolen.nodeId)
+    expect(await run('node operator.mjs nodes'), 'the start repeats the eviction').not.toContain(stolen.nodeId)
     expect(await run(repair)).toBe('evicted nodes: 3; all join tokens are revoked')
     expect(JSON.parse(await run(step(PAGE, 'A restore', 2)))).toMatchObject(['secret/update', { name: 'card' }])
     await run(put)

@@ -1,6 +1,7 @@
 // The start of a root rotation of `openCa`.
 
 import { equalBytes } from '@leastwise/base'
+import { emitWarning } from '@leastwise/base/node'
 import { parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import { EVICTION_MARGIN_MS } from '../../membership/membership.ts'
@@ -48,6 +49,8 @@ export async function rotateRoot(
     )
   // Only the retry of an exposed rotation that has ended may name the current root.
   if (exposed && wanted === roots[0].certificate && state.exposedUntil === undefined) checkUnusedKey(state, wanted)
+  if (exposed && wanted === roots[0].certificate)
+    emitWarning('root is the current root, so nothing was replaced; if its key has leaked, give a new root')
   if (under !== null || wanted === roots[0].certificate) return false
   if (given.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
