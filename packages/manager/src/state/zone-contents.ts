@@ -33,7 +33,7 @@ export function reachesZone(view: ZoneView, secretId: string): boolean {
   const { secrets, grants } = view.state
   const { zones, users = [] } = inspectSecret(secrets, secretId) ?? {}
   return (
-    String(zones) === view.zone ||
+    isLimitedToZone(view, { zones }) ||
     users.some(({ nodeId }) => ownsNode(view, nodeId)) ||
     granteesOf(grants, secretId).some(({ zone, nodeId = '' }) => zone === view.zone || ownsNode(view, nodeId))
   )

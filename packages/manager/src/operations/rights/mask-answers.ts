@@ -1,7 +1,7 @@
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
-import { ownsNode, ownsService, reachesZone, type ZoneView } from '../../state/zone-contents.ts'
+import { isLimitedToZone, ownsNode, ownsService, reachesZone, type ZoneView } from '../../state/zone-contents.ts'
 import { createValueIndex, MIN_MASKED_CHARS } from './known-values.ts'
 
 type Item = Readonly<Record<string, unknown>>
@@ -16,12 +16,21 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(
 /** The index of each manager, by the function that reads its state. Only a limited caller creates one. */
 const indexes = new WeakMap<() => ClusterState, ReturnType<typeof createValueIndex>>()
 
+/**
+ * Returns the service that an item is about. Any zone can take a free name for a service. So the name does not count
+ * for a task, a join rule, or an item with a zone of its own, such as the grant of an identity.
+ */
+const serviceOf = ({ id, issuer, name, service, subject, taskId, zone }: Item): unknown =>
+  (id ?? taskId ?? issuer ?? subject ?? zone) === undefined ? (service ?? name) : undefined
+
 /** Whether the operator of the zone may have chosen the texts of an item. */
-function isWrittenInZone(view: ZoneView, { id, name, nodeId, service, taskId, zone, zones }: Item): boolean {
+function isWrittenInZone(view: ZoneView, item: Item): boolean {
+  const { id, nodeId, taskId, zone } = item
   const { services, tasks } = view.state
-  const serviceName = service ?? (id === undefined ? name : undefined)
+  const serviceName = serviceOf(item)
   return (
-    [zone, String(zones)].includes(view.zone) ||
+    zone === view.zone ||
+    isLimitedToZone(view, item) ||
     (typeof nodeId === 'string' && ownsNode(view, nodeId)) ||
     [id, taskId].some((one) => typeof one === 'string' && findTask(tasks, one)?.ownerZone === view.zone) ||
     (typeof serviceName === 'string' && findService(services, serviceName) !== null && ownsService(view, serviceName))

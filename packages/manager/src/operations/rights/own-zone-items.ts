@@ -1,7 +1,7 @@
 import type * as Contract from '@leastwise/contract'
 import { listOperators } from '@leastwise/identity/internal'
 import { rightsOf } from '../../state/parts/identity/rights.ts'
-import type { ZoneView } from '../../state/zone-contents.ts'
+import { isLimitedToZone, type ZoneView } from '../../state/zone-contents.ts'
 import { CONDITIONS } from './own-zone-health.ts'
 import { each, fields, ofZone, only, type Shape, withSentence } from './shapes.ts'
 import { isForeign, SEES, sees } from './zone-sight.ts'
@@ -29,7 +29,7 @@ const WORK = [
 export const SECRET = only<
   Contract.SecretDetails & { readonly blank?: true; readonly keptLimits?: true; readonly nothingRevoked?: true }
 >(
-  ({ zones }, view) => String(zones) === view.zone,
+  (secret, view) => isLimitedToZone(view, secret),
   fields(
     [
       'id',
