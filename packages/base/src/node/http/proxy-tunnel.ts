@@ -50,7 +50,7 @@ export async function openProxyTunnel(
   const path = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
   const headers = { ...proxy.headers, host: path }
   return await new Promise((resolve, reject) => {
-    requestOnOwnRoute({ ...serverNameOptions(url.hostname), method: 'CONNECT', path, headers, signal }, url)
+    requestOnOwnRoute({ ...serverNameOptions(url.hostname), method: 'CONNECT', path, headers, signal }, url, true)
       .on('error', reject)
       .on('connect', ({ statusCode = 0 }, socket, head) => {
         addAbortSignal(signal, socket).on('error', () => undefined)
