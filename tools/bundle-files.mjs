@@ -2,10 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
-import { INTERNAL } from './packages.mjs'
+import { INTERNAL, ROLES } from './packages.mjs'
 
 export const manifestIn = (dir) => JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
 
+const OF_ROLES = `@leastwise/(${ROLES.join('|')})`
 const OF_INTERNAL = `@leastwise/(${INTERNAL.join('|')})`
 
 /** Resolves an import of an internal package to its source, beside the package in `dir`. */
@@ -24,11 +25,11 @@ export function inlineInternal(dir) {
 }
 
 /**
- * Matches the imports that stay imports: all packages but the internal ones and those of these patterns. `using` is
+ * Matches the imports that stay imports: all packages but the roles and those of these patterns. `using` is
  * younger than the oldest Node that we support, and `@oxc-project/runtime` has what it becomes.
  */
 export const allPackagesBut = (...patterns) =>
-  new RegExp(`^(?![./\\0]|\\w:|(${['@oxc-project/runtime', OF_INTERNAL, ...patterns].join('|')})(/|$))`)
+  new RegExp(`^(?![./\\0]|\\w:|(${['@oxc-project/runtime', OF_ROLES, ...patterns].join('|')})(/|$))`)
 
 /**
  * Node 20 and 22 add the symbols of `using` only to their main realm, so the realm of a Jest test may lack them. Chunks

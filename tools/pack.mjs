@@ -52,7 +52,7 @@ function pack(manifest, texts, destination) {
 
 const whole = without(readJson('package.json'), 'devDependencies', 'overrides', 'scripts', 'workspaces')
 
-/** One package has the same files as in the whole, and the types of `base` beside them. */
+/** One package has the same files as in the whole, and `base` beside them. */
 function manifestAlone(name) {
   const own = readJson('packages', name, 'package.json')
   const isOwn = (path) => path.startsWith(`./dist/${name}/`)

@@ -1,14 +1,10 @@
 import { execFile } from 'node:child_process'
-import { cpSync, symlinkSync, writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { ROOT } from './repository.ts'
-
-const { shareCommonNames } = (await import(join(ROOT, 'tools/common-names.mjs'))) as {
-  shareCommonNames: (dist: string) => Promise<void>
-}
 
 const SMALL = ['identity', 'raftlog', 'secrets', 'tokens']
 
@@ -16,15 +12,10 @@ it('a file that re-exports all four small packages and the stores has their comm
   const cwd = tempDir()
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  for (const name of [...SMALL, 'cluster'])
-    cpSync(join(ROOT, 'packages', name, 'dist'), join(cwd, name), {
-      recursive: true,
-      filter: (path) => !/\.(ts|map)$/.test(path),
-    })
-  await shareCommonNames(cwd)
   const entries = [...SMALL.map((name) => `${name}/node`), 'cluster/stores']
-  writeFileSync(join(cwd, 'all.js'), entries.map((entry) => `export * from './${entry}/index.js'\n`).join(''))
+  writeFileSync(join(cwd, 'all.js'), entries.map((entry) => `export * from '@leastwise/${entry}'\n`).join(''))
   const program = `import { checkStore, createManualClock, generateUnlockKey, memoryStore, openCa, postgresStore } from './all.js'
+    import { systemClock, systemDigest, systemRandom } from './all.js'
     await postgresStore({ query: () => [] }).read('ca', 0)
     await checkStore(memoryStore())
     const ca = await openCa({ store: memoryStore(), clock: createManualClock(), unlockKey: generateUnlockKey() })

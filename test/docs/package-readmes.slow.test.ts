@@ -9,7 +9,7 @@ import { RUN_ALONE } from './executed.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 
-/** Makes a project with the built package and the libraries of its manifest, and with no other package of ours. */
+/** Makes a project with the built package and the dependencies of its manifest, of which only `base` is ours. */
 function projectWith(name: string): string {
   const [project, source] = [tempDir(), join(ROOT, 'packages', name)]
   for (const part of ['dist', 'package.json'])
@@ -18,7 +18,7 @@ function projectWith(name: string): string {
       filter: (path) => !/\.(map|ts)$/.test(path),
     })
   const { dependencies } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')) as { dependencies: object }
-  for (const library of Object.keys(dependencies).filter((one) => !one.startsWith('@leastwise/'))) {
+  for (const library of Object.keys(dependencies)) {
     mkdirSync(dirname(join(project, 'node_modules', library)), { recursive: true })
     symlinkSync(join(ROOT, 'node_modules', library), join(project, 'node_modules', library))
   }

@@ -6,13 +6,15 @@ import { tempDir } from '../support/temp-dir.ts'
 
 const NOBODY = 65534
 
-/** A copy of the built package, with its dependency, that any user may read. */
+/** A copy of the built package, with its dependencies, that any user may read. */
 export function compiled(): string {
   const out = tempDir()
   const copy = (from: string, to: string): void => {
     cpSync(fileURLToPath(new URL(`../../${from}`, import.meta.url)), to, { recursive: true, dereference: true })
   }
   copy('packages/secrets/dist', out)
+  for (const part of ['dist', 'package.json'])
+    copy(`packages/base/${part}`, join(out, 'node_modules/@leastwise/base', part))
   copy('node_modules/lru-cache', join(out, 'node_modules/lru-cache'))
   writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module' }))
   chmodSync(out, 0o755)

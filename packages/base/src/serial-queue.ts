@@ -5,8 +5,17 @@ export type SerialQueue = <Result>(job: () => Result | Promise<Result>) => Promi
 export function createSerialQueue(): SerialQueue {
   let last: Promise<unknown> = Promise.resolve()
   return async (job) => {
-    const result = last.then(job)
-    last = result.catch(() => undefined)
-    return await result
+    const earlier = last
+    let end = (): void => undefined
+    last = new Promise<void>((resolve) => {
+      end = resolve
+    })
+    await earlier
+    try {
+      // Only the caller waits for the job. With a second handler, V8 would leave the caller out of a stack trace.
+      return await job()
+    } finally {
+      end()
+    }
   }
 }

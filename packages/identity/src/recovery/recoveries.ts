@@ -136,7 +136,7 @@ function evolve(state: Recoveries, event: RecoveryEvent): Recoveries {
  * a RangeError unless the grace period is an integer from 0 to {@link MAX_RECOVERY_GRACE_MS}.
  */
 export const recoveries: Decider<Recoveries, RecoveryCommand, RecoveryEvent> = {
-  initial: { graceMs: DEFAULT_RECOVERY_GRACE_MS, claims: emptyShardedMap() },
+  initial: { graceMs: DEFAULT_RECOVERY_GRACE_MS, claims: /* @__PURE__ */ emptyShardedMap() },
   decide,
   evolve,
 }

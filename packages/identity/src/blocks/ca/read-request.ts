@@ -42,6 +42,14 @@ export async function readRequest(given: X509Input | Csr, options: RequestOption
  * @throws TypeError if `csr` has a wrong type.
  */
 export async function parseRequest(csr: X509Input | Csr, { rsa }: RequestOptions): Promise<Csr> {
+  return await parseRequestWith(csr, rsa === true ? loadAndReadRsa : null)
+}
+
+const loadAndReadRsa = async (der: Uint8Array<ArrayBuffer>): Promise<Csr> =>
+  await (await import('../../x509/rsa-request.ts')).readRsaRequest(der, webcrypto)
+
+/** Like {@link parseRequest}. A caller that passes null keeps `@peculiar/x509` out of the host's bundle. */
+export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loadAndReadRsa | null): Promise<Csr> {
   if (parsed.has(csr as Csr)) return csr as Csr
   const given = (Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input
   checkOption('ca.sign', 'csr', given, 'PEM, DER or an object of @peculiar/x509', TYPES)
@@ -55,7 +63,7 @@ export async function parseRequest(csr: X509Input | Csr, { rsa }: RequestOptions
     if (!(error instanceof IdentityError && error.code === 'CSR_KEY_UNSUPPORTED')) throw error
     const der = readDocument(pem, CSR_DOCUMENT)
     if (!Buffer.from(der).includes(PKCS1)) throw error
-    if (rsa === true) return await (await import('../../x509/rsa-request.ts')).readRsaRequest(der, webcrypto)
+    if (readRsa !== null) return await readRsa(der)
     throw new IdentityError(
       'CSR_KEY_UNSUPPORTED',
       'certificate request uses RSA; open the CA with rsa: true, or make a P-256, P-384 or Ed25519 key',

@@ -13,7 +13,7 @@ import { systemVerifier } from '../../node/keys/signer.ts'
 import type { PeerIdentity } from '../../verifying/verify.ts'
 import { linkOf } from '../ca/ca-link.ts'
 import type { Ca } from '../ca/ca-types.ts'
-import { parseRequest } from '../ca/read-request.ts'
+import { parseRequestWith } from '../ca/read-request.ts'
 import { tokenIdIn } from '../ca/token-id.ts'
 import type { ServeHttpsOptions } from '../identity/identity-types.ts'
 import { createLostReports } from '../identity/lost-evictions.ts'
@@ -44,7 +44,7 @@ const joinWith =
   async (message, _peerOf, _signal, from) => {
     const [token, csr] = [textOf(message['token']), textOf(message['csr'])]
     // A request that the CA would refuse costs no use of the token.
-    const request = await parseRequest(csr, {})
+    const request = await parseRequestWith(csr, null)
     await verifyCsr(request, systemVerifier)
     const grant = await tokens.redeem(token, { csr })
     const tokenId = tokenIdIn(grant)

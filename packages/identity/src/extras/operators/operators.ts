@@ -214,7 +214,7 @@ function evolve(state: Operators, event: OperatorEvent): Operators {
  * `activeOperator`. `guardedListen` prevents the server from listening on a public address.
  */
 export const operators: Decider<Operators, OperatorCommand, OperatorEvent> = {
-  initial: { records: emptyShardedMap() },
+  initial: { records: /* @__PURE__ */ emptyShardedMap() },
   decide,
   evolve,
 }

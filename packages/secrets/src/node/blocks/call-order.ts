@@ -60,12 +60,19 @@ export function orderCalls(block: Pick<Block, 'holdOpen' | 'isOpen'>, stored: St
       if (typeof decide === 'function') decided(decide)
       else decide.then(decided, () => ready(() => resolve(decide)))
     })
-    block.holdOpen(done)
-    return await done
+    // With a second handler on `done`, V8 would leave the caller out of a stack trace.
+    let end = (): void => undefined
+    block.holdOpen(new Promise<void>((resolve) => (end = resolve)))
+    try {
+      return await done
+    } finally {
+      end()
+    }
   }
   return {
-    commit: async (decide) => await change('commit', decide),
-    rewrite: async (decide) => await change('rewrite', decide),
+    // A wrapper would push the host's line out of the ten frames of a stack trace.
+    commit: change.bind(null, 'commit'),
+    rewrite: change.bind(null, 'rewrite'),
     sync: async () =>
       await new Promise((resolve) => {
         waiting.push({ kind: 'sync', start: () => resolve(stored.sync()) })
