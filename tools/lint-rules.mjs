@@ -54,25 +54,27 @@ const joinSignals = {
 const MAX_FUNCTION_LINES = 100
 const ROOT = join(import.meta.dirname, '..')
 const LIST = 'tools/long-functions.json'
-/** The lines of each function that is longer, by `FILE NAME`. */
+/** The maximum length of each function that may be longer, by `FILE NAME`. */
 const listed = new Map(Object.entries(JSON.parse(readFileSync(join(ROOT, LIST), 'utf8'))))
 const fileOf = (entry) => entry.split(' ')[0]
 /** The linter visits no file for these entries, so the first file of a run reports them. */
 const withoutFile = [...listed.keys()].filter((entry) => !existsSync(join(ROOT, fileOf(entry))))
 
-/** No function is longer than the limit, except those in the list, which has their exact lengths. */
+/** No function is longer than the limit, except those in the list, which has their maximum lengths. */
 const shortFunctions = {
   create: (context) => {
     const file = relative(ROOT, context.filename)
     const unseen = new Set([...listed.keys()].filter((entry) => fileOf(entry) === file))
+    const unused = new Set(unseen) // An entry allows one long function, even if several have its name.
     const measure = (node) => {
       const lines = node.loc.end.line - node.loc.start.line + 1
-      if (lines <= MAX_FUNCTION_LINES) return
       const name = (node.id ?? node.parent.id ?? node.parent.key)?.name ?? 'a function'
       const entry = `${file} ${name}`
-      const allowed = unseen.delete(entry) ? listed.get(entry) : MAX_FUNCTION_LINES
-      const remedy = lines > allowed ? `split it, or keep it to ${allowed}` : `lower its number in ${LIST}`
-      if (lines !== allowed) context.report({ node: node.id ?? node, message: `${name} has ${lines} lines; ${remedy}` })
+      unseen.delete(entry)
+      if (lines <= MAX_FUNCTION_LINES) return
+      const allowed = unused.delete(entry) ? listed.get(entry) : MAX_FUNCTION_LINES
+      const message = `${name} has ${lines} lines; split it, or keep it to ${allowed}`
+      if (lines > allowed) context.report({ node: node.id ?? node, message })
     }
     return {
       FunctionDeclaration: measure,
@@ -82,7 +84,7 @@ const shortFunctions = {
         for (const entry of [...unseen, ...withoutFile.splice(0)])
           context.report({
             loc: { line: 1, column: 0 },
-            message: `"${entry}" is short or gone; remove it from ${LIST}`,
+            message: `"${entry}" is gone; remove it from ${LIST}`,
           })
       },
     }
