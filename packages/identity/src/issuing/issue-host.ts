@@ -49,6 +49,20 @@ function parseHost(host: unknown): Exclude<AltName, { kind: 'directory' | 'other
  *
  * @throws {@link IdentityError} `CSR_SIGNATURE_INVALID`, `LIFETIME_EXCEEDS_ISSUER`, `GRANT_OUTSIDE_ISSUER`.
  * @throws TypeError for a malformed name, a wildcard, and the name of a role or a node.
+ *
+ * @example
+ * ```ts
+ * import { X509Certificate } from 'node:crypto'
+ * import { createCsr, issueHostCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
+ * import { createNodeKey, systemPorts } from 'leastwise/identity/node'
+ *
+ * const signer = createNodeKey()
+ * const ca = await openAuthority({ certificate: await selfSignedRoot(signer, systemPorts), signer }, systemPorts)
+ *
+ * const csr = await createCsr(createNodeKey())
+ * const { pem } = await issueHostCertificate(ca, csr, { hosts: ['db.example'], lifetimeMs: 3_600_000 }, systemPorts)
+ * assert.equal(new X509Certificate(pem).checkHost('db.example'), 'db.example')
+ * ```
  */
 export async function issueHostCertificate(
   authority: Authority,

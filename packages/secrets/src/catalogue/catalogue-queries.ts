@@ -247,6 +247,20 @@ export function assignmentsOf(
  * state gives a state that answers every query in the same way.
  *
  * The events contain the values of secrets unencrypted, so the application must encrypt them.
+ *
+ * @example
+ * ```ts
+ * import { catalogueHistory, decodeCatalogueEvent, encodeCatalogueEvent } from 'leastwise/secrets'
+ * import { secretByName, secretCatalogue } from 'leastwise/secrets'
+ *
+ * const { initial, decide, evolve } = secretCatalogue
+ * const events = decide(initial, { type: 'create', id: 's1', name: 'db', value: '1234', now: Date.now() })
+ * const state = events.reduce(evolve, initial)
+ *
+ * const snapshot = Array.from(catalogueHistory(state), encodeCatalogueEvent) // Encrypt each, and store it.
+ * const restored = snapshot.map(decodeCatalogueEvent).reduce(evolve, initial)
+ * assert.equal(secretByName(restored, 'db')?.id, 's1')
+ * ```
  */
 export function* catalogueHistory(state: SecretCatalogueState): Generator<SecretCatalogueEvent, void, void> {
   yield* historyOf(partsOf(state))

@@ -31,6 +31,19 @@ export function tmpfsCandidates({ name, directory }: ChooseTmpfsOptions, uid: nu
  * @throws {@link SecretsError} if no path is usable. It has the code of the last failure, which is `MOUNT_FAILED`
  *   on a machine without `/run/user/UID`. If several paths were tried, `cause` has all errors.
  * @see {@link openTmpfsMount}
+ *
+ * @example
+ * ```ts
+ * import { readFileSync } from 'node:fs'
+ * import { deliver, planDelivery } from 'leastwise/secrets'
+ * import { chooseTmpfs } from 'leastwise/secrets/node'
+ *
+ * const mount = chooseTmpfs({ name: 'worker-1' })
+ * const plan = planDelivery('web', [{ secretId: 'db', target: 'password' }], null)
+ * const directory = await deliver(mount, plan, { read: async () => '1234' })
+ * assert.equal(readFileSync(`${directory}/password`, 'utf8'), '1234')
+ * await mount.remove()
+ * ```
  */
 export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & TmpfsMount {
   const failures: SecretsError[] = []

@@ -166,6 +166,37 @@ const keptOf = (chain: readonly Certificate[]): readonly Certificate[] =>
  * @returns The verified identity, or `null` if the peer has presented no certificate.
  * @throws {@link IdentityError} with the codes of {@link verifyPeer} and {@link parseCertificate}, `PEER_UNTRUSTED` if
  *   only TLS refuses the chain, `PEER_DISCONNECTED` if the connection has closed. Destroy the socket after an error.
+ *
+ * @example
+ * ```ts
+ * import { once } from 'node:events'
+ * import type { AddressInfo } from 'node:net'
+ * import { text } from 'node:stream/consumers'
+ * import { connect, createServer } from 'node:tls'
+ * import { createCsr, issueCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
+ * import { clientContextOptions, createNodeKey, peerOf, serverContextOptions, systemPorts } from 'leastwise/identity/node'
+ *
+ * const [signer, privateKey] = [createNodeKey(), createNodeKey()]
+ * const root = await selfSignedRoot(signer, systemPorts)
+ * const ca = await openAuthority({ certificate: root, signer }, systemPorts)
+ * const grant = { clusterId: 'vfgkpn7tce3c9wfgy2q6c6l99', nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', lifetimeMs: 3_600_000 }
+ * const { pem } = await issueCertificate(ca, await createCsr(privateKey), { ...grant, role: 'manager' }, systemPorts)
+ * const identity = { privateKey, certificateChain: pem, trustBundle: root.pem }
+ *
+ * const trust = { ...systemPorts, clusterId: grant.clusterId, roots: [root] }
+ * const server = createServer(serverContextOptions(identity), (socket) => {
+ *   socket.on('error', () => socket.destroy())
+ *   try {
+ *     socket.end(peerOf(socket, trust)?.role ?? 'anonymous') // Also refuse an evicted node here.
+ *   } catch {
+ *     socket.destroy()
+ *   }
+ * })
+ * await once(server.listen(0, '127.0.0.1'), 'listening')
+ * const { port } = server.address() as AddressInfo
+ * assert.equal(await text(connect({ host: '127.0.0.1', port, ...clientContextOptions(identity) })), 'manager')
+ * server.close()
+ * ```
  */
 export function peerOf(
   socket: TLSSocket,

@@ -120,6 +120,23 @@ export function secureContextOptions({
  *
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
  *   chain is for another key.
+ *
+ * @example
+ * ```ts
+ * import { createServer } from 'node:https'
+ * import { createCsr, issueCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
+ * import { createNodeKey, serverContextOptions, systemPorts } from 'leastwise/identity/node'
+ *
+ * const [signer, privateKey] = [createNodeKey(), createNodeKey()]
+ * const root = await selfSignedRoot(signer, systemPorts)
+ * const ca = await openAuthority({ certificate: root, signer }, systemPorts)
+ * const grant = { clusterId: 'vfgkpn7tce3c9wfgy2q6c6l99', nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', lifetimeMs: 3_600_000 }
+ * const { pem } = await issueCertificate(ca, await createCsr(privateKey), { ...grant, role: 'manager' }, systemPorts)
+ * const identity = { privateKey, certificateChain: pem, trustBundle: root.pem }
+ *
+ * const server = createServer({ ...serverContextOptions(identity), ALPNProtocols: ['http/1.1'] })
+ * server.setSecureContext(serverContextOptions(identity)) // after each renewal
+ * ```
  */
 export function serverContextOptions(identity: GivenIdentity): TlsOptions {
   return { ...secureContextOptions(identity), ...serverChecks() }
@@ -132,6 +149,23 @@ export function serverContextOptions(identity: GivenIdentity): TlsOptions {
  *
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
  *   chain is for another key.
+ *
+ * @example
+ * ```ts
+ * import { Agent } from 'node:https'
+ * import { createCsr, issueCertificate, openAuthority, selfSignedRoot } from 'leastwise/identity'
+ * import { clientContextOptions, createNodeKey, systemPorts } from 'leastwise/identity/node'
+ *
+ * const [signer, privateKey] = [createNodeKey(), createNodeKey()]
+ * const root = await selfSignedRoot(signer, systemPorts)
+ * const ca = await openAuthority({ certificate: root, signer }, systemPorts)
+ * const grant = { clusterId: 'vfgkpn7tce3c9wfgy2q6c6l99', nodeId: 'zzgzrbtkkntr2qw5vkdr57omt', lifetimeMs: 3_600_000 }
+ * const { pem } = await issueCertificate(ca, await createCsr(privateKey), { ...grant, role: 'worker' }, systemPorts)
+ * const identity = { privateKey, certificateChain: pem, trustBundle: root.pem }
+ *
+ * const toManagers = new Agent(clientContextOptions(identity)) // Create a new one after each renewal.
+ * assert.equal(toManagers.options.servername, 'swarm-manager')
+ * ```
  */
 export function clientContextOptions(
   identity: GivenIdentity,
@@ -150,6 +184,18 @@ export function clientContextOptions(
  * @param trustBundle - The roots in PEM, already verified against the join token's digest.
  * @param protocols - The default offers HTTP/2 and HTTP/1.1. Pass `['http/1.1']` for `node:https` if the server also
  *   speaks HTTP/2.
+ *
+ * @example
+ * ```ts
+ * import { Agent } from 'node:https'
+ * import { selfSignedRoot } from 'leastwise/identity'
+ * import { anonymousContextOptions, createNodeKey, systemPorts } from 'leastwise/identity/node'
+ *
+ * // A joining machine takes the bundle from verifyTrustBundle.
+ * const { pem: trustBundle } = await selfSignedRoot(createNodeKey(), systemPorts)
+ * const toManagers = new Agent(anonymousContextOptions(trustBundle))
+ * assert.equal(toManagers.options.servername, 'swarm-ca')
+ * ```
  */
 export function anonymousContextOptions(
   trustBundle: string | Uint8Array,
