@@ -1,4 +1,4 @@
-// Writes docs/reference/command-line.md from what the built command says of itself. With --check it writes nothing and fails when the page is not current.
+// Writes docs/manager/reference/command-line.md from what the built command says of itself. With --check it writes nothing and fails when the page is not current.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { root, table, writePage } from './page.mjs'
@@ -31,7 +31,7 @@ With \`--filter\`, a command lists only what matches one value of each name. The
 
 A new token or unlock key is alone on standard output, so \`TOKEN=$(leastwise token create worker)\` works. The advice on it goes to standard error.
 
-The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](errors.md) have codes.
+The exit code is 0 for what was done, 1 for what was refused or has failed, and 2 for a wrong command line. [Errors](../../reference/errors.md) have codes.
 
 The package also installs \`leastwise-orchestrator\`, the name of the first release, for scripts that use it. It has the same commands, and works on the same data. Its tokens have no limits by default, and [its output differs](../operations/mixed-releases.md#the-command-of-the-first-release).`
 
@@ -103,4 +103,4 @@ const others = ['packages/raftlog/bin/log.js', 'packages/tokens/bin/scan-leaks.j
   const help = spawnSync(process.execPath, [join(root, path), '--help'], { encoding: 'utf8' }).stdout
   return `## ${/^usage: (\S+)/.exec(help)[1]}\n\n\`\`\`\n${help}\`\`\``
 })
-writePage('docs/reference/command-line.md', `${[INTRO, ...sections, ...others].join('\n\n')}\n`)
+writePage('docs/manager/reference/command-line.md', `${[INTRO, ...sections, ...others].join('\n\n')}\n`)

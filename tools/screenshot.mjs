@@ -14,7 +14,7 @@ import { createConsole } from '@leastwise/console'
 import { chromium } from 'playwright-core'
 
 const identities = mkdtempSync(join(tmpdir(), 'leastwise-'))
-const README_PICTURE = resolve(import.meta.dirname, '../docs/operations/console.webp')
+const README_PICTURE = resolve(import.meta.dirname, '../docs/manager/operations/console.webp')
 const DAY_MS = 86_400_000
 const ZONES = [
   { zone: 'web', count: 12, labels: { region: 'eu-west' }, ageInDays: 14 },

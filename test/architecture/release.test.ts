@@ -12,7 +12,12 @@ it('a release changes only the versions in the manifests', requires('Linux'), ()
   const packages = readdirSync(join(ROOT, 'packages')).filter((name) => !name.includes('.'))
   const folders = ['.', 'bench', 'examples', 'test', ...packages.map((name) => `packages/${name}`)]
   const manifests = folders.map((folder) => join(folder, 'package.json'))
-  const others = ['package-lock.json', 'packages/contract/src/system/version.ts', 'docs/guides/tutorial.md', 'tools']
+  const others = [
+    'package-lock.json',
+    'packages/contract/src/system/version.ts',
+    'docs/manager/guides/tutorial.md',
+    'tools',
+  ]
   for (const path of [...manifests, ...others, 'README.md'])
     cpSync(join(ROOT, path), join(clone, path), { recursive: true })
   writeFileSync(join(clone, 'CHANGELOG.md'), '## Unreleased\n\n## [0.1.0]\n')

@@ -12,7 +12,7 @@ import { tempDir } from '../support/temp-dir.ts'
 
 type JwtSource = (audience: string) => Promise<string>
 
-const guide = readFileSync(new URL('../../docs/guides/join-rules.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../docs/manager/guides/join-rules.md', import.meta.url), 'utf8')
 const code = /```js no-run needs a cloud.*\n([^]*?)```/.exec(guide)?.[1] ?? ''
 const { aws, azure, gce } = (await import(`data:text/javascript;base64,${btoa(code)}`)) as Record<
   'aws' | 'azure' | 'gce',

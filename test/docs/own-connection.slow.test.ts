@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { blocks } from './blocks.ts'
 
-const guide = readFileSync(new URL('../../docs/guides/own-connection.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../docs/manager/guides/own-connection.md', import.meta.url), 'utf8')
 
 /** Starts the guide's agent with `connectionStateRecovery`, and returns its URL. */
 async function startRecoveringAgent(password: string): Promise<string> {

@@ -19,8 +19,8 @@ async function runHere(page: string): Promise<string> {
 }
 
 const TOURS = [
-  { page: 'docs/guides/tutorial.md', shown: ['ready', '\n13\n', 'locked', 'db-password', 'NODE_EVICTED'] },
-  { page: 'docs/operations/backup.md', shown: ['locked', 'unlocked', '  db-password  13 '] },
+  { page: 'docs/manager/guides/tutorial.md', shown: ['ready', '\n13\n', 'locked', 'db-password', 'NODE_EVICTED'] },
+  { page: 'docs/manager/operations/backup.md', shown: ['locked', 'unlocked', '  db-password  13 '] },
 ] as const
 
 describe('the commands of', () => {

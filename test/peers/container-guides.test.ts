@@ -22,7 +22,7 @@ const LIMIT_MS = 150_000
 
 /** The `sh` blocks of a page, and a command that writes each block with a file name. */
 const commandsOf = (page: string): readonly string[] =>
-  blocks(readFileSync(resolve('docs/guides', page), 'utf8')).flatMap((block) => {
+  blocks(readFileSync(resolve('docs/manager/guides', page), 'utf8')).flatMap((block) => {
     const file = fileNameOf(block)
     if (file === undefined) return block.language === 'sh' ? block.text : []
     return `cat > ${file} <<'END'\n${block.text.replaceAll("from 'leastwise/", "from '@leastwise/")}\nEND`

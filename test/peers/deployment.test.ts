@@ -16,7 +16,7 @@ import {
 
 const LIMIT = { timeout: BUILD_LIMIT_MS }
 const PATIENCE = { timeout: 60_000, interval: 500 }
-const [building = '', running = ''] = readPage('operations/docker.md').split('## Start the manager')
+const [building = '', running = ''] = readPage('manager/operations/docker.md').split('## Start the manager')
 
 describePeer(
   'the image of a manager',
@@ -87,7 +87,7 @@ describePeer(
           await run('start_postgres && start_kubernetes')
           // The database has a private CA, so the page's row on that applies.
           await follow(
-            readPage('operations/kubernetes.md')
+            readPage('manager/operations/kubernetes.md')
               .replace('sslmode=verify-full', '$&&sslrootcert=/run/manager/ca.pem')
               .replace('--from-file postgres-url', '$& --from-file /etc/ssl/private/ca.pem'),
           )

@@ -1,3 +1,3 @@
 import { describePages } from './support/describe-pages.ts'
 
-describePages((page) => !page.startsWith('docs/guides/'))
+describePages((page) => !page.includes('/guides/'))

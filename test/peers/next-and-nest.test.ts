@@ -19,7 +19,7 @@ describePeer('the guide on', needs('root', 'unshare', 'ip', 'curl') ?? lacksPack
     await installProject(project, NEXT)
     await using shell = await enterProject(project)
     const { run, follow } = shell
-    const [withManager = '', withAgent = ''] = readPage('guides/nextjs.md').split('## An agent')
+    const [withManager = '', withAgent = ''] = readPage('manager/guides/nextjs.md').split('## An agent')
     await run('export NEXT_TELEMETRY_DISABLED=1')
     expect(withManager).toContain('$ npx next build\n')
     await follow(withManager.replace('$ npx next build\n', '$&$ test ! -e manager\n'))
@@ -66,7 +66,7 @@ describePeer('the guide on', needs('root', 'unshare', 'ip', 'curl') ?? lacksPack
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }))
     await using shell = await enterProject(project)
     await shell.run('npm pkg set scripts.build="node $REPOSITORY/node_modules/typescript-native/bin/tsc"')
-    await shell.follow(readPage('guides/nestjs.md'))
+    await shell.follow(readPage('manager/guides/nestjs.md'))
     await shell.run('leastwise node ls --data manager | grep worker', '… worker ready …')
     await shell.run('server=$(jobs -p "%node dist"); kill $server; timeout 20 tail --pid $server -f /dev/null')
     await shell.run('node dist/main.js &', 'listening')

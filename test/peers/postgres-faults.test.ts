@@ -321,7 +321,7 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
 
     it('the rights in the manual are enough for a replica, and keep other roles out', async () => {
       const { open, database, joinWorker } = await replicasOn(postgres)
-      const manual = readFileSync(join(import.meta.dirname, '../../docs/operations/postgres.md'), 'utf8')
+      const manual = readFileSync(join(import.meta.dirname, '../../docs/manager/operations/postgres.md'), 'utf8')
       await database.admin('CREATE ROLE replicas LOGIN')
       await database.admin(`CREATE SCHEMA leastwise; SET LOCAL search_path = leastwise; ${POSTGRES_SCHEMA}
         ${/```sql.*\n([^`]+)```/.exec(manual)?.[1]}`)

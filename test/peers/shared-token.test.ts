@@ -21,7 +21,9 @@ function writePrograms(): void {
   onTestFinished(() => {
     rmSync(PROGRAMS, { recursive: true, force: true })
   })
-  for (const { language, flags, text } of blocks(readFileSync(join(ROOT, 'docs/guides/shared-token.md'), 'utf8')))
+  for (const { language, flags, text } of blocks(
+    readFileSync(join(ROOT, 'docs/manager/guides/shared-token.md'), 'utf8'),
+  ))
     if (language === 'js')
       writeFileSync(join(PROGRAMS, flags[0]!), text.replaceAll("from 'leastwise", "from '@leastwise/cluster"))
 }

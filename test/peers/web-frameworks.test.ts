@@ -22,7 +22,7 @@ const PROGRAMS = join(ROOT, `test/dist/web-frameworks-${process.pid}`)
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** The programs of the guides. The word after the language of a block is its file name. */
-const recipes = ['docs/guides/web-frameworks.md', 'docs/guides/websockets.md']
+const recipes = ['docs/manager/guides/web-frameworks.md', 'docs/manager/guides/websockets.md']
   .flatMap((page) => blocks(readFileSync(join(ROOT, page), 'utf8')))
   .filter(({ language }) => language === 'js')
 const started = new Set<string>()

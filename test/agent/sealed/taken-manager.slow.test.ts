@@ -24,7 +24,7 @@ interface Recipe {
 }
 
 async function importRecipeOfGuide(): Promise<Recipe> {
-  const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/sealed-secrets.md'), 'utf8')
+  const guide = readFileSync(join(import.meta.dirname, '../../../docs/manager/guides/sealed-secrets.md'), 'utf8')
   const path = join(tempDir(), 'vouch.mjs')
   writeFileSync(path, /```js vouch\.mjs\n(.*?)```/s.exec(guide)?.[1] ?? '')
   return (await import(path)) as Recipe
