@@ -1,3 +1,4 @@
+export { dangerouslyWriteSecretsToDisk } from '@leastwise/base/node'
 export type { RuleJoinOptions } from '@leastwise/peer'
 export type { Agent } from './api/agent.ts'
 export type { CallerSocket } from './api/dialed/caller-socket.ts'
@@ -45,7 +46,6 @@ export type {
 } from './tasks/handlers/task-handler.ts'
 export {
   type ContainerOptions,
-  dangerouslyWriteSecretsToDisk,
   type EngineReporter,
   type NodePrograms,
   type ProgramRunner,

@@ -1,3 +1,3 @@
 export { checkRegistryLogins, findRegistryLogin } from './containers/registry-logins.ts'
-export { NO_ISOLATION_CAPABILITIES, openTaskDirectoriesOnDisk } from './mounts/disk-mount.ts'
+export { openTaskDirectoriesOnDisk } from './mounts/disk-mount.ts'
 export { openNodePrograms } from './programs/node-programs.ts'

@@ -1,8 +1,9 @@
+import type { dangerouslyWriteSecretsToDisk } from '@leastwise/base/node'
 import { type NodeEvent, validateOptions } from '@leastwise/contract'
 import { parseOrigins, type RuleJoinOptions, validateRuleJoinOptions } from '@leastwise/peer'
 import { describeInvalidTrustOption, type NodeTrust } from '@leastwise/peer/node-trust'
 import type { ConnectStream, TunnelOptions } from '@leastwise/swarm/node'
-import type { ContainerOptions, dangerouslyWriteSecretsToDisk } from '../tasks/program-port.ts'
+import type { ContainerOptions } from '../tasks/program-port.ts'
 
 /**
  * Options of `openAgent`. `openNode` takes them, too.

@@ -16,16 +16,6 @@ import type { TrackedTask } from './track-task.ts'
 // types. An agent gets no implementation, so it never loads that code.
 
 /**
- * **Danger**: writes the secrets of tasks to an ordinary disk if the system has no in-memory file system. Use it only
- * for development, for example on a Mac. A person with access to the disk can read the secrets, even after they were
- * removed. On Linux, secrets stay in memory with or without this option.
- *
- * Tasks then run as the node's user and are not isolated. They inherit the files that were open when the node started.
- * A node that runs as root on such a system accepts tasks only with this option.
- */
-export const dangerouslyWriteSecretsToDisk: unique symbol = Symbol.for('leastwise.dangerouslyWriteSecretsToDisk')
-
-/**
  * Options for running tasks that have an `image`. The manager cannot change any of these options.
  *
  * - **The command of a task** replaces the command of the image. The image's entry point is kept, as with `docker run`.

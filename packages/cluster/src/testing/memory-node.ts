@@ -14,7 +14,8 @@ import {
 } from '@leastwise/agent'
 import { type EvictionView, holdEvictions, parseClusterId } from '@leastwise/identity/internal'
 import { systemDigest, systemVerifier } from '@leastwise/identity/node/internal'
-import { NO_ISOLATION_CAPABILITIES, openNodePrograms, openTaskDirectoriesOnDisk } from '@leastwise/runner'
+import { openNodePrograms, openTaskDirectoriesOnDisk } from '@leastwise/runner'
+import { NO_ISOLATION_CAPABILITIES } from '@leastwise/secrets/node/internal'
 import type { NodeCredentials } from '@leastwise/swarm'
 import type { PendingKey } from '@leastwise/swarm/node'
 

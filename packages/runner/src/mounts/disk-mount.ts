@@ -3,21 +3,13 @@ import type { DeliveryMount } from '@leastwise/agent'
 import { hasProcFile, isWindows } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
 import { SecretsError } from '@leastwise/secrets/internal'
-import { type IsolationCapabilities, openDiskMount } from '@leastwise/secrets/node/internal'
+import { openDiskMount } from '@leastwise/secrets/node/internal'
 
 /**
  * Whether this system can verify that a directory is on an in-memory file system. The check needs the mount list in
  * /proc, which only Linux has.
  */
 export const canVerifyTmpfs = (): boolean => hasProcFile('/proc/self/mountinfo')
-
-/** The capabilities of a machine on which every task runs with the rights of this process. */
-export const NO_ISOLATION_CAPABILITIES: IsolationCapabilities = {
-  root: false,
-  levels: ['directory'],
-  runSecrets: false,
-  programs: { unshare: null, setpriv: null, mount: null, sh: null },
-}
 
 /** Options of {@link openTaskDirectoriesOnDisk}. */
 export interface DiskMountOptions {

@@ -3,9 +3,15 @@ import { join } from 'node:path'
 import type { SecretDeliveryLocation } from '@leastwise/agent'
 import type { AnnounceNodeEvent } from '@leastwise/contract'
 import { type ExchangeableMount, SecretsError } from '@leastwise/secrets/internal'
-import { chooseTmpfs, openDiskMount, probeIsolation, type TmpfsMount } from '@leastwise/secrets/node/internal'
+import {
+  chooseTmpfs,
+  NO_ISOLATION_CAPABILITIES,
+  openDiskMount,
+  probeIsolation,
+  type TmpfsMount,
+} from '@leastwise/secrets/node/internal'
 import { wipeFilesOfDeadWorkers } from './dead-worker-files.ts'
-import { canVerifyTmpfs, NO_ISOLATION_CAPABILITIES, openTaskDirectoriesOnDisk } from './disk-mount.ts'
+import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from './disk-mount.ts'
 
 /** Options of {@link openDeliveryLocation}. */
 export interface DeliveryLocationOptions {

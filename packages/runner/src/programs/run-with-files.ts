@@ -6,7 +6,7 @@ import type { ProgramEnd } from '@leastwise/agent'
 import { systemClock } from '@leastwise/base/node'
 import { stopGracefully } from '@leastwise/contract'
 import { deliver, planDelivery, Secret } from '@leastwise/secrets/internal'
-import { chooseTmpfs, SECRETS_DIR_VARIABLE } from '@leastwise/secrets/node/internal'
+import { chooseTmpfs, SECRETS_DIR_VARIABLE, startWiper } from '@leastwise/secrets/node/internal'
 import { createId } from '@leastwise/tokens/internal'
 import { systemRandom } from '@leastwise/tokens/node/internal'
 import { wipeFilesOfDeadWorkers } from '../mounts/dead-worker-files.ts'
@@ -47,10 +47,13 @@ export async function runWithFiles(
     ? chooseTmpfs({ name })
     : openTaskDirectoriesOnDisk(join(tmpdir(), `run-${name}`), { mayHoldSecrets: mayUseDisk })
   const releaseSocket = await wipeFilesOfDeadWorkers(mount.root, () => undefined)
+  let cancelWiping: (() => void) | undefined
   try {
     const read = async (name: string): Promise<Secret> =>
       await Promise.resolve(Secret.copyOf(values.get(name) ?? new Uint8Array()))
     const directory = await deliver(mount, planned, { read }, { signal })
+    // The next process looks for abandoned files only in memory.
+    if (!canVerifyTmpfs()) cancelWiping = startWiper(mount.root)
     for (const value of values.values()) value.fill(0)
     const [program, ...words] = command
     if (isAborted()) throw createSpawnAbortError(signal)
@@ -71,6 +74,7 @@ export async function runWithFiles(
     return { code, signal: name }
   } finally {
     await mount.remove()
+    cancelWiping?.()
     releaseSocket()
   }
 }

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { asError } from '@leastwise/base'
 import { acquireSocketLock } from '@leastwise/base/node'
 import { tmpfsCandidates } from './choose-tmpfs.ts'
-import { openTmpfsMount } from './tmpfs-mount.ts'
+import { openTmpfsMount, type TmpfsMount } from './tmpfs-mount.ts'
 
 /** Matches the default names of delivery roots. A delivery root is the directory that holds a worker's secret files. */
 const DELIVERY_ROOT_NAME_PATTERN = /^leastwise-[\w.-]+$/
@@ -23,7 +23,7 @@ const BIND_RETRY_PAUSE_MS = 100
 
 const currentUid = (): number => process.geteuid?.() ?? 0
 
-function listDirectoryOrEmpty(directory: string): readonly string[] {
+export function listDirectoryOrEmpty(directory: string): readonly string[] {
   try {
     return readdirSync(directory)
   } catch {
@@ -51,7 +51,10 @@ function listDeliveryRootsWithSocket(moreParents: readonly string[]): readonly s
  * Wipes a delivery root if its worker is dead. A directory without a socket is never passed here, because it may belong
  * to a running worker of an earlier release.
  */
-async function wipeDeliveryRootIfWorkerDead(root: string): Promise<boolean> {
+export async function wipeDeliveryRootIfWorkerDead(
+  root: string,
+  open: (root: string) => Pick<TmpfsMount, 'remove'> = openTmpfsMount,
+): Promise<boolean> {
   const effectiveUid = currentUid()
   const there = { throwIfNoEntry: false } as const
   const owner = (lstatSync(root, there) ?? lstatSync(root + SOCKET_SUFFIX, there))?.uid
@@ -65,7 +68,7 @@ async function wipeDeliveryRootIfWorkerDead(root: string): Promise<boolean> {
     // This user takes ownership first, because `openTmpfsMount` opens only a directory that this user owns, and never a
     // link.
     if (owner !== effectiveUid) lchownSync(root, effectiveUid, -1)
-    await openTmpfsMount(root).remove()
+    await open(root).remove()
     return true
   } finally {
     releaseSocket()

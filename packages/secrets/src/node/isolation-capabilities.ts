@@ -26,3 +26,11 @@ export interface IsolationCapabilities {
 
 /** The names of the programs that level `namespace` uses: three from util-linux, and the shell. */
 export type IsolationProgram = 'unshare' | 'setpriv' | 'mount' | 'sh'
+
+/** The capabilities of a machine on which every task runs with the rights of this process. */
+export const NO_ISOLATION_CAPABILITIES: IsolationCapabilities = {
+  root: false,
+  levels: ['directory'],
+  runSecrets: false,
+  programs: { unshare: null, setpriv: null, mount: null, sh: null },
+}

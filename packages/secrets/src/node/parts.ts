@@ -4,6 +4,7 @@ export {
   type BlockEvent,
   checkStore,
   createManualClock,
+  dangerouslyWriteSecretsToDisk,
   generateUnlockKey,
   type ManualClock,
   memoryStore,

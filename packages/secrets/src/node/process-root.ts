@@ -22,6 +22,14 @@ export interface ProcessRoot {
   readonly release: () => Promise<void>
 }
 
+/** A mount in memory, or on a disk for development. */
+export type FileMount = ExchangeableMount & Omit<TmpfsMount, 'kind'>
+
+/** A {@link ProcessRoot} with any kind of mount. */
+export interface FileRoot<Mount extends FileMount = FileMount> extends Omit<ProcessRoot, 'mount'> {
+  readonly mount: Mount
+}
+
 /** Options of {@link holdProcessRoot}: the parent directory, and which users may traverse the new directory. */
 export interface ProcessRootOptions {
   readonly tmpfs: string | undefined
@@ -64,15 +72,21 @@ function rootIn(tmpfs: string, name: string): string {
   )
 }
 
-/** Arranges that a root is wiped when this process ends. Returns a function that cancels the wiping. */
-async function wipeAfterExit(root: string): Promise<() => void> {
-  const unmark = await wipeAbandonedRoots(root, () => undefined)
+/** Starts a shell that wipes a root when this process ends. Returns a function that cancels the wiping. */
+export function startWiper(root: string): () => void {
   // Without a shell, the files stay until the next process wipes the abandoned roots.
   const sh = findProgram('sh')
   const keeper = sh === null ? null : startKeeper(sh, ['-c', WIPE_SCRIPT, 'sh', root], root)
+  return () => void keeper?.stdin?.end('\n')
+}
+
+/** Arranges that a shell or a later process wipes a root. Returns a function that cancels both. */
+async function wipeAfterExit(root: string): Promise<() => void> {
+  const unmark = await wipeAbandonedRoots(root, () => undefined)
+  const cancel = startWiper(root)
   return () => {
     unmark()
-    keeper?.stdin?.end('\n')
+    cancel()
   }
 }
 
@@ -86,6 +100,18 @@ async function openRoot({ tmpfs, reach, name: fixed }: ProcessRootOptions): Prom
   if (fixed !== undefined) checkTarget(fixed)
   const where = tmpfs === undefined ? {} : { directory: rootIn(tmpfs, fixed ?? `leastwise-${name}`) }
   const mount = chooseTmpfs({ name, reach, ...where })
+  return await tieToProcess(mount, () => openTmpfsMount(mount.root, { reach })[Symbol.dispose]())
+}
+
+/**
+ * Takes over a new mount, so that it is wiped when this process ends.
+ *
+ * @param recreate - Creates and verifies the directory after it was removed.
+ */
+export async function tieToProcess<Mount extends FileMount>(
+  mount: Mount,
+  recreate: () => void,
+): Promise<FileRoot<Mount>> {
   try {
     let cancelWiping: (() => void) | null = await wipeAfterExit(mount.root)
     const restore = async (): Promise<void> => {
@@ -93,7 +119,7 @@ async function openRoot({ tmpfs, reach, name: fixed }: ProcessRootOptions): Prom
       // Start a new shell. The working directory of the old shell was removed, so it would not find the new files.
       cancelWiping?.()
       cancelWiping = null
-      openTmpfsMount(mount.root, { reach })[Symbol.dispose]()
+      recreate()
       cancelWiping = await wipeAfterExit(mount.root)
     }
     const release = async (): Promise<void> => {
@@ -108,22 +134,18 @@ async function openRoot({ tmpfs, reach, name: fixed }: ProcessRootOptions): Prom
   }
 }
 
-const openRoots = new Map<string, { readonly root: ProcessRoot; users: number }>()
-const inTurn = /* @__PURE__ */ createSerialQueue()
-
-/**
- * Opens a directory for secret files that is wiped when this process ends, even if it is killed. Callers with the same
- * options share one directory, so a thousand callers need only one socket and one shell. Each call also wipes the
- * directories of dead processes.
- */
-export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> =>
-  await inTurn(async () => {
-    const key = JSON.stringify([options.reach, options.tmpfs, options.name])
-    const shared = openRoots.get(key) ?? { root: await openRoot(options), users: 0 }
+/** Returns a function that gives the callers with the same key one root, until the last of them releases it. */
+export function createRootPool<Mount extends FileMount>(
+  wipeOthers: (own: string) => Promise<void>,
+): (key: readonly unknown[], open: () => Promise<FileRoot<Mount>>) => Promise<FileRoot<Mount>> {
+  const openRoots = new Map<string, { readonly root: FileRoot<Mount>; users: number }>()
+  const inTurn = createSerialQueue()
+  const hold = async (key: string, open: () => Promise<FileRoot<Mount>>): Promise<FileRoot<Mount>> => {
+    const shared = openRoots.get(key) ?? { root: await open(), users: 0 }
     openRoots.set(key, shared)
     shared.users += 1
     const { mount } = shared.root
-    await wipeOtherRoots(mount.root, () => undefined, [dirname(mount.root)])
+    await wipeOthers(mount.root)
     const release = async (): Promise<void> => {
       await inTurn(async () => {
         shared.users -= 1
@@ -133,4 +155,18 @@ export const holdProcessRoot = async (options: ProcessRootOptions): Promise<Proc
       })
     }
     return { mount, restore: async () => await inTurn(shared.root.restore), release }
-  })
+  }
+  return async (key, open) => await inTurn(async () => await hold(JSON.stringify(key), open))
+}
+
+const holdInMemory = /* @__PURE__ */ createRootPool<ProcessRoot['mount']>(
+  async (own) => await wipeOtherRoots(own, () => undefined, [dirname(own)]),
+)
+
+/**
+ * Opens a directory for secret files that is wiped when this process ends, even if it is killed. Callers with the same
+ * options share one directory, so a thousand callers need only one socket and one shell. Each call also wipes the
+ * directories of dead processes.
+ */
+export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> =>
+  await holdInMemory([options.reach, options.tmpfs, options.name], async () => await openRoot(options))

@@ -28,6 +28,14 @@ read -r over && exit 0
 outlast lives
 lives && kill -KILL "-$task"`
 
+/** Without `/proc`, only a signal shows whether a process lives. */
+const SCRIPT_WITHOUT_PROC = `read -r over && exit 0
+while kill -0 "$2"; do
+  kill -0 "-$1" || exit 0
+  sleep 0.2
+done
+kill -KILL "-$1"`
+
 /** Starts a detached helper process that can outlive this one. The caller controls it through its standard input. */
 export function startKeeper(command: string, args: readonly string[], cwd = '/'): ChildProcess {
   const keeper = withoutInheritedFiles(['pipe', 'ignore', 'ignore'], (stdio) =>
@@ -41,12 +49,14 @@ export function startKeeper(command: string, args: readonly string[], cwd = '/')
 
 /**
  * Kills the process group of a task when this process ends, even if this process is killed. It is needed for tasks that
- * a worker thread starts. The kernel's parent-death signal would kill those as soon as that thread ends.
+ * a worker thread starts. The kernel's parent-death signal would kill those as soon as that thread ends. It is also
+ * needed outside Linux, where that signal does not exist.
  *
  * @returns A function to call when the task has ended.
  */
 export function endWithProcess(pid: number): () => void {
-  const keeper = startKeeper(findProgram('sh') ?? '', ['-c', SCRIPT, 'sh', String(pid)])
+  const script = process.platform === 'linux' ? SCRIPT : SCRIPT_WITHOUT_PROC
+  const keeper = startKeeper(findProgram('sh') ?? 'sh', ['-c', script, 'sh', String(pid), String(process.pid)])
   return () => {
     keeper.stdin?.end('\n')
   }

@@ -77,6 +77,17 @@ function takeBack(path: string): void {
   }
 }
 
+/** Checks that an open directory belongs to this user and is closed to others, and gives it this mode. */
+function checkPrivate(descriptor: number, mode: RootMode, uid: number): void {
+  const stat = fstatSync(descriptor)
+  if (stat.uid !== uid)
+    throw unsafe('the directory for secrets belongs to another user; choose a directory of your own')
+  const bits = stat.mode & 0o7777
+  if (bits !== 0o700 && bits !== 0o711)
+    throw unsafe('the directory for secrets has other permissions than 0700; correct them')
+  if (bits !== mode) fchmodSync(descriptor, mode)
+}
+
 /** Verifies the directory through its open descriptor, because the path may lead to another directory by now. */
 function examine(descriptor: number, path: string, mode: RootMode, uid: number): ProvenDirectory {
   const anchor = `/proc/self/fd/${descriptor}`
@@ -88,13 +99,7 @@ function examine(descriptor: number, path: string, mode: RootMode, uid: number):
       'NOT_TMPFS',
       'the directory for secrets is not in memory (tmpfs or ramfs); choose one in /dev/shm',
     )
-  const stat = fstatSync(descriptor)
-  if (stat.uid !== uid)
-    throw unsafe('the directory for secrets belongs to another user; choose a directory of your own')
-  const bits = stat.mode & 0o7777
-  if (bits !== 0o700 && bits !== 0o711)
-    throw unsafe('the directory for secrets has other permissions than 0700; correct them')
-  if (bits !== mode) fchmodSync(descriptor, mode)
+  checkPrivate(descriptor, mode, uid)
   const entry = mountOf(parseMountInfo(readFileSync('/proc/self/mountinfo', 'utf8')), path)
   const pinned = kind === 'ramfs' || entry?.options.includes('noswap') === true
   return { descriptor, kind, swappable: swapActive() && (!pinned || canHibernate()) }
@@ -105,6 +110,19 @@ function examine(descriptor: number, path: string, mode: RootMode, uid: number):
  * or ramfs, belongs to this user, is closed to other users, and has no symbolic link in its path.
  */
 export function proveTmpfs(path: string, mode: RootMode): ProvenDirectory {
+  return openVerified(path, (descriptor, uid) => examine(descriptor, path, mode, uid))
+}
+
+/** Creates and verifies a directory as {@link proveTmpfs} does, but on any file system. */
+export function provePrivate(path: string, mode: RootMode): void {
+  openVerified(path, (descriptor, uid) => {
+    checkPrivate(descriptor, mode, uid)
+    closeSync(descriptor)
+  })
+}
+
+/** Opens or creates a directory that no other user can replace. If `verify` returns, it owns the descriptor. */
+function openVerified<Result>(path: string, verify: (descriptor: number, uid: number) => Result): Result {
   if (!isAbsolute(path) || resolve(path) !== path)
     throw new TypeError('expected the absolute, normal path of the directory for secrets')
   const uid = process.geteuid?.() ?? -1
@@ -121,7 +139,7 @@ export function proveTmpfs(path: string, mode: RootMode): ProvenDirectory {
     descriptor = openDirectory(path)
     // A new directory inherits the setgid bit, which a Kubernetes volume with `fsGroup` has.
     if (made) fchmodSync(descriptor, 0o700)
-    return examine(descriptor, path, mode, uid)
+    return verify(descriptor, uid)
   } catch (error) {
     if (descriptor !== null) closeSync(descriptor)
     if (made) takeBack(path)

@@ -1,4 +1,4 @@
-import { closeSync, constants, mkdirSync, openSync, renameSync } from 'node:fs'
+import { closeSync, constants, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { checkFiles, withdrawn } from '../delivery.ts'
@@ -12,7 +12,7 @@ import { placingFault, wipingFault } from './system-error.ts'
 import { checkSetNames, exchangeSets, freeSet, makeSets, redirectSet, type TaskSets } from './task-sets.ts'
 import { createTaskWorks } from './task-works.ts'
 import { sweep, wiping } from './wipe-directory.ts'
-import { makeDirectory, writeFiles } from './write-secret-file.ts'
+import { makeDirectory, renameDirectory, writeFiles } from './write-secret-file.ts'
 
 /** Options of {@link openTmpfsMount}. */
 export interface TmpfsMountOptions {
@@ -88,7 +88,7 @@ function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<Tmp
             if (exchangeable) setsOf.set(taskId, await makeSets(directory, owner, files, mayGoOn))
             else await writeFiles(directory, files, mayGoOn)
           })
-          renameSync(hidden, join(anchor(), taskId))
+          renameDirectory(hidden, join(anchor(), taskId))
           return join(root, taskId)
         } catch (error) {
           setsOf.delete(taskId)
@@ -136,7 +136,7 @@ function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<Tmp
         setsOf.delete(taskId)
         const leaving = join(anchor(), LEAVING + taskId)
         // Rename the directory first, so that all files disappear at once.
-        if (isThere(join(anchor(), taskId))) renameSync(join(anchor(), taskId), leaving)
+        if (isThere(join(anchor(), taskId))) renameDirectory(join(anchor(), taskId), leaving)
         const left = [leaving, arriving].filter(isThere)
         for (const path of left) await wipeInTurns(path, mayGoOn)
         return isArriving || left.length > 0

@@ -1,4 +1,15 @@
-import { closeSync, constants, fchmodSync, fchownSync, mkdirSync, openSync, writeSync } from 'node:fs'
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  writeSync,
+} from 'node:fs'
 import { SecretsError } from '../errors.ts'
 import type { FileOwner, SecretFile } from '../secret-file.ts'
 import { anchorOf, openInside } from './anchor.ts'
@@ -43,6 +54,18 @@ export async function makeDirectory(
   } finally {
     closeSync(descriptor)
   }
+}
+
+/** Renames a read-only directory. macOS can refuse that, so there it is writable for a moment. */
+export function renameDirectory(from: string, to: string): void {
+  if (process.platform === 'linux') {
+    renameSync(from, to)
+    return
+  }
+  const { mode } = lstatSync(from)
+  chmodSync(from, mode | constants.S_IWUSR)
+  renameSync(from, to)
+  chmodSync(to, mode)
 }
 
 /** Creates one secret file. It sets the owner and mode before it writes the value. */

@@ -3,6 +3,7 @@ import { constants } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
 import { withoutInheritedFiles, withoutInheritedRights } from '../inheritance.ts'
 import { endWithProcess } from '../process-watch.ts'
+import { systemCode } from '../system-error.ts'
 import type { IsolationPlan } from '../task-isolation.ts'
 import { programsOf, type TaskProcess } from './process-tree.ts'
 import { createReload, tellPrograms } from './reload-signal.ts'
@@ -122,7 +123,8 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
       throw error
     }
   })
-  const over = isMainThread || child.pid === undefined ? null : endWithProcess(child.pid)
+  const hasDeathSignal = isMainThread && process.platform === 'linux'
+  const over = hasDeathSignal || child.pid === undefined ? null : endWithProcess(child.pid)
   let ended = false
   let childrenAreOver: () => Promise<void> = async () => {
     await Promise.resolve()
@@ -144,6 +146,8 @@ export async function startTask(plan: IsolationPlan, options?: StartTaskOptions)
     try {
       sendSignal(systemProcesses, child.pid, name, 'group')
     } catch (error) {
+      // macOS gives this error for a group in which only zombies are left.
+      if (process.platform === 'darwin' && systemCode(error) === 'EPERM') return
       // Root without `CAP_KILL` cannot signal another user. The helper that becomes that user can.
       if (name !== 'SIGKILL' || endUser === null) throw error
       void endUser()
