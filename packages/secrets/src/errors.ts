@@ -78,7 +78,7 @@ export const SECRETS_ERROR_CODES = [
   // the data is cut off. Remedy: Store events with `encodeCatalogueEvent`.
   'CATALOGUE_EVENT_INVALID',
   // The directory for secrets is not in memory (tmpfs or ramfs). Cause: It is on a disk, or the system is not Linux.
-  // Remedy: Choose a directory on tmpfs.
+  // Remedy: Choose a directory on tmpfs. To develop on a Mac, pass `[dangerouslyWriteSecretsToDisk]: true`.
   'NOT_TMPFS',
   // Other users can replace the directory for secrets. Cause: It is a symbolic link, or has a wrong owner or wrong
   // permissions. Remedy: Do what the message says.

@@ -5,7 +5,7 @@ import type { Server, Socket } from 'node:net'
 
 // Table (systems and runtimes):
 // - Linux, Node 20.19 to 26 | everything | the tests with peers on Node 22, all others on 24, and some also on 20 and 26
-// - macOS | all but secrets as files | on Linux without `/proc` and tmpfs; no real Mac
+// - macOS | all but tmpfs and isolation; secret files only for development | on Linux without `/proc` and tmpfs; no real Mac
 // - Windows | nodes with function tasks; managers and journals for development | a test under Wine 8, where Node's
 //   `fetch` fails; real Windows was not tried
 // - Jest | managers, nodes, journals, the testbed | once with Jest 29 and 30; a test imitates its realm
