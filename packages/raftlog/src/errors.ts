@@ -39,7 +39,8 @@ export const RAFT_LOG_ERROR_CODES = [
   'RECORD_UNSUPPORTED_VERSION',
   // The key file does not have the data key of the log. Cause: The key file was replaced by an older copy. Remedy:
   // Restore the key file that belongs to the log. For a journal, remove the directory and restore the backup again.
-  // If `prune` of an envelope has missed the record, read it with a backup of the keys.
+  // If `prune` of an envelope has missed the record, read it with a backup of the keys. If another envelope has rotated
+  // the keys, open this one again.
   'RECORD_UNKNOWN_KEY',
   // The keys of the log are locked, and no unlock key was given. Remedy: Give the unlock key.
   'KEYS_LOCKED',
@@ -149,7 +150,8 @@ export const RAFT_LOG_ERROR_CODES = [
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
   // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
   // `cause`, and try again. In a journal, call `sync` first.
-  // For an envelope, `keys.load` must return exactly the bytes of `keys.save`.
+  // For an envelope, `keys.load` must return exactly the bytes of `keys.save`. If another envelope has saved first, open
+  // this one again.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
   // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and

@@ -1,6 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { inspect } from 'node:util'
 import { clearWrapper, type KeyWrapper } from '@leastwise/raftlog'
 import { dataKeyCache } from '@leastwise/raftlog/node/parts'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { manualClock } from '../../support/manual-clock.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
@@ -34,6 +36,43 @@ describe('dataKeyCache', () => {
     expect(a).toEqual(zeros)
     cache.clear()
     expect(c).toEqual(zeros)
+  })
+
+  it('expires a key by a clock that is an instance of a class, and that begins at 0', () => {
+    class Stopwatch {
+      time = 0
+      readonly sleep = manualClock().sleep
+      now(): number {
+        return this.time
+      }
+    }
+    const clock = new Stopwatch()
+    const cache = dataKeyCache({ maxKeys: 2, maxAgeMs: 1000, clock })
+    cache.set('a', key(1))
+    clock.time = 1001
+    expect(cache.get('a')).toBeUndefined()
+  })
+
+  it('keeps an array that is cached twice, and wipes it when another one replaces it', () => {
+    const cache = dataKeyCache({ maxKeys: 2, maxAgeMs: 1000, clock: manualClock() })
+    const kept = key(1)
+    cache.set('a', kept)
+    cache.set('a', kept)
+    expect(cache.get('a')).toEqual(key(1))
+    cache.set('a', key(2))
+    expect(kept).toEqual(zeros)
+  })
+
+  it('shows no key to a host that logs the diagnostics channel of lru-cache', () => {
+    const lines: string[] = []
+    const log = (message: unknown): void => void lines.push(inspect(message, { depth: null, showHidden: true }))
+    subscribe('lru-cache:metrics', log)
+    onTestFinished(() => void unsubscribe('lru-cache:metrics', log))
+    const cache = dataKeyCache({ maxKeys: 2, maxAgeMs: 1000, clock: manualClock() })
+    cache.set('the-id', key(171))
+    cache.get('the-id')
+    expect(lines.join()).toContain('the-id')
+    expect(lines.join()).not.toMatch(/171,\s+171/)
   })
 
   it.each([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY])('refuses %s as a limit', (bound) => {

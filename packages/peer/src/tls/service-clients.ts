@@ -122,7 +122,8 @@ export function createServiceClients(
 ): Pick<ServiceTls, 'agent' | 'dispatcher' | 'grpcChannel'> {
   /** One entry for each target (a zone or a role). */
   const callers = new Map<string, SharedClientResources>()
-  let nodeCallers: LRUCache<string, SharedClientResources> | null = null
+  // `LRUCache` publishes its values on a diagnostics channel. A closure hides the agents' sockets and request headers.
+  let nodeCallers: LRUCache<string, () => SharedClientResources> | null = null
   const tlsFor = createPeerCheckedTlsFactory(guardedBy)
 
   const createAgent = (hot: HotTls, options: HotAgentOptions): Agent => {
@@ -147,11 +148,11 @@ export function createServiceClients(
     if (nodeId === '') throw new TypeError(`${call}: nodeId is missing or empty; give the id of a node`)
     const name = `${parseNodeId(nodeId)} ${role ?? ''} ${zone === undefined ? '' : parseZone(zone)}`
     nodeCallers ??= new LRUCache({ max: MAX_CACHED_NODE_AGENTS })
-    const known = nodeCallers.get(name)
+    const known = nodeCallers.get(name)?.()
     if (known !== undefined) return known
     const hot = tlsFor(createNodeIdCheck({ nodeId, ...(zone === undefined ? {} : { zone }), ...(role && { role }) }))
     const caller = createCaller(hot, 'swarm-node')
-    nodeCallers.set(name, caller)
+    nodeCallers.set(name, () => caller)
     return caller
   }
 

@@ -3,7 +3,7 @@ import type { AnchorGuard } from './anchor-guard.ts'
 
 /** Wraps a key store so that the anchor gets the digest of each key ring before the ring is saved. */
 export const anchoredKeys = (store: KeyStore, guard: AnchorGuard): KeyStore => ({
-  load: store.load,
+  load: async () => await store.load(),
   save: async (ring, wrapper) => {
     await guard.saving(ring)
     await store.save(ring, wrapper)

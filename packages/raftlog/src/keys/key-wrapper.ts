@@ -59,7 +59,8 @@ export const isAnyOf = (id: string): boolean => id.startsWith(ANY_OF_PREFIX)
  * @throws TypeError or RangeError if it is not 32 bytes.
  */
 export function checkUnlockKey(kek: Uint8Array): void {
-  if (!isBytes(kek)) throw new TypeError('unlock key must be a Uint8Array')
+  if (!isBytes(kek))
+    throw new TypeError("unlock key must be a Uint8Array; decode a text with Buffer.from(text, 'hex') or 'base64'")
   if (kek.length !== UNLOCK_KEY_BYTES) {
     throw new RangeError(`unlock key must have ${UNLOCK_KEY_BYTES} bytes, got ${kek.length}`)
   }

@@ -65,21 +65,31 @@ export interface NextKey extends FileKeys {
 const changedByOther = (): RaftLogError =>
   new RaftLogError('LOG_BUSY', 'the key ring was replaced by another log or process; give each log a ring of its own')
 
-/** A key management service may allow encryption only, and a wrapper may lose bytes. A failure wipes `dek`. */
+/** The codes of `unwrapKey` for a wrong result of `unwrap`. Their messages blame a stored ring. */
+const WRONG_RESULT_CODES: readonly string[] = ['KEYS_WRONG', 'KEYS_MALFORMED', 'LOG_FOREIGN']
+
+/**
+ * Wraps a data key, and opens the result as the next start would. A KMS may allow encryption only, and a wrapper may
+ * lose bytes. A failure wipes `dek`.
+ */
 async function wrapAndTest(
   dek: Uint8Array,
   owner: KeyOwner,
-  wrapper: KeyWrapper,
-  suite: CipherSuite,
+  { wrapper, suite }: Pick<LogKeyParts, 'suite' | 'wrapper'>,
 ): Promise<Keyring> {
   try {
-    const ring = await wrapBoundKey(dek, owner, { wrapper, suite })
-    const { current } = await openKeyring(decodeKeyring(encodeKeyring(ring)), wrapper, suite, owner)
-    current.dek.fill(0)
+    const ring = decodeKeyring(encodeKeyring(await wrapBoundKey(dek, owner, { wrapper, suite })))
+    const opened = await unwrapKey(ring, ring.current, wrapper, suite, owner)
+    opened.dek.fill(0)
     return ring
   } catch (error) {
     dek.fill(0)
-    throw error
+    throw error instanceof RaftLogError && WRONG_RESULT_CODES.includes(error.code)
+      ? new RaftLogError(
+          error.code,
+          'the wrapper cannot unwrap its own result, so no key was stored; let unwrap return the bytes that wrap was given',
+        )
+      : error
   }
 }
 
@@ -87,7 +97,7 @@ async function wrapAndTest(
 export async function createLogKeys(parts: LogKeyParts & { readonly owner: KeyOwner }): Promise<LogKeys> {
   if ((await parts.store.load()) === null) {
     const dek = createDek(parts.random)
-    const ring = await wrapBoundKey(dek, parts.owner, parts)
+    const ring = await wrapAndTest(dek, parts.owner, parts)
     dek.fill(0)
     await parts.store.save(encodeKeyring(ring), parts.wrapper)
   }
@@ -142,7 +152,7 @@ export async function openLogKeys({
   const follow = async (dek: Uint8Array<ArrayBuffer>, nextWrapper: KeyWrapper): Promise<NextKey> => {
     if (owner === null) throw new TypeError('keys that are only read are never replaced')
     const id = formatHex(dekId(dek, suite))
-    const wrapped = await wrapAndTest(dek, owner, nextWrapper, suite)
+    const wrapped = await wrapAndTest(dek, owner, { wrapper: nextWrapper, suite })
     return {
       writeKeyId: () => id,
       fileKey: async (_, at) => await Promise.resolve(derivedAead(dek, at)),

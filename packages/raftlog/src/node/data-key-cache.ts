@@ -28,7 +28,8 @@ export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions):
     ttl: maxAgeMs,
     // Read the injected clock at each access. Otherwise `LRUCache` would cache the time, with a real timer.
     ttlResolution: 0,
-    perf: { now: () => clock.now() },
+    // It treats the time 0 as unset, so add 1.
+    perf: { now: () => clock.now() + 1 },
     dispose: (read) => {
       read().fill(0)
     },

@@ -56,7 +56,7 @@ const openForReading = async ({ anchoring, keys, ...options }: LogOptions): Prom
   await openLog({
     ...options,
     files: createReadOnlyFiles(options.directory),
-    keys: { load: keys.load, save: doNothing },
+    keys: { load: async () => await keys.load(), save: doNothing },
     ...(anchoring === undefined
       ? {}
       : { anchoring: { anchor: { read: async (given) => await anchoring.anchor.read(given), advance: doNothing } } }),

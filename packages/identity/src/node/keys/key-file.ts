@@ -229,9 +229,11 @@ export async function openKeyFile(
     const file = await readSealed(files, await place.path())
     return file === null ? null : await open(file, wrapper)
   }
-  const save = async (content: KeyFileContent, wrapper: KeyWrapper): Promise<void> => {
+  const save = async (content: KeyFileContent, wrapper: KeyWrapper, isNewLock = false): Promise<void> => {
     checkKeyPair(content)
     const bytes = await sealed(content, wrapper, random)
+    // A KMS may allow encryption only. Neither key would then open the file.
+    if (isNewLock && wrapper.isPublic !== true) (await open(decodeKeyFile(bytes), wrapper)).privateKey.fill(0)
     await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
       throw writeFailed(error)
     })
@@ -253,7 +255,7 @@ export async function openKeyFile(
       await inTurn(async () => {
         const content = await load(wrapper)
         if (content === null) throw new IdentityError('KEY_FILE_MISSING', 'there is no key file yet; save one first')
-        await save(await change(content), next)
+        await save(await change(content), next, next !== wrapper)
       })
     },
     close: place.close,

@@ -64,7 +64,16 @@ async function prepare(files: LogFiles): Promise<void> {
  * Wraps the files for the new log. `lock` does nothing, because the restore holds the lock. `list` hides the marker.
  */
 const inside = (files: LogFiles): LogFiles => ({
-  ...files,
+  // A spread would lose the methods of a class.
+  enter: files.enter.bind(files),
+  create: files.create.bind(files),
+  open: files.open.bind(files),
+  truncate: files.truncate.bind(files),
+  rename: files.rename.bind(files),
+  remove: files.remove.bind(files),
+  syncDirectory: files.syncDirectory.bind(files),
+  ...(files.reuse && { reuse: files.reuse.bind(files) }),
+  ...(files.renew && { renew: files.renew.bind(files) }),
   lock: () => Promise.resolve(() => Promise.resolve()),
   list: async () => (await files.list()).filter((name) => name !== RESTORE_MARK_NAME),
 })
