@@ -49,8 +49,12 @@ export async function rotateRoot(
     )
   // Only the retry of an exposed rotation that has ended may name the current root.
   if (exposed && wanted === roots[0].certificate && state.exposedUntil === undefined) checkUnusedKey(state, wanted)
+  // A program may repeat that call at each start, so a later leak of this root can only get a warning.
   if (exposed && wanted === roots[0].certificate)
-    emitWarning('root is the current root, so nothing was replaced; if its key has leaked, give a new root')
+    emitWarning(
+      'ca.rotateRoot: root is the current root, so nothing was replaced; if its key has leaked, give a new root',
+      { code: 'LEASTWISE_ROOT_UNCHANGED' },
+    )
   if (under !== null || wanted === roots[0].certificate) return false
   if (given.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
