@@ -197,7 +197,3 @@ function readPositive(reader: DerReader): Uint8Array<ArrayBuffer> {
   if ((content[0] ?? 0) >= 0x80) throw fault(reader, 'has a negative number in an RSA key')
   return content[0] === 0 ? content.subarray(1) : content
 }
-
-/** Key management services have other defaults, and such a signature looks like that of a wrong key. */
-export const describeSignature = (keyType: KeyType): string =>
-  `a Signer must return ${signatureAlgorithmOf(keyType)}, with ECDSA in DER and RSA in PKCS #1 v1.5`

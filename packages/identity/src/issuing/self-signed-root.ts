@@ -1,5 +1,5 @@
 import { checkNumberType, checkString, type Now, readNow } from '@leastwise/base'
-import { describeSignature, signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
+import { signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
 import { checkClusterId, checkTrustDomain } from '../argument-checks.ts'
 import { URI } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
@@ -7,13 +7,13 @@ import { BASIC_CONSTRAINTS, KEY_USAGE, SUBJECT_ALT_NAME, SUBJECT_KEY_ID } from '
 import { encodeRootName } from '../certificate/name.ts'
 import { openDer } from '../der/reader.ts'
 import { encodeElement, encodeOctets, encodeSequence, TRUE } from '../der/writer.ts'
-import { IdentityError } from '../errors.ts'
 import type { ClusterId } from '../membership/node-identity.ts'
 import type { Digest, RandomSource, SignatureVerifier, Signer } from '../ports.ts'
 import { spiffeIdOf, type TrustDomain } from '../spiffe/spiffe-id.ts'
 import { encodeCritical, encodeExtension } from './leaf-profile.ts'
 import { CA_KEY_USAGE, drawSerial, signCertificate } from './new-certificate.ts'
 import { sha1 } from './sha1.ts'
+import { invalidSignature } from './signer-check.ts'
 
 /** Options of {@link selfSignedRoot}. */
 export interface SelfSignedRootOptions {
@@ -132,11 +132,7 @@ export async function selfSignedRoot(
     },
     signer,
   )
-  if (!(await options.verifier.verify(root, signatureAlgorithmOf(signer.keyType), root.tbs, root.signature))) {
-    throw new IdentityError(
-      'AUTHORITY_KEY_MISMATCH',
-      `what the key signed does not verify under its public half; use the pair that was made together; ${describeSignature(signer.keyType)}`,
-    )
-  }
+  if (!(await options.verifier.verify(root, signatureAlgorithmOf(signer.keyType), root.tbs, root.signature)))
+    throw invalidSignature(signer.keyType)
   return root
 }

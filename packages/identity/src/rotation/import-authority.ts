@@ -13,6 +13,7 @@ import { isWithin } from '../certificate/validity.ts'
 import { atTime, inWords } from '../duration.ts'
 import { IdentityError } from '../errors.ts'
 import { isKeyOf } from '../issuing/authority.ts'
+import { keyMismatch } from '../issuing/signer-check.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
 import { names } from '../verifying/path.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../verifying/trust-bundle.ts'
@@ -102,12 +103,7 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
   }
   if (root !== issuing && !isFitIntermediate(issuing, now, NODE_RULES))
     throw unfit('is for other uses than TLS servers and clients, or marks its extensions wrongly')
-  if (!(await isKeyOf(signer, issuing, verifier))) {
-    throw new IdentityError(
-      'AUTHORITY_KEY_MISMATCH',
-      'private key does not belong to the imported certificate; use the pair that was made together',
-    )
-  }
+  if (!(await isKeyOf(signer, issuing, verifier))) throw keyMismatch(signer, issuing)
   const kept = { certificate: root.pem, privateKey: privateKey?.slice() ?? null }
   return root === issuing ? kept : { ...kept, intermediates: [issuing.pem] }
 }

@@ -1,7 +1,13 @@
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { join } from 'node:path'
-import type { KeyWrapper, Signer } from '@leastwise/identity/internal'
-import { createNodeKey, exportPrivateKey, openKeyFile, openSigner } from '@leastwise/identity/node/internal'
+import { type KeyWrapper, type Signer, verifyingSigner } from '@leastwise/identity/internal'
+import {
+  createNodeKey,
+  exportPrivateKey,
+  openKeyFile,
+  openSigner,
+  systemVerifier,
+} from '@leastwise/identity/node/internal'
 import { TrustError } from '../errors.ts'
 import { canonicalJson } from '../json/canonical-json.ts'
 import { jsonOf } from '../json/json-of.ts'
@@ -71,7 +77,8 @@ const listedKeyOf = ({ publicKey }: Signer): OwnKey =>
  * The files are key files of `@leastwise/identity`, whose errors are passed on.
  */
 export function signingKeys(directory: string, wrapper: KeyWrapper, others: readonly Signer[]): SigningKeys {
-  const elsewhere = new Map(others.map((signer) => [listedKeyOf(signer).id, signer]))
+  // A draft keeps the first signature of each key, so an invalid one would never be replaced.
+  const elsewhere = new Map(others.map((signer) => [listedKeyOf(signer).id, verifyingSigner(signer, systemVerifier)]))
   const opened = new Map<string, Signer>()
   const fileOf = (id: string): string => join(directory, `${id}.key`)
   const draw: SigningKeys['draw'] = () => {

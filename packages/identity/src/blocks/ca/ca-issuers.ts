@@ -4,8 +4,8 @@ import {
   createDeadline,
   encodeRandomId,
   equalBytes,
-  errorCodeOf,
   ID_RANDOM_BYTES,
+  isBytes,
   type JoinedSignal,
   joinSignals,
   OPTION_TYPES,
@@ -20,6 +20,7 @@ import { verifyIssued } from '../../external/verify-issued.ts'
 import { type Authority, isKeyOf, openAuthority } from '../../issuing/authority.ts'
 import { type Csr, createCsr } from '../../issuing/csr.ts'
 import { allowShortLifetime, type Grant } from '../../issuing/issue.ts'
+import { invalidSignature, verifyingSigner } from '../../issuing/signer-check.ts'
 import { parseClusterId, parseNodeId } from '../../membership/node-identity.ts'
 import { connectExternalCa } from '../../node/external/connect-external-ca.ts'
 import { createNodeKey, openSigner, systemVerifier } from '../../node/keys/signer.ts'
@@ -27,7 +28,7 @@ import type { Signer } from '../../ports.ts'
 import { crossSignRoot } from '../../rotation/cross-sign.ts'
 import { formatCertificateChain } from '../../verifying/chain.ts'
 import type { CaState, StoredRoot } from './ca-events.ts'
-import { type CaRootOptions, type NewRoot, openGivenKey, readIntermediates, readRoot } from './ca-root.ts'
+import { type CaRootOptions, isKeyFile, type NewRoot, openGivenKey, readIntermediates, readRoot } from './ca-root.ts'
 
 /** A node renews at half of the lifetime, and at most once in five seconds. */
 // Limit (Certificates): shortest lifetime of a certificate of `openCa` | $ | `LIFETIME_TOO_SHORT`
@@ -147,6 +148,17 @@ export async function tryExternalCa(
   await (await openIssuer(options, parseCertificate(root), null)).issue(await createCsr(createNodeKey()), grant, now)
 }
 
+/** Returns the error for an option `key` that signs for none of these roots. */
+function explainUnfitKey({ key }: CaRootOptions, roots: readonly string[]): IdentityError {
+  const { publicKey } = Object(key) as Partial<Signer>
+  const claimed = roots
+    .map((pem) => parseCertificate(pem))
+    .find((root) => isBytes(publicKey) && equalBytes(publicKey, root.publicKey))
+  return claimed === undefined
+    ? new IdentityError('AUTHORITY_KEY_MISMATCH', 'key does not belong to a root of this CA; give the key of its root')
+    : invalidSignature(claimed.keyType)
+}
+
 /** Opens the issuers of a CA. A given root or key must be a current or a former one of this CA. */
 export async function openIssuers(options: CaRootOptions, first: CaState, lifetimeMs: number): Promise<Issuers> {
   const known = [...first.roots.map(({ certificate }) => certificate), ...first.formerRoots]
@@ -158,12 +170,8 @@ export async function openIssuers(options: CaRootOptions, first: CaState, lifeti
   const givenKeyFor = async (root: Certificate, keys = [options.key, options.nextKey]): Promise<Signer | null> => {
     for (const key of keys) {
       const signer = key === undefined ? null : await openGivenKey({ ...options, key }, root)
-      try {
-        if (signer !== null && equalBytes(signer.publicKey, root.publicKey) && (await isKeyOf(signer, root, verifier)))
-          return signer
-      } catch (error) {
-        if (errorCodeOf(error) !== 'AUTHORITY_KEY_MISMATCH') throw error
-      }
+      if (signer !== null && equalBytes(signer.publicKey, root.publicKey) && (await isKeyOf(signer, root, verifier)))
+        return isKeyFile(key) ? signer : verifyingSigner(signer, verifier)
     }
     return null
   }
@@ -187,18 +195,15 @@ export async function openIssuers(options: CaRootOptions, first: CaState, lifeti
 
   if (options.key !== undefined) {
     const fits = await Promise.all(known.map(async (pem) => await givenKeyFor(parseCertificate(pem), [options.key])))
-    if (fits.every((signer) => signer === null))
-      throw new IdentityError(
-        'AUTHORITY_KEY_MISMATCH',
-        'key does not belong to a root of this CA; give the key of its root',
-      )
+    if (fits.every((signer) => signer === null)) throw explainUnfitKey(options, known)
   }
   for (const { certificate } of first.roots) await of(first, certificate)
   return {
     lifetimeMs,
     of,
-    add: async ({ certificate, signer }) => {
-      const issuer = await openIssuer(options, parseCertificate(certificate), signer)
+    add: async ({ certificate, privateKey, signer }) => {
+      const key = signer !== null && privateKey === null ? verifyingSigner(signer, verifier) : signer
+      const issuer = await openIssuer(options, parseCertificate(certificate), key)
       opened.set(certificate, issuer)
       return issuer
     },

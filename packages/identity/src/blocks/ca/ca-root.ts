@@ -1,6 +1,5 @@
 import { checkOption, equalBytes, isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
-import { describeSignature, signatureAlgorithmOf } from '../../algorithms.ts'
 import { type Certificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
 import { IdentityError } from '../../errors.ts'
@@ -63,27 +62,11 @@ interface Subtle extends SubtleSigning<WebCryptoKey> {
 
 export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
 
-/** A key management service may begin to sign with another version of the key. */
-function verifyingSigner(signer: Signer): Signer {
-  const key = { keyType: signer.keyType, publicKey: signer.publicKey }
-  return {
-    ...key,
-    sign: async (data) => {
-      const signature = await signer.sign(data)
-      if (systemVerifier.verify(key, signatureAlgorithmOf(key.keyType), data, signature)) return signature
-      throw new IdentityError(
-        'AUTHORITY_KEY_MISMATCH',
-        `a signature of key does not verify; pin the version of the root's key; ${describeSignature(key.keyType)}`,
-      )
-    },
-  }
-}
-
 export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
   if (key === undefined) return null
   if (isKeyFile(key)) return openSigner(key)
   const given = Object(key) as typeof key
-  if ('sign' in given) return verifyingSigner(given)
+  if ('sign' in given) return given
   const subtle = (crypto ?? globalThis.crypto).subtle as Subtle
   if ('privateKey' in given) {
     const spki = await subtle.exportKey('spki', given.publicKey).catch((cause: unknown) => {

@@ -1,6 +1,12 @@
 import { ClusterError } from '@leastwise/contract'
-import { type Certificate, IdentityError, type IdentityErrorCode, type Signer } from '@leastwise/identity/internal'
-import { openPkcs11, type Pkcs11Token } from '@leastwise/identity/node/internal'
+import {
+  type Certificate,
+  IdentityError,
+  type IdentityErrorCode,
+  type Signer,
+  verifyingSigner,
+} from '@leastwise/identity/internal'
+import { openPkcs11, type Pkcs11Token, systemVerifier } from '@leastwise/identity/node/internal'
 import type { LocalRootSigner } from '../../ports/root-signer.ts'
 
 /**
@@ -12,7 +18,8 @@ export async function openHsm({ library, token: label, key, pin }: HsmSettings):
   const token = await openPkcs11({ library, token: { label }, pin })
   return {
     kind: 'hsm',
-    signer: async (root) => await findRootKey(token, root),
+    // After a reconnect, the token may have another key under the same id.
+    signer: async (root) => verifyingSigner(await findRootKey(token, root), systemVerifier),
     createSigner: async () => {
       const labels = new Set((await token.listKeys()).map((each) => each.label))
       let number = 1

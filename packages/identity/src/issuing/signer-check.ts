@@ -1,0 +1,34 @@
+import { equalBytes } from '@leastwise/base'
+import { type KeyType, signatureAlgorithmOf } from '../algorithms.ts'
+import { IdentityError } from '../errors.ts'
+import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
+
+/** A verifier cannot tell a wrong key from another encoding or hash, which are the defaults of some KMSs. */
+export const invalidSignature = (keyType: KeyType): IdentityError =>
+  new IdentityError(
+    'AUTHORITY_KEY_MISMATCH',
+    `a signature does not verify with the signer's public key; pin the version of the key that belongs to it, and return ${signatureAlgorithmOf(keyType)} (ECDSA in DER, RSA in PKCS #1 v1.5)`,
+  )
+
+/** Returns the error for a signer that `isKeyOf` has refused. */
+export const keyMismatch = (signer: Signer, certificate: VerificationKey): IdentityError =>
+  signer.keyType === certificate.keyType && equalBytes(signer.publicKey, certificate.publicKey)
+    ? invalidSignature(certificate.keyType)
+    : new IdentityError(
+        'AUTHORITY_KEY_MISMATCH',
+        'the private key does not belong to the CA certificate; use the pair that was made together',
+      )
+
+/** Verifies each signature before it is used, because a KMS may begin to sign with a newer version of the key. */
+export function verifyingSigner(signer: Signer, verifier: SignatureVerifier): Signer {
+  const key: VerificationKey = { keyType: signer.keyType, publicKey: signer.publicKey }
+  return {
+    ...key,
+    sign: async (data) => {
+      const signature = await signer.sign(data)
+      if (!(await verifier.verify(key, signatureAlgorithmOf(key.keyType), data, signature)))
+        throw invalidSignature(key.keyType)
+      return signature
+    },
+  }
+}
