@@ -49,12 +49,14 @@ const commit = /^Released as commit `(\w+)`/m.exec(read('CHANGELOG.md').split(/^
 if (git('cat-file', '-e', `${commit}^{commit}`).status !== 0)
   fail(`this clone lacks ${commit}, the last release; run git fetch --unshallow --tags`)
 const changed = git('status', '--porcelain').stdout
-const others = changed.split('\n').filter((line) => line !== '' && !(line.slice(3) in edits))
+const written = [...Object.keys(edits), 'SECURITY.md']
+const others = changed.split('\n').filter((line) => line !== '' && !written.includes(line.slice(3)))
 if (others.length > 0) fail(`the tag would lack these changes; commit or remove them:\n${others.join('\n')}`)
 for (const [path, edit] of Object.entries(edits))
   if (edit(read(path)) !== read(path)) writeFileSync(path, edit(read(path)))
 
 run('npm', 'run', '--silent', 'check:packages')
+run('npm', 'run', '--silent', 'generate', '--', 'scope')
 run(
   'npm',
   'run',
