@@ -59,7 +59,7 @@ export async function rotateRoot(
   if (given.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
   const { now, past } = log.times()
-  // The trusted time may be some hours ahead. A root that begins in the future could not sign.
+  // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
   const since = past - EVICTION_MARGIN_MS
   const { root: _root, key: _key, ...providers } = opened
   const naming = {
