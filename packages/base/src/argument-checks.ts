@@ -204,6 +204,11 @@ export function checkOption<Type extends string>(
   throw new TypeError(`${call}: ${name} is ${found}; give ${wanted}`)
 }
 
+type OptionName<Options> = Options extends unknown ? keyof Options & string : never
+
+/** The expected type of each option, of all forms of `Options`. A table that lacks an option does not compile. */
+export type OptionTable<Options, Type extends string> = Readonly<Record<OptionName<Options>, Type | `${Type}?`>>
+
 /**
  * Validates the names and types of the options, and returns them. A mistyped name would otherwise be silently ignored.
  *
@@ -214,7 +219,7 @@ export function checkOption<Type extends string>(
 export function checkOptions<Options extends object, Type extends string>(
   call: string,
   options: Options,
-  wanted: Readonly<Partial<Record<keyof Options & string, NoInfer<Type | `${Type}?`>>>>,
+  wanted: NoInfer<OptionTable<Options, Type>>,
   types: Readonly<Record<Type, ValueCheck>>,
 ): Options {
   const names = Object.keys(wanted)

@@ -17,6 +17,7 @@ export {
   checkWholeNumber,
   type Now,
   OPTION_TYPES,
+  type OptionTable,
   readNow,
   toBytes,
   type ValueCheck,

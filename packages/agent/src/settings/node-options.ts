@@ -187,7 +187,10 @@ const NODE_NAME_PATTERN = /^\P{C}{1,253}$/u
 
 /** Validates the names and types of the options that a program passes, and returns them. */
 export function validateNodeOptions(call: OpenCall, options: AnyNodeOptions): AnyNodeOptions {
-  const { name, trust, join, token } = validateOptions(call, options, OPTION_TYPES[call])
+  const { name, trust, join, token } =
+    call === 'openAgent'
+      ? validateOptions<Partial<AgentOptions & StreamAgentOptions>>(call, options, OPTION_TYPES.openAgent)
+      : validateOptions<Partial<NodeOptions>>(call, options, OPTION_TYPES.openNode)
   if (join !== undefined && token !== undefined) throw new TypeError(`${call}: give either join or token`)
   if (options.connect !== undefined && (options.managers ?? options.tunnel) !== undefined)
     throw new TypeError(`${call}: connect replaces managers and tunnel; leave these out`)

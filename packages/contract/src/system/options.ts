@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types'
-import { checkOption, checkOptions, OPTION_TYPES, type ValueCheck } from '@leastwise/base'
+import { checkOption, checkOptions, OPTION_TYPES, type OptionTable, type ValueCheck } from '@leastwise/base'
 
 const {
   'a string': isString,
@@ -100,7 +100,7 @@ export function checkArgument(call: string, name: string, value: unknown, wanted
 export function validateOptions<Options extends object>(
   call: string,
   options: Options,
-  wanted: Readonly<Partial<Record<keyof Options & string, ExpectedType | `${ExpectedType}?`>>>,
+  wanted: NoInfer<OptionTable<Options, ExpectedType>>,
 ): Options {
   return checkOptions(call, options, wanted, TYPE_CHECKS)
 }

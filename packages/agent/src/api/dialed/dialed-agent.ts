@@ -5,6 +5,7 @@ import {
   createSharedAbortController,
   errorCodeOf,
   extractCredential,
+  validateOptions,
 } from '@leastwise/contract'
 import type { CheckedSocket, EventSocket, RequestPeer } from '@leastwise/peer'
 import { SwarmError } from '@leastwise/swarm'
@@ -52,23 +53,21 @@ export interface DialedAgent extends AsyncDisposable {
   readonly close: () => Promise<void>
 }
 
-const OPTION_NAMES: readonly string[] = [
-  'acceptStaleEvictions',
-  'directory',
-  'maxTasks',
-  'name',
-  'onEvent',
-  'origin',
-  'waitForDirectoryMs',
-] satisfies (keyof DialedAgentOptions)[]
+/** `openAgent` checks the values. */
+const OPTION_TYPES = {
+  acceptStaleEvictions: 'anything?',
+  directory: 'anything?',
+  maxTasks: 'anything?',
+  name: 'anything?',
+  onEvent: 'a function?',
+  origin: 'anything?',
+  waitForDirectoryMs: 'anything?',
+} as const
 
 /** See `openDialedAgent`, which loads and calls this function. */
 export async function startDialedAgent(options: DialedAgentOptions): Promise<DialedAgent> {
   checkArgument('openDialedAgent', 'options', options, 'an object')
-  const unknown = Object.keys(options).find((name) => !OPTION_NAMES.includes(name))
-  if (unknown !== undefined)
-    throw new TypeError(`openDialedAgent has no option ${JSON.stringify(unknown)}; it has ${OPTION_NAMES.join(', ')}`)
-  if (options.onEvent !== undefined) checkArgument('openDialedAgent', 'onEvent', options.onEvent, 'a function')
+  validateOptions('openDialedAgent', options, OPTION_TYPES)
   const unapproved = createNotifier()
   const onEvent: AgentOptions['onEvent'] = (event) => {
     if (event.event === 'recovery-waits') unapproved.notify()

@@ -1,4 +1,4 @@
-import { checkOptions, OPTION_TYPES } from '@leastwise/base'
+import { checkOptions, OPTION_TYPES, type OptionTable } from '@leastwise/base'
 import { TrustError } from '../../errors.ts'
 import type { SealedName } from './sealer-types.ts'
 
@@ -15,7 +15,7 @@ export const TYPES: typeof OPTION_TYPES & Record<'true or false' | "'former' or 
 export function checkNamed<Options extends SealedName>(
   call: string,
   options: Options,
-  more: Readonly<Record<string, keyof typeof TYPES | `${keyof typeof TYPES}?`>> = {},
+  more: NoInfer<OptionTable<Omit<Options, keyof SealedName>, keyof typeof TYPES>>,
 ): Options {
   checkOptions<SealedName, keyof typeof TYPES>(call, options, { zone: 'a string', name: 'a string', ...more }, TYPES)
   if (NAME.test(options.name)) return { ...options, name: options.name.toLowerCase() }

@@ -129,7 +129,7 @@ export function createZoneKeyCalls(
       })
     },
     addReader: async (options) => {
-      const { zone, name } = checkNamed('addReader', options)
+      const { zone, name } = checkNamed('addReader', options, {})
       const key = await createAgeKey()
       let root = ''
       await publish(zone, undefined, async (published, files) => {
@@ -143,7 +143,7 @@ export function createZoneKeyCalls(
       return formatReaderKey(zone, root, key.identity)
     },
     removeReader: async (options) => {
-      const { zone, name } = checkNamed('removeReader', options)
+      const { zone, name } = checkNamed('removeReader', options, {})
       await publish(zone, undefined, async (published, files) => {
         const signed = requireZone(published, zone)
         const readers = new Map(signed.readers)
