@@ -14,6 +14,7 @@ describe('examples/pure', () => {
     'https.test.mjs',
     'renewal.test.mjs',
     'envelope.test.mjs',
+    'rows.test.mjs',
     'secrets.test.mjs',
   ])('passes %s', (file) => {
     const cwd = tempDir()
