@@ -67,7 +67,7 @@ it('the API index begins with the four packages', () => {
 
 it.each([
   ['identity.md', '\nrenewalDelay('],
-  ['raftlog.md', '`encrypt(name: string, data: Uint8Array)'],
+  ['raftlog.md', '`encrypt: (name: string, data: Uint8Array)'],
   ['raftlog-parts.md', '`wrapKeyring(keys: OpenKeyring'],
   ['swarm-node.md', '`runAgent(options: RunAgentOptions)'],
 ])('the API page %s has the signature %j', (page, signature) => {

@@ -81,7 +81,7 @@ export function inCluster(clusterId: ClusterId): Authorizer {
 export interface MemberOptions {
   /**
    * Computes a missing fingerprint from the certificate that the membership has stored. A fingerprint is missing if the
-   * application did not record it, or if an earlier release wrote the record. Without this option, such a certificate
+   * application did not record it, or if the record predates that field. Without this option, such a certificate
    * is identified by its serial number and expiry.
    */
   readonly digest?: Digest

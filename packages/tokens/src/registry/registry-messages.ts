@@ -93,7 +93,8 @@ export interface TokenMinted {
   readonly maxUses: number | null
   readonly zone?: string
   readonly removeAfterMs?: number
-  /** The SHA-256 of the token's trust bundle, in hex. Release 0.5 and the bare commands do not record it. */
+  // Release 0.5 did not record this field.
+  /** The SHA-256 of the token's trust bundle, in hex. The bare commands do not record it. */
   readonly bundleHash?: string
 }
 

@@ -11,7 +11,8 @@ export interface StoredToken extends Omit<TokenRecord, 'state'> {
   /** The number of tokens that were created before this one. It orders tokens independently of any clock. */
   readonly serial: number
   readonly revokedAt: number | null
-  /** The SHA-256 of the token's trust bundle, in hex. Release 0.5 and the bare commands do not record it. */
+  // Release 0.5 did not record this field.
+  /** The SHA-256 of the token's trust bundle, in hex. The bare commands do not record it. */
   readonly bundleHash?: string
 }
 

@@ -87,7 +87,7 @@ export type Inspected =
 
 /** The fields of a log file's header that {@link inspectLog} reports. They can be read without the key. */
 export interface InspectedHeader {
-  /** The format version of the file. Release 0.1 wrote versions 1 and 2. Versions 2 and 4 are for reused files. */
+  /** The format version of the file. Versions 1 and 2 are no longer written. Versions 2 and 4 are for reused files. */
   readonly version: 1 | 2 | 3 | 4
   readonly sequence: bigint
   readonly index: bigint

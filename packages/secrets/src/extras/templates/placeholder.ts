@@ -20,8 +20,9 @@ export interface Placeholder {
   readonly orShell?: true
   /**
    * How to write a percent sign, which Python's `configparser` reads as the start of a reference. `doubled` writes
-   * `%%`. `refused` writes it unchanged, with a warning; release 0.3 refuses the value instead.
+   * `%%`. `refused` writes it unchanged, with a warning.
    */
+  // Release 0.3 refuses the value instead, which explains the name.
   readonly percent?: 'doubled' | 'refused'
 }
 
