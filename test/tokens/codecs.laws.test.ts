@@ -8,7 +8,7 @@ import {
   TokenError,
   TokenSecret,
   UnlockKey,
-} from '@leastwise/tokens/parts'
+} from '@leastwise/tokens/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { codePoint } from '../support/code-point.ts'

@@ -5,7 +5,7 @@ import {
   parseJoinToken,
   TokenError,
   TokenSecret,
-} from '@leastwise/tokens/parts'
+} from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, joinTokenVectors, toHex } from './vectors.ts'

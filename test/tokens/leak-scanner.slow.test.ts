@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { createLeakScanner, findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens/parts'
+import { createLeakScanner, findLeaks, parseJoinToken, parseUnlockKey, redact } from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
 import {
   DIGEST,

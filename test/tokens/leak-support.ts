@@ -1,5 +1,5 @@
 import { splitUnlockKey } from '@leastwise/raftlog'
-import { type Leak, parseJoinToken, parseUnlockKey } from '@leastwise/tokens'
+import { type Leak, parseJoinToken, parseUnlockKey } from '@leastwise/tokens/internal'
 import { engineVectors, joinTokenVectors, toHex, unlockKeyVectors } from './vectors.ts'
 
 export const TOKENS: readonly string[] = [

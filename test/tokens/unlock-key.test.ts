@@ -1,4 +1,10 @@
-import { createUnlockKey, formatUnlockKey, parseUnlockKey, UNLOCK_KEY_BYTES, UnlockKey } from '@leastwise/tokens/parts'
+import {
+  createUnlockKey,
+  formatUnlockKey,
+  parseUnlockKey,
+  UNLOCK_KEY_BYTES,
+  UnlockKey,
+} from '@leastwise/tokens/internal'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../support/seeded-random.ts'
 import { engineVectors, fromHex, toHex, unlockKeyVectors } from './vectors.ts'

@@ -25,7 +25,12 @@ import { parseTrustBundle as strictBundle, type TrustBundle } from './verifying/
  * assert.throws(() => parseCsr('hello'), { code: 'CSR_MALFORMED' })
  * ```
  */
-export const parseCsr = (input: X509Input | ArrayBuffer): Csr => parseGiven('certificate request', strictCsr, input)
+export function parseCsr(input: X509Input | ArrayBuffer): Csr
+/** @hidden Programs derive types from this narrower signature. */
+export function parseCsr(input: string | Uint8Array): Csr
+export function parseCsr(input: X509Input | ArrayBuffer): Csr {
+  return parseGiven('certificate request', strictCsr, input)
+}
 
 /**
  * Parses one certificate from PEM (a string or bytes) or from DER. It accepts only version 3. PEM may have any line
@@ -46,8 +51,12 @@ export const parseCsr = (input: X509Input | ArrayBuffer): Csr => parseGiven('cer
  * assert.ok(isCa && notAfter > Date.now())
  * ```
  */
-export const parseCertificate = (input: X509Input | ArrayBuffer): Certificate =>
-  parseGiven('certificate', strictCertificate, input)
+export function parseCertificate(input: X509Input | ArrayBuffer): Certificate
+/** @hidden Programs derive types from this narrower signature. */
+export function parseCertificate(input: string | Uint8Array): Certificate
+export function parseCertificate(input: X509Input | ArrayBuffer): Certificate {
+  return parseGiven('certificate', strictCertificate, input)
+}
 
 /**
  * Parses a node's certificate chain from PEM: its own certificate, followed by intermediates. It does not check the
@@ -68,8 +77,12 @@ export const parseCertificate = (input: X509Input | ArrayBuffer): Certificate =>
  * assert.ok(own !== undefined && own.notAfter > Date.now()) // the end of the certificate, in milliseconds
  * ```
  */
-export const parseCertificateChain = (pem: X509Input): readonly Certificate[] =>
-  parseGiven('certificate', strictChain, pem)
+export function parseCertificateChain(pem: X509Input | ArrayBuffer): readonly Certificate[]
+/** @hidden Programs derive types from this narrower signature. */
+export function parseCertificateChain(pem: string | Uint8Array): readonly Certificate[]
+export function parseCertificateChain(pem: X509Input | ArrayBuffer): readonly Certificate[] {
+  return parseGiven('certificate', strictChain, pem)
+}
 
 /**
  * Parses a trust bundle, whose PEM blocks must all be different certificates. Text around them is ignored.
@@ -91,4 +104,9 @@ export const parseCertificateChain = (pem: X509Input): readonly Certificate[] =>
  * assert.equal(roots.length, 1)
  * ```
  */
-export const parseTrustBundle = (pem: X509Input): TrustBundle => parseGiven('root certificate', strictBundle, pem)
+export function parseTrustBundle(pem: X509Input | ArrayBuffer): TrustBundle
+/** @hidden Programs derive types from this narrower signature. */
+export function parseTrustBundle(pem: string | Uint8Array): TrustBundle
+export function parseTrustBundle(pem: X509Input | ArrayBuffer): TrustBundle {
+  return parseGiven('root certificate', strictBundle, pem)
+}

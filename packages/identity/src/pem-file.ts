@@ -53,6 +53,8 @@ const BEGIN = /^BEGIN ([A-Z0-9 ]{1,40})$/
 /** `-----BEGIN` in base64. */
 const PEM_IN_BASE64 = /^\s*LS0tLS1CRUdJTi/
 const PKCS12_VERSION = 3
+const PATH = /^.{1,255}\.(?:cer|crt|csr|der|key|pem)$/i
+const DAMAGED = 'is cut off or damaged; copy it again'
 
 const decoder = new TextDecoder()
 const format = (label: string, base64: string): string =>
@@ -65,8 +67,11 @@ const format = (label: string, base64: string): string =>
 function lettersOf(file: string | Uint8Array): string {
   const text = typeof file === 'string' ? file : new TextDecoder('latin1').decode(file)
   // UTF-16 has a zero byte beside each ASCII character. A file that went through JSON or a variable may have its line
-  // ends escaped as `\n` or `\r`.
-  return text.replaceAll('\0', '').replaceAll(/\\[rn]/g, '\n')
+  // ends escaped as `\n` or `\r`. Text from a web page may have no-break spaces, which are two bytes in UTF-8.
+  return text
+    .replaceAll('\0', '')
+    .replaceAll(/\xc2?\xa0/g, ' ')
+    .replaceAll(/\\[rn]/g, '\n')
 }
 
 function blocksIn(letters: string): readonly Block[] {
@@ -78,7 +83,10 @@ function blocksIn(letters: string): readonly Block[] {
 }
 
 /** Whether a file begins as a SEQUENCE of at least 128 bytes. No text in UTF-8 begins so. */
-const isLongDer = (file: string | Uint8Array): boolean => file[0] === SEQUENCE && (Number(file[1]) & 0xfc) === 0x80
+export const isLongDer = (file: string | Uint8Array): boolean =>
+  typeof file === 'string'
+    ? /^0[\x80-\x84\ufffd]/.test(file)
+    : file[0] === SEQUENCE && (Number(file[1]) & 0xc0) === 0x80
 
 /** Returns the content of a DER file's outer SEQUENCE. Returns no bytes if the file does not begin with a SEQUENCE. */
 function derBeginning(file: string | Uint8Array): Uint8Array {
@@ -104,7 +112,8 @@ function problemOf(kind: PemFileKind, letters: string, blocks: readonly Block[],
     return `holds no ${kind}, but this: ${others.join(', ')}; name the file that does`
   }
   if (letters.trim() === '') return 'is empty; name another one'
-  if (letters.includes(`${BOUNDARY}BEGIN `)) return 'is cut off or damaged; copy it again'
+  if (letters.includes(`${BOUNDARY}BEGIN `)) return DAMAGED
+  if (PATH.test(letters)) return 'is a path; give the content of that file'
   if (PEM_IN_BASE64.test(letters)) return 'is in base64 once more; decode it with base64 -d'
   if (tag === INTEGER && version === PKCS12_VERSION)
     return 'is in the form of PKCS #12; take what is needed out of it with openssl pkcs12'
@@ -137,6 +146,8 @@ export function pemInFile(kind: PemFileKind, file: string | Uint8Array, name = '
     found.add(format(strict ?? label, body.replaceAll(/\s/g, '')))
   }
   if (found.size > 0) return [...found].join('')
+  if (typeof file === 'string' && isLongDer(file))
+    throw new IdentityError(code, `${name} is DER that was read as text; give its bytes`)
   const beginning = derBeginning(file)
   const label = blocks.length > 0 ? null : labelOfDer(KINDS[kind], beginning)
   if (label === null || typeof file === 'string')
@@ -154,7 +165,7 @@ export const isX509Input = (value: unknown): value is X509Input =>
   OPTION_TYPES['a string or bytes'](value) ||
   Object.prototype.toString.call(Reflect.get(Object(value) as object, 'rawData')) === '[object ArrayBuffer]'
 
-const fileOf = (given: X509Input): string | Uint8Array =>
+export const fileOf = (given: X509Input): string | Uint8Array =>
   typeof given === 'string' || isBytes(given) ? given : new Uint8Array(given.rawData)
 
 /** No accepted file comes near this size, also in UTF-16 and with text around the PEM blocks. */
@@ -170,24 +181,39 @@ export function readPem(kind: PemFileKind, given: X509Input, name: string): stri
   return pemInFile(kind, file, name)
 }
 
+/**
+ * Returns why {@link readPem} would leave out a block that counts, or `null`. A caller may hand the same text to TLS,
+ * which reads such a block. Only a trust bundle must have no key or other block beside its certificates.
+ */
+function whySkipped(kind: PemFileKind, letters: string, pem: string): string | null {
+  const blocks = blocksIn(letters)
+  if (letters.split(/-----(?:BEGIN|END)/).length > 2 * blocks.length + 1) return DAMAGED
+  const isBundle = kind === 'root certificate'
+  const other = blocks.find(({ label }) =>
+    isBundle ? !CERTIFICATE.labels.test(label) : label === 'TRUSTED CERTIFICATE',
+  )
+  if (other !== undefined) return `also holds this: ${other.label.toLowerCase()}; remove that block`
+  return isBundle && blocks.length > blocksIn(pem).length ? 'has a certificate twice; remove the copy' : null
+}
+
 /** Parses what {@link readPem} accepts. Canonical input costs only the first attempt. */
 export function parseGiven<Parsed>(
   kind: PemFileKind,
   strict: (file: string | Uint8Array) => Parsed,
   given: X509Input | ArrayBuffer,
 ): Parsed {
-  const input = tagOf(given) === 'ArrayBuffer' ? { rawData: given } : given
+  const input = !isX509Input(given) && tagOf(given) === 'ArrayBuffer' ? { rawData: given } : given
   if (!isX509Input(input)) return strict(given as string)
   const file = fileOf(input)
   try {
     return strict(file)
   } catch (error) {
     if (file.length > MAX_FILE_BYTES) throw error
-    const blocks = lettersOf(file).split(`${BOUNDARY}BEGIN`).length
-    if (blocks === 1 && !isLongDer(file)) throw error
+    const letters = isLongDer(file) ? '' : lettersOf(file)
+    if (error instanceof IdentityError && error.code === TOO_LARGE[kind] && !letters.includes(BOUNDARY)) throw error
     const pem = readPem(kind, file, 'the input')
-    // A caller may hand its text to TLS, which also trusts a skipped block such as a TRUSTED CERTIFICATE.
-    if (kind === 'root certificate' && blocks > pem.split(`${BOUNDARY}BEGIN`).length) throw error
+    const problem = whySkipped(kind, letters, pem)
+    if (problem !== null) throw new IdentityError(KINDS[kind].code, `the input ${problem}`)
     return strict(pem)
   }
 }

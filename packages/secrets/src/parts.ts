@@ -15,7 +15,12 @@ export {
 } from './assignment-set.ts'
 export type { AssignedSecret, AssignedTask, Assignments } from './assignments.ts'
 export { secretCatalogue } from './catalogue/catalogue.ts'
-export type { GrantReference, SecretCatalogueCommand, SecretCatalogueEvent } from './catalogue/catalogue-events.ts'
+export type {
+  GrantReference,
+  SecretCatalogueCommand,
+  SecretCatalogueEvent,
+  SecretCatalogueInput,
+} from './catalogue/catalogue-events.ts'
 export type { GrantedTask, SecretCatalogueState } from './catalogue/catalogue-parts.ts'
 export {
   assignmentsOf,

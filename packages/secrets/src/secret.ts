@@ -26,6 +26,9 @@ export class Secret implements Disposable {
    *
    * @param value - A string becomes UTF-8. If the caller still needs the bytes, use {@link Secret.copyOf}.
    */
+  constructor(value: string | Uint8Array)
+  /** @hidden Programs derive types from this narrower signature. */
+  constructor(bytes: Uint8Array)
   constructor(value: string | Uint8Array) {
     const bytes = typeof value === 'string' ? bytesOfValue(value) : value
     checkBytes('the value of a secret', bytes)
@@ -107,8 +110,9 @@ export function checkSecret(name: string, value: unknown): void {
   if (!isSecret(value)) throw wrongArgument(name, 'a Secret', value)
 }
 
-/** Encodes a string as UTF-8. Bytes are not copied. */
+/** Encodes a string as UTF-8, and copies the content of a `Secret`. Bytes are not copied. */
 export function bytesOfValue(value: unknown): Uint8Array {
+  if (isSecret(value)) return value.expose((bytes) => Uint8Array.from(bytes))
   if (typeof value !== 'string') return toBytes('value', value)
   if (/\p{Surrogate}/u.test(value))
     throw new TypeError('the value of a secret has half a surrogate pair, which UTF-8 cannot hold; give bytes')

@@ -64,33 +64,7 @@ class JoinTokenValue implements ParsedJoinToken {
   }
 }
 
-/**
- * Parses a join token of version 1 or 2 in the format of Docker Swarm.
- *
- * Only the canonical form is accepted. White space, upper-case digits, a digest above 256 bits and a secret above 128
- * bits are refused.
- *
- * @param text - The token as it was printed.
- * @returns The fields of the token. The caller owns `secret`, and should dispose it after the join.
- * @throws {@link TokenError} `TOKEN_MALFORMED` if the text is not a token. The message says which rule it breaks.
- * @throws {@link TokenError} `TOKEN_UNSUPPORTED_VERSION` if the token has a version other than 1 and 2.
- *
- * @example
- * ```ts
- * import { openCa } from 'leastwise/identity/node'
- * import { parseJoinToken } from 'leastwise/tokens'
- * import { openJoinTokens } from 'leastwise/tokens/node'
- *
- * await using ca = await openCa({ directory: 'ca' })
- * await using tokens = await openJoinTokens({ directory: 'tokens', trustBundle: ca.trustBundle })
- * const { token } = await tokens.create({ role: 'worker' })
- *
- * const { version, secret } = parseJoinToken(token) // checks the form before anything is sent
- * secret[Symbol.dispose]()
- * assert.equal(version, 1)
- * assert.throws(() => parseJoinToken(token.slice(0, -1)), { code: 'TOKEN_MALFORMED' })
- * ```
- */
+/** Accepts only the canonical form, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
 export function parseJoinToken(text: string): ParsedJoinToken {
   const { version, fips, trustDigest, secret: secretBytes } = decodeJoinToken(text, TokenError)
   const secret = new TokenSecret(secretBytes)

@@ -49,27 +49,7 @@ export function createUnlockKey(random: RandomSource): UnlockKey {
   return key
 }
 
-/**
- * Parses an unlock key in Docker Swarm's format, `SWMKEY-1-…`.
- *
- * The key must have exactly 32 bytes, so that no later step truncates or pads it. Base64 padding, white space and
- * non-zero unused bits are refused.
- *
- * @param text - The key as it was printed when autolock was enabled.
- * @returns The key. The caller should dispose it after use.
- * @throws {@link TokenError} `UNLOCK_KEY_MALFORMED` if the text is not an unlock key, `UNLOCK_KEY_UNSUPPORTED_VERSION`
- *   if the key has another version.
- *
- * @example
- * ```ts
- * import { parseUnlockKey } from 'leastwise/tokens'
- * import { generateUnlockKey } from 'leastwise/tokens/node'
- *
- * const typed = `${generateUnlockKey()}\n` // a line of standard input
- * using key = parseUnlockKey(typed.trim())
- * assert.throws(() => parseUnlockKey(typed.slice(0, 30)), { code: 'UNLOCK_KEY_MALFORMED' })
- * ```
- */
+/** Accepts only the canonical form, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
 export function parseUnlockKey(text: string): UnlockKey {
   const bytes = decodeUnlockKey(text, TokenError)
   const key = new UnlockKey(bytes)

@@ -49,7 +49,7 @@ export interface IssuingManagerOptions {
   readonly managerNumber?: number
 }
 
-export const deps = (now: number): Parameters<typeof issueIntermediate>[3] => ({
+export const deps = (now: number): Parameters<typeof issueCertificate>[3] => ({
   random: systemRandom,
   now,
   verifier: systemVerifier,

@@ -196,6 +196,9 @@ const provenBy = new WeakMap<Csr, SignatureVerifier>()
  * await assert.rejects(verifyCsr(parseCsr(forged), systemVerifier), { code: 'CSR_SIGNATURE_INVALID' })
  * ```
  */
+export function verifyCsr(csr: Csr | X509Input, verifier?: SignatureVerifier): Promise<void>
+/** @hidden Programs derive types from this narrower signature. */
+export function verifyCsr(csr: Csr, verifier: SignatureVerifier): Promise<void>
 export async function verifyCsr(given: Csr | X509Input, verifier: SignatureVerifier = webVerifier): Promise<void> {
   const request = toCsr(given)
   if (provenBy.get(request) === verifier) return

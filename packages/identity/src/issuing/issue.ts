@@ -67,6 +67,13 @@ export interface IssueOptions {
 export const longestLifetimeMs = (authority: Authority, now: number): number =>
   Math.max(0, authority.certificate.notAfter - now)
 
+/** A {@link Grant} with plain strings, which the call validates. */
+interface GrantInput extends Omit<Grant, 'clusterId' | 'nodeId' | 'zone'> {
+  readonly clusterId: string
+  readonly nodeId: string
+  readonly zone?: string | undefined
+}
+
 /**
  * Issues a node's certificate in the format of Docker Swarm. The CSR supplies only the public key. The subject, the
  * names, the key usages, the lifetime and the serial number come from the grant and the authority.
@@ -99,14 +106,23 @@ export const longestLifetimeMs = (authority: Authority, now: number): number =>
  * assert.deepEqual(certificate.dnsNames, ['swarm-worker', nodeId])
  * ```
  */
+export function issueCertificate(
+  authority: Authority,
+  csr: Csr | X509Input,
+  grant: GrantInput,
+  options: Omit<IssueOptions, 'now'> & { readonly now: Now },
+): Promise<Certificate>
+/** @hidden Programs derive types from this narrower signature. */
+export function issueCertificate(
+  authority: Authority,
+  csr: Csr,
+  grant: Grant,
+  options: IssueOptions,
+): Promise<Certificate>
 export async function issueCertificate(
   authority: Authority,
   request: Csr | X509Input,
-  terms: Omit<Grant, 'clusterId' | 'nodeId' | 'zone'> & {
-    readonly clusterId: string
-    readonly nodeId: string
-    readonly zone?: string | undefined
-  },
+  terms: GrantInput,
   options: Omit<IssueOptions, 'now'> & { readonly now: Now },
 ): Promise<Certificate> {
   const { algorithmDer, leafOf } = compiledOf(authority)

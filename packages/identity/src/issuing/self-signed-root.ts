@@ -105,6 +105,12 @@ function extensionsOf(
  * assert.match(root.pem, /^-----BEGIN CERTIFICATE-----/) // the trust bundle of the new cluster
  * ```
  */
+export function selfSignedRoot(
+  signer: Signer,
+  options: Omit<SelfSignedRootOptions, 'clusterId' | 'now'> & { readonly clusterId?: string; readonly now: Now },
+): Promise<Certificate>
+/** @hidden Programs derive types from this narrower signature. */
+export function selfSignedRoot(signer: Signer, options: SelfSignedRootOptions): Promise<Certificate>
 export async function selfSignedRoot(
   signer: Signer,
   options: Omit<SelfSignedRootOptions, 'clusterId' | 'now'> & { readonly clusterId?: string; readonly now: Now },

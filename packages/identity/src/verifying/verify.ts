@@ -100,6 +100,12 @@ export interface SyncVerifyPeerOptions extends VerifyPeerOptions {
  * await assert.rejects(verifyPeer(chain, { ...options, now: peer.notAfter + 1 }), { code: 'PEER_EXPIRED' })
  * ```
  */
+export function verifyPeer(
+  chain: readonly Certificate[],
+  trust: Omit<VerifyPeerOptions, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
+): Promise<PeerIdentity>
+/** @hidden Programs derive types from this narrower signature. */
+export function verifyPeer(chain: readonly Certificate[], options: VerifyPeerOptions): Promise<PeerIdentity>
 export async function verifyPeer(
   chain: readonly Certificate[],
   trust: Omit<VerifyPeerOptions, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },

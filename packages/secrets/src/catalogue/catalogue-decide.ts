@@ -6,10 +6,10 @@ import { checkOwnership, checkTarget, forFile, MAX_REFERENCES } from '../referen
 import { bytesOfValue } from '../secret.ts'
 import { nameKey, parseSecretName } from '../secret-name.ts'
 import {
-  type GivenCommand,
   type GrantReference,
   type SecretCatalogueCommand,
   type SecretCatalogueEvent,
+  type SecretCatalogueInput,
   withDefaults,
 } from './catalogue-events.ts'
 import type { CataloguedSecret, CatalogueParts, SecretCatalogueState } from './catalogue-parts.ts'
@@ -153,7 +153,7 @@ function grant(parts: CatalogueParts, command: CommandOf<'grant'>): readonly Sec
  *
  * Releasing an unknown task, or repeating an existing grant, causes no event. So both commands are safe to retry.
  */
-export function decide(state: SecretCatalogueState, command: GivenCommand): readonly SecretCatalogueEvent[] {
+export function decide(state: SecretCatalogueState, command: SecretCatalogueInput): readonly SecretCatalogueEvent[] {
   const parts = partsOf(state)
   checkCommandTypes(command)
   switch (command.type) {

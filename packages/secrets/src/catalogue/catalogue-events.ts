@@ -1,5 +1,6 @@
 import type { Reach } from '../reach.ts'
 import { DEFAULT_FILE_MODE, type Reference } from '../reference.ts'
+import type { Secret } from '../secret.ts'
 
 /**
  * Says which secret a task gets, and as which file. It names the secret by id, because a name may later belong to
@@ -23,14 +24,16 @@ export function withDefaults({
   return { secretId, target, uid, gid, mode, ...(version === undefined ? {} : { version }) }
 }
 
-/** A command that may leave out the fields with defaults, and may have a string as its value. */
-export type GivenCommand =
+/** A command that may leave out the fields with defaults, and may have a string or a `Secret` as its value. */
+export type SecretCatalogueInput =
   | SecretCatalogueCommand
   | (Omit<Extract<SecretCatalogueCommand, { type: 'create' }>, 'labels' | 'value'> & {
-      readonly value: string | Uint8Array
+      readonly value: Secret | string | Uint8Array
       readonly labels?: Readonly<Record<string, string>>
     })
-  | (Omit<Extract<SecretCatalogueCommand, { type: 'update' }>, 'value'> & { readonly value: string | Uint8Array })
+  | (Omit<Extract<SecretCatalogueCommand, { type: 'update' }>, 'value'> & {
+      readonly value: Secret | string | Uint8Array
+    })
   | (Omit<Extract<SecretCatalogueCommand, { type: 'grant' }>, 'references'> & {
       readonly references: readonly GivenReference[]
     })

@@ -1,8 +1,11 @@
 import type { Decider } from '../ports.ts'
 import { decide } from './catalogue-decide.ts'
-import type { GivenCommand, SecretCatalogueEvent } from './catalogue-events.ts'
+import type { SecretCatalogueCommand, SecretCatalogueEvent, SecretCatalogueInput } from './catalogue-events.ts'
 import type { SecretCatalogueState } from './catalogue-parts.ts'
 import { evolve, initial } from './catalogue-state.ts'
+
+// Programs derive types from the last signature of `decide`, so that one has the narrower command.
+type Catalogue<Command> = Decider<SecretCatalogueState, Command, SecretCatalogueEvent>
 
 /**
  * The state machine (a decider) that stores a cluster's secrets, and the grants that assign them to tasks.
@@ -13,7 +16,7 @@ import { evolve, initial } from './catalogue-state.ts'
  * States are immutable and share their structure. So an older state stays valid, and a command does not copy the whole
  * state, however large the cluster is.
  */
-export const secretCatalogue: Decider<SecretCatalogueState, GivenCommand, SecretCatalogueEvent> = {
+export const secretCatalogue: Pick<Catalogue<SecretCatalogueInput>, 'decide'> & Catalogue<SecretCatalogueCommand> = {
   initial,
   decide,
   evolve,

@@ -6,7 +6,7 @@ import {
   checkStringOrNumber,
   wrongArgument,
 } from '@leastwise/base'
-import type { GivenCommand, SecretCatalogueCommand } from './catalogue-events.ts'
+import type { SecretCatalogueCommand, SecretCatalogueInput } from './catalogue-events.ts'
 
 const COMMAND_TYPES: readonly SecretCatalogueCommand['type'][] = [
   'create',
@@ -28,13 +28,13 @@ function checkNow(now: unknown): void {
   checkEpochMs('now', now)
 }
 
-function checkUpdate({ expiresAt, keep, next }: GivenCommand & { readonly type: 'update' }): void {
+function checkUpdate({ expiresAt, keep, next }: SecretCatalogueInput & { readonly type: 'update' }): void {
   if (expiresAt !== undefined) checkNumberType('expiresAt', expiresAt)
   if (keep !== undefined) checkNumberType('keep', keep)
   if (next !== undefined && typeof next !== 'boolean') throw wrongArgument('next', 'true or false', next)
 }
 
-function checkGrant({ references, now }: GivenCommand & { readonly type: 'grant' }): void {
+function checkGrant({ references, now }: SecretCatalogueInput & { readonly type: 'grant' }): void {
   if (now !== undefined) checkNow(now)
   checkArray('references', references)
   for (const { secretId, version } of references) {
@@ -48,7 +48,7 @@ function checkGrant({ references, now }: GivenCommand & { readonly type: 'grant'
  *
  * @throws TypeError if a field has a wrong type.
  */
-export function checkCommandTypes(command: GivenCommand): void {
+export function checkCommandTypes(command: SecretCatalogueInput): void {
   checkOneOf('the type of a command', command.type, COMMAND_TYPES)
   if (command.type === 'grant') checkGrant(command)
   else if (command.type === 'release') checkStringOrNumber('taskId', command.taskId)

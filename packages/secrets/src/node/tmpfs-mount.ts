@@ -1,7 +1,7 @@
 import { closeSync, constants, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { checkFiles, withdrawn } from '../delivery.ts'
+import { checkFiles, delivered, withdrawn } from '../delivery.ts'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import type { ExchangeableMount, PlaceOptions, SecretMount } from '../ports.ts'
@@ -78,7 +78,7 @@ function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<Tmp
         return join(root, taskId)
       }
       if (works.has(taskId) || ['', ARRIVING, LEAVING].some((prefix) => isThere(join(anchor(), prefix + taskId)))) {
-        throw new SecretsError('TASK_DELIVERED', 'the task has its files already; withdraw them first')
+        throw delivered()
       }
       setsOf.delete(taskId)
       const hidden = join(anchor(), ARRIVING + taskId)

@@ -6,7 +6,7 @@ import { readPem } from '../../pem-file.ts'
 import { keyOfSigner, type LocalSigner, openPrivateKey, signerOfKey } from './signer.ts'
 
 /** A private key without a passphrase. A file may have PKCS #8, SEC1 or PKCS #1, in PEM or DER. */
-export type GivenKey = string | Uint8Array | KeyObject | webcrypto.CryptoKey | LocalSigner
+export type GivenKey = string | Uint8Array | ArrayBuffer | KeyObject | webcrypto.CryptoKey | LocalSigner
 
 function keyOfFile(file: string | Uint8Array): KeyObject {
   const pem = readPem('private key', file, 'key')
@@ -19,6 +19,7 @@ function keyOfFile(file: string | Uint8Array): KeyObject {
 }
 
 export function readKey(given: GivenKey): KeyObject {
+  if (types.isArrayBuffer(given)) return readKey(new Uint8Array(given))
   if (typeof given === 'string') return keyOfFile(given)
   const key = types.isCryptoKey(given) && given.extractable ? KeyObject.from(given) : given
   // This is a copy, because reading the details of a generated key can deadlock on Node 20.
@@ -49,4 +50,9 @@ export function readKey(given: GivenKey): KeyObject {
  * assert.equal(openSigner(file).keyType, 'ed25519')
  * ```
  */
-export const openSigner = (key: GivenKey): LocalSigner => signerOfKey(readKey(key))
+export function openSigner(key: GivenKey): LocalSigner
+/** @hidden Programs derive types from this narrower signature. */
+export function openSigner(pkcs8: Uint8Array): LocalSigner
+export function openSigner(key: GivenKey): LocalSigner {
+  return signerOfKey(readKey(key))
+}

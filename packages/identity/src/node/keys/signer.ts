@@ -8,6 +8,7 @@ import {
   sign,
   verify,
 } from 'node:crypto'
+import { checkOneOf } from '@leastwise/base'
 import {
   canSign,
   type KeyType,
@@ -144,14 +145,16 @@ function signerOf(key: KeyObject, publicKey: Uint8Array<ArrayBuffer>, keyType: K
  * assert.match(exportPrivateKey(createNodeKey(), 'pem'), /^-----BEGIN PRIVATE KEY-----/)
  * ```
  */
-export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer>
+export function exportPrivateKey(signer: Signer, format?: 'der'): Uint8Array<ArrayBuffer>
 /** Exports the key in PEM, for a key file or for `node:tls`. */
 export function exportPrivateKey(signer: Signer, format: 'pem'): string
-/** Exports the key in DER. */
-export function exportPrivateKey(signer: Signer, format?: 'der'): Uint8Array<ArrayBuffer>
+/** @hidden Programs derive types from this narrower signature. */
+export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer>
 export function exportPrivateKey(signer: Signer, format?: 'der' | 'pem'): string | Uint8Array<ArrayBuffer> {
   const key = privateKeys.get(signer)
   if (key === undefined) throw new TypeError('signer was not made by createNodeKey or openSigner')
+  // `signers.map(exportPrivateKey)` passes an index.
+  if (typeof format !== 'number') checkOneOf('format', format ?? 'der', ['der', 'pem'])
   if (format === 'pem') return key.export({ format, type: 'pkcs8' }).toString()
   const exported = key.export({ format: 'der', type: 'pkcs8' })
   const copy = new Uint8Array(exported)

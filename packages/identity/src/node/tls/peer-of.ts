@@ -201,6 +201,12 @@ const keptOf = (chain: readonly Certificate[]): readonly Certificate[] =>
 export function peerOf(
   socket: TLSSocket,
   options: Omit<PeerTrust, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
+): PeerIdentity | null
+/** @hidden Programs derive types from this narrower signature. */
+export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null
+export function peerOf(
+  socket: TLSSocket,
+  options: Omit<PeerTrust, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
 ): PeerIdentity | null {
   const trust = options as PeerTrust
   const { roots, clusterId, trustDomain, isRevokedIssuer } = trust

@@ -1,8 +1,9 @@
 import { constants } from 'node:crypto'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions, type TlsOptions } from 'node:tls'
-import { decodeText, isBytes } from '@leastwise/base'
+import { checkString } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
-import { type GivenKey, readKey } from '../keys/given-key.ts'
+import { readKey } from '../keys/given-key.ts'
+import { type CertificatesInput, pemForTls, type TlsIdentityInput } from './given-identity.ts'
 import { type ManagerTrust, managerCheck } from './manager-check.ts'
 
 /** The key and the certificate chain that a node presents in TLS, and the roots that it trusts. */
@@ -14,15 +15,6 @@ export interface TlsIdentity {
   /** The trusted roots in PEM. */
   readonly trustBundle: string
 }
-
-/** A {@link TlsIdentity}, also as the contents of its files. */
-interface GivenIdentity {
-  readonly privateKey: GivenKey
-  readonly certificateChain: string | Uint8Array
-  readonly trustBundle: string | Uint8Array
-}
-
-const textOf = (pem: string | Uint8Array): string => (isBytes(pem) ? decodeText(pem) : pem)
 
 // Table (connections of a node):
 // - trust bundle | none | none | the digest in the join token, which proves the answer
@@ -85,18 +77,21 @@ const CLIENT_PROTOCOLS: readonly AlpnProtocol[] = ['h2', 'http/1.1']
  * @throws {@link IdentityError} `PRIVATE_KEY_MALFORMED`, or `TLS_IDENTITY_INVALID` if TLS refuses the identity or the
  *   chain is for another key.
  */
+export function secureContextOptions(identity: TlsIdentityInput): SecureContextOptions
+/** @hidden Programs derive types from this narrower signature. */
+export function secureContextOptions(identity: TlsIdentity): SecureContextOptions
 export function secureContextOptions({
   privateKey,
   certificateChain,
   trustBundle,
-}: GivenIdentity): SecureContextOptions {
+}: TlsIdentityInput): SecureContextOptions {
   const key = readKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString()
   const options: SecureContextOptions = {
     ...PROTOCOLS,
     honorCipherOrder: true,
     key,
-    cert: textOf(certificateChain),
-    ca: textOf(trustBundle),
+    cert: pemForTls(certificateChain),
+    ca: pemForTls(trustBundle),
   }
   try {
     createSecureContext(options)
@@ -138,7 +133,10 @@ export function secureContextOptions({
  * server.setSecureContext(serverContextOptions(identity)) // after each renewal
  * ```
  */
-export function serverContextOptions(identity: GivenIdentity): TlsOptions {
+export function serverContextOptions(identity: TlsIdentityInput): TlsOptions
+/** @hidden Programs derive types from this narrower signature. */
+export function serverContextOptions(identity: TlsIdentity): TlsOptions
+export function serverContextOptions(identity: TlsIdentityInput): TlsOptions {
   return { ...secureContextOptions(identity), ...serverChecks() }
 }
 
@@ -168,12 +166,26 @@ export function serverContextOptions(identity: GivenIdentity): TlsOptions {
  * ```
  */
 export function clientContextOptions(
-  identity: GivenIdentity,
+  identity: TlsIdentityInput,
+  servername?: ManagerServerName,
+  trust?: ManagerTrust,
+  protocols?: readonly AlpnProtocol[],
+): ConnectionOptions
+/** @hidden Programs derive types from this narrower signature. */
+export function clientContextOptions(
+  identity: TlsIdentity,
+  servername?: ManagerServerName,
+  trust?: ManagerTrust,
+  protocols?: readonly AlpnProtocol[],
+): ConnectionOptions
+export function clientContextOptions(
+  identity: TlsIdentityInput,
   servername: ManagerServerName = 'swarm-manager',
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const texts = { trustBundle: textOf(identity.trustBundle), certificateChain: textOf(identity.certificateChain) }
+  const texts = { trustBundle: pemForTls(identity.trustBundle), certificateChain: pemForTls(identity.certificateChain) }
+  checkString('trustBundle', texts.trustBundle)
   const checkServerIdentity = managerCheck(texts, trust)
   return { ...secureContextOptions(identity), ...clientChecks(servername, protocols), checkServerIdentity }
 }
@@ -198,12 +210,26 @@ export function clientContextOptions(
  * ```
  */
 export function anonymousContextOptions(
-  trustBundle: string | Uint8Array,
+  trustBundle: CertificatesInput,
+  servername?: ManagerServerName,
+  trust?: ManagerTrust,
+  protocols?: readonly AlpnProtocol[],
+): ConnectionOptions
+/** @hidden Programs derive types from this narrower signature. */
+export function anonymousContextOptions(
+  trustBundle: string,
+  servername?: ManagerServerName,
+  trust?: ManagerTrust,
+  protocols?: readonly AlpnProtocol[],
+): ConnectionOptions
+export function anonymousContextOptions(
+  trustBundle: CertificatesInput,
   servername: ManagerServerName = 'swarm-ca',
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const ca = textOf(trustBundle)
+  const ca = pemForTls(trustBundle)
+  checkString('trustBundle', ca)
   const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, trust)
   return { ...PROTOCOLS, ca, ...clientChecks(servername, protocols), checkServerIdentity }
 }

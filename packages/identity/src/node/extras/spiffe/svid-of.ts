@@ -66,11 +66,14 @@ export interface SvidTrust extends Pick<PeerTrust, 'now' | 'verifier' | 'digest'
  * const { port } = server.address() as { port: number }
  * const socket = connect({ host: '127.0.0.1', port, ca: root.pem, checkServerIdentity: () => undefined })
  * await once(socket, 'secureConnect')
- * assert.equal(svidOf(socket, { domains, now: Date.now() })?.spiffeId, spiffeId)
+ * assert.equal(svidOf(socket, { domains, now: Date.now })?.spiffeId, spiffeId)
  * socket.end()
  * server.close()
  * ```
  */
+export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { readonly now: Now }): SvidIdentity | null
+/** @hidden Programs derive types from this narrower signature. */
+export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null
 export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { readonly now: Now }): SvidIdentity | null {
   const { isRevokedIssuer, evictions } = trust
   const now = readNow(trust)

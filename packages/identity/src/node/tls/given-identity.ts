@@ -1,0 +1,31 @@
+import { decodeText } from '@leastwise/base'
+import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem-file.ts'
+import type { GivenKey } from '../keys/given-key.ts'
+
+/** The content of a file, a parsed certificate or trust bundle, or a list of these. */
+export type CertificatesInput = X509Input | { readonly pem: string | Uint8Array } | readonly CertificatesInput[]
+
+/** A {@link TlsIdentity}, also as the contents of its files or as the results of other calls. */
+export interface TlsIdentityInput {
+  readonly privateKey: GivenKey
+  readonly certificateChain: CertificatesInput
+  readonly trustBundle: CertificatesInput
+}
+
+/** TLS reads a block with trust settings, and skips one that is commented out. `pemInFile` would do the opposite. */
+const READ_DIFFERENTLY = /-----BEGIN TRUSTED |[#;/][ \t]*-----BEGIN /
+
+/** Returns certificates in canonical PEM, because TLS silently skips a root that is indented or has other line ends. */
+export function pemForTls(given: CertificatesInput): string {
+  if (Array.isArray(given)) return given.map(pemForTls).join('\n')
+  const input = (Object(given) as { readonly pem?: unknown }).pem ?? given
+  // The caller refuses what has no certificates, with its own error.
+  if (!isX509Input(input)) return input as string
+  const file = fileOf(input)
+  const text = typeof file === 'string' ? file : decodeText(file)
+  try {
+    return READ_DIFFERENTLY.test(text) && !isLongDer(file) ? text : pemInFile('certificate', file)
+  } catch {
+    return text
+  }
+}
