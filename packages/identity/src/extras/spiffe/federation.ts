@@ -163,9 +163,9 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  *
  * const { initial, decide, evolve } = federationOf(parseTrustDomain('ours.example'))
  * const document = '{"keys":[],"spiffe_sequence":2}' // a real bundle lists the roots of the partner in `keys`
- * const theirs = { trustDomain: parseTrustDomain('theirs.example'), document, now: Date.now() }
+ * const theirs = { trustDomain: parseTrustDomain('theirs.example'), document }
  *
- * const events = decide(initial, { type: 'federate', ...theirs }) // keep them in your log
+ * const events = decide(initial, { type: 'federate', ...theirs, now: Date.now() }) // keep them in your log
  * const state = events.reduce(evolve, initial) // for `federatedRoots`
  *
  * const older = { type: 'refresh', ...theirs, document: '{"keys":[],"spiffe_sequence":1}' } as const

@@ -163,9 +163,9 @@ async function* contents(
  * await log.append([Buffer.from('a private entry')])
  *
  * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom) // A restore needs these 32 bytes.
- * const options = { ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
+ * const options = () => ({ ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() })
  * const chunks: Uint8Array[] = []
- * for await (const chunk of createBackup(log, options)) chunks.push(chunk) // or upload each chunk
+ * for await (const chunk of createBackup(log, options())) chunks.push(chunk) // or upload each chunk
  * assert.equal(Buffer.concat(chunks).includes('a private entry'), false)
  * ```
  */

@@ -27,9 +27,9 @@ const READ_BYTES = 256 * 1024
  * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })
  *
  * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom) // A restore needs these 32 bytes.
- * const options = { ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
- * const { digest } = await writeBackupFile('monday.backup', createBackup(log, options)) // for `restoreLog`
- * await assert.rejects(writeBackupFile('monday.backup', createBackup(log, options)), { code: 'LOG_EXISTS' })
+ * const options = () => ({ ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() })
+ * const { digest } = await writeBackupFile('monday.backup', createBackup(log, options())) // for `restoreLog`
+ * await assert.rejects(writeBackupFile('monday.backup', createBackup(log, options())), { code: 'LOG_EXISTS' })
  * ```
  */
 export async function writeBackupFile(
@@ -98,8 +98,8 @@ const unfinished = (): RaftLogError =>
  * const ids = { clusterId: 'my-cluster', logId: 'node-1', keys: fileKeyStore('keys') }
  * await using log = await createLog({ ...ids, directory: 'log', wrapper: clearWrapper })
  * const wrapper = unlockKeyWrapper(systemRandom.bytes(32), systemRandom)
- * const options = { ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
- * const { digest } = await writeBackupFile('monday.backup', createBackup(log, options))
+ * const options = () => ({ ...ids, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() })
+ * const { digest } = await writeBackupFile('monday.backup', createBackup(log, options()))
  *
  * // The digest proves that the file is unchanged, also without the key.
  * await verifyBackup(readBackupFile('monday.backup'), { suite: nodeCipherSuite, digest })

@@ -38,8 +38,8 @@ export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {
  *
  * const identity = await generateIdentity() // Store it apart from the machine. A backup needs only the recipient.
  * const wrapper = ageWrapper({ recipients: [await identityToRecipient(identity)] }) // or another key wrapper
- * const parts = { ...original, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() }
- * const { digest } = await writeBackupFile('node-1.backup', createBackup(log, parts))
+ * const parts = () => ({ ...original, wrapper, suite: nodeCipherSuite, random: systemRandom, now: Date.now() })
+ * const { digest } = await writeBackupFile('node-1.backup', createBackup(log, parts()))
  * await log.close()
  *
  * const ids = { clusterId: 'my-cluster', logId: 'node-2' }
