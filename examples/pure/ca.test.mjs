@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { openAuthority, parseCertificate, selfSignedRoot } from 'leastwise/identity'
+import { openAuthority, selfSignedRoot } from 'leastwise/identity'
 import { createNodeKey, exportPrivateKey, openSigner } from 'leastwise/identity/node'
 import { ports } from './fixtures.mjs'
 
@@ -13,9 +13,8 @@ async function bootstrap() {
 
 /** Runs at each start. */
 async function openStoredCa(stored) {
-  const certificate = parseCertificate(stored.root)
   const signer = openSigner(stored.key)
-  return await openAuthority({ certificate, signer }, ports)
+  return await openAuthority({ certificate: stored.root, signer }, ports)
 }
 
 test('a CA opens from its stored root and key', async () => {

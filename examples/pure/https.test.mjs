@@ -15,7 +15,6 @@ import {
 import { createId } from 'leastwise/tokens'
 import { clusterId, HOUR_MS } from './fixtures.mjs'
 
-// TLS checks certificates by the system's time.
 const signer = createNodeKey()
 const root = await selfSignedRoot(signer, systemPorts)
 const ca = await openAuthority({ certificate: root, signer }, systemPorts)

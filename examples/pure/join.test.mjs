@@ -71,7 +71,7 @@ test('an evicted machine cannot repeat its join', async () => {
 test('a machine checks the root before it sends its token', async () => {
   const token = createServer(ca).createToken({ role: 'worker' })
   const impostor = await createCa()
-  const checkRoot = (pem) => verifyTrustBundle(parseJoinToken(token), Buffer.from(pem), ports.digest)
+  const checkRoot = (pem) => verifyTrustBundle(parseJoinToken(token), pem, ports.digest)
 
   checkRoot(ca.certificate.pem)
   assert.throws(() => checkRoot(impostor.certificate.pem), { code: 'CA_DIGEST_MISMATCH' })

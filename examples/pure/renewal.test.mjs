@@ -28,7 +28,7 @@ async function addMember(role) {
 test('a node renews before its certificate expires', async () => {
   const { certificate } = await addMember('worker')
   // A real node passes Math.random(). It waits with systemClock.sleep, because setTimeout fires at once above 24 days.
-  const renewAt = ports.now + renewalDelay(certificate, ports.now, 0.5)
+  const renewAt = ports.now() + renewalDelay(certificate, ports.now, 0.5)
 
   const renewed = await renew([certificate], await csrForNewKey(), renewAt)
 
