@@ -1,8 +1,8 @@
 import type { ClusterState } from '../../state/cluster-state.ts'
-import { findService } from '../../state/parts/service-list.ts'
 import { findTask } from '../../state/parts/task-list.ts'
-import { isLimitedToZone, ownsNode, ownsService, reachesZone, type ZoneView } from '../../state/zone-contents.ts'
+import { isLimitedToZone, ownsNode, reachesZone, type ZoneView } from '../../state/zone-contents.ts'
 import { createValueIndex, MIN_MASKED_CHARS } from './known-values.ts'
+import { SEES } from './zone-sight.ts'
 
 type Item = Readonly<Record<string, unknown>>
 
@@ -16,26 +16,30 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(
 /** The index of each manager, by the function that reads its state. Only a limited caller creates one. */
 const indexes = new WeakMap<() => ClusterState, ReturnType<typeof createValueIndex>>()
 
+const isTask = (item: Item): boolean => 'command' in item && 'exitCode' in item
+
 /**
- * Returns the service that an item is about. Any zone can take a free name for a service. So the name does not count
- * for a task, a join rule, or an item with a zone of its own, such as the grant of an identity.
+ * Any zone can take a free name for a service. So a name counts only in the description of that service itself, and not
+ * in a task, a join rule, or the audit record of a removed service.
  */
-const serviceOf = ({ id, issuer, name, service, subject, taskId, zone }: Item): unknown =>
-  (id ?? taskId ?? issuer ?? subject ?? zone) === undefined ? (service ?? name) : undefined
+const isOwnService = (view: ZoneView, { command, name }: Item): boolean =>
+  command !== undefined && typeof name === 'string' && SEES.service(view, name)
 
 /** Whether the operator of the zone may have chosen the texts of an item. */
 function isWrittenInZone(view: ZoneView, item: Item): boolean {
   const { id, nodeId, taskId, zone } = item
-  const { services, tasks } = view.state
-  const serviceName = serviceOf(item)
   return (
     zone === view.zone ||
     isLimitedToZone(view, item) ||
     (typeof nodeId === 'string' && ownsNode(view, nodeId)) ||
-    [id, taskId].some((one) => typeof one === 'string' && findTask(tasks, one)?.ownerZone === view.zone) ||
-    (typeof serviceName === 'string' && findService(services, serviceName) !== null && ownsService(view, serviceName))
+    [id, taskId].some((one) => typeof one === 'string' && findTask(view.state.tasks, one)?.ownerZone === view.zone) ||
+    isOwnService(view, item)
   )
 }
+
+/** The same for a text inside these items. A task counts alone, because its service may have moved to this zone since. */
+const isTextOfZone = (view: ZoneView, around: readonly Item[]): boolean =>
+  around.slice(Math.max(0, around.findLastIndex(isTask))).some((item) => isWrittenInZone(view, item))
 
 /**
  * Masks the values of secrets in an answer. Returns the same object if it has none.
@@ -58,9 +62,7 @@ export function maskAnswer(
   const view = zone === undefined ? null : { state, zone }
   const around: Item[] = []
   const isChosen = (secretId: string): boolean =>
-    view === null ||
-    !(own !== undefined || around.some((item) => isWrittenInZone(view, item))) ||
-    reachesZone(view, secretId)
+    view === null || !(own !== undefined || isTextOfZone(view, around)) || reachesZone(view, secretId)
   const maskText = (text: string): string =>
     text.length < MIN_MASKED_CHARS || own?.given.includes(text) === true ? text : index(state.secrets)(text, isChosen)
 

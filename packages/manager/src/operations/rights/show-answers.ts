@@ -65,8 +65,11 @@ export function createAnswerFilter(
       const isPublic = toPublicError(error).code === code
       let message = view !== null && isPublic ? hideOtherZones(view, wordingOfError(error)) : error.message
       // Only this error quotes a task.
-      if (operation === awaitService && code === 'SERVICE_UPDATE_STOPPED')
-        ({ message } = maskAnswer(readState, zone, { ...input, message }) as Error)
+      if (operation === awaitService && code === 'SERVICE_UPDATE_STOPPED') {
+        const { name } = input as { readonly name: string }
+        const isOwn = zone !== undefined && sees({ state: readState(), zone }, 'service', name)
+        message = (maskAnswer(readState, zone, { message }, isOwn ? { given: '' } : undefined) as Error).message
+      }
       if (message === error.message) return error
       const { taskIds = [] } = error as Partial<SecretsError>
       const facts = { taskIds: taskIds.filter((id) => view === null || sees(view, 'task', id)) }
