@@ -31,6 +31,31 @@ it('a join, a renewal and a secret without TLS use no function that a host can w
   expect(wrapped[2]).toHaveBeenCalledOnce()
 })
 
+it.each([
+  ['a proxy', (refuse: () => never) => new Proxy(http.ClientRequest, { construct: refuse })],
+  [
+    'a subclass',
+    (refuse: () => never) =>
+      class extends http.ClientRequest {
+        constructor() {
+          super(refuse())
+        }
+      },
+  ],
+])('a mock that replaces ClientRequest with %s sees a request to Vault, but no join or renewal', async (_, replace) => {
+  const { ClientRequest } = http
+  const refuse = vi.fn((): never => {
+    throw new Error('no mock matches')
+  })
+  Object.assign(http, { ClientRequest: replace(refuse) })
+  onTestFinished(() => void Object.assign(http, { ClientRequest }))
+  const signal = AbortSignal.timeout(60_000)
+  await (await (await openServer()).join({ signal })).renewNow()
+  expect(refuse).not.toHaveBeenCalled()
+  const vault = new URL(`http://${await listenForTest(http.createServer((_request, response) => response.end()))}`)
+  await expect(sendHttpRequest(vault, { maxBytes: 9, signal, hasSecret: true })).rejects.toThrow('no mock matches')
+})
+
 describe('a request whose agent skips the checks of TLS', () => {
   async function send(
     options: RequestOptions,

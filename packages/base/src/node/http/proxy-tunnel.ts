@@ -4,7 +4,7 @@ import { isIP, type Socket } from 'node:net'
 import { addAbortSignal, Duplex } from 'node:stream'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import type { ProxyAddress } from './proxy-variables.ts'
-import { requestOnOwnRoute } from './replaced-agents.ts'
+import { mockableRequestOnOwnRoute } from './replaced-agents.ts'
 
 /** Loads Node's module for the URL's scheme. An `import` of `node:http` would also load all of `fetch`. */
 export const httpModuleFor = ({ protocol }: URL): typeof Http | typeof Https =>
@@ -50,7 +50,7 @@ export async function openProxyTunnel(
   const path = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
   const headers = { ...proxy.headers, host: path }
   return await new Promise((resolve, reject) => {
-    requestOnOwnRoute({ ...serverNameOptions(url.hostname), method: 'CONNECT', path, headers, signal }, url, true)
+    mockableRequestOnOwnRoute({ ...serverNameOptions(url.hostname), method: 'CONNECT', path, headers, signal }, url)
       .on('error', reject)
       .on('connect', ({ statusCode = 0 }, socket, head) => {
         addAbortSignal(signal, socket).on('error', () => undefined)
