@@ -208,7 +208,7 @@ export {
   issueCertificate,
   longestLifetimeMs,
 } from './issuing/issue.ts'
-export { issueHostCertificate } from './issuing/issue-host.ts'
+export { type HostGrant, issueHostCertificate } from './issuing/issue-host.ts'
 export { DEFAULT_LIFETIME_MS, MAX_BACKDATE_MS, MIN_LIFETIME_MS } from './issuing/lifetime.ts'
 export { type SelfSignedRootOptions, selfSignedRoot } from './issuing/self-signed-root.ts'
 export {

@@ -1,4 +1,4 @@
-import { checkNumberType, type Now, readNow } from '@leastwise/base'
+import { checkNumberType, type Now, readNow, warnOfIgnored } from '@leastwise/base'
 import { checkClusterId, checkNodeId, checkRole, checkSpiffeId, checkZone } from '../argument-checks.ts'
 import { type Certificate, ownCertificate } from '../certificate/certificate.ts'
 import type { Validity } from '../certificate/validity.ts'
@@ -21,6 +21,9 @@ import { drawSerial } from './new-certificate.ts'
  * standard Docker engine with such a certificate renews it many times a second, without end.
  */
 export const allowShortLifetime: unique symbol = Symbol('allowShortLifetime')
+
+/** The fields of a grant with which a caller may try to name a host. */
+const HOST_FIELDS: readonly string[] = ['hosts', 'dnsNames']
 
 /** The identity and the lifetime that the issuer puts into a node's certificate. None of this comes from the CSR. */
 export interface Grant {
@@ -128,6 +131,7 @@ export async function issueCertificate(
   const { algorithmDer, leafOf } = compiledOf(authority)
   const grant = terms as Grant
   checkGrant(grant)
+  warnOfIgnored('issueCertificate', grant, HOST_FIELDS, 'get a certificate for host names from issueHostCertificate')
   if (grant.spiffeId !== undefined && spiffePathOf(grant.spiffeId) === '')
     throw new TypeError('spiffeId must name a workload, not a trust domain')
   const now = readNow(options)

@@ -48,10 +48,14 @@ export async function parseRequest(csr: X509Input | Csr, { rsa }: RequestOptions
 const loadAndReadRsa = async (der: Uint8Array<ArrayBuffer>): Promise<Csr> =>
   await (await import('../../x509/rsa-request.ts')).readRsaRequest(der, webcrypto)
 
+/** Returns the bytes of a parsed request, and any other input unchanged. */
+export const requestIn = (csr: X509Input | Csr): X509Input =>
+  (Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input
+
 /** Like {@link parseRequest}. A caller that passes null keeps `@peculiar/x509` out of the host's bundle. */
 export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loadAndReadRsa | null): Promise<Csr> {
   if (parsed.has(csr as Csr)) return csr as Csr
-  const given = (Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input
+  const given = requestIn(csr)
   checkOption('ca.sign', 'csr', given, 'PEM, DER or an object of @peculiar/x509', TYPES)
   const pem = readPem('certificate request', given, 'csr')
   try {
