@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import {
   type BlockEvent,
+  type CaNode,
   memoryStore,
   type OpenIdentity,
   openCa,
@@ -12,12 +13,13 @@ import { openJoinTokens } from '@leastwise/tokens/node'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { send, watchWarnings } from '../identity/blocks/protocol/support.ts'
-import { closedAtEnd, listen } from '../identity/blocks/support.ts'
+import { closedAtEnd, listen, newCsr } from '../identity/blocks/support.ts'
+import { type HostPair, leafIn, namesIn, renewPair, watchPairs } from '../identity/hosts/support.ts'
 import { until } from '../support/until.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 4)
-const CALLS = ['join', 'join', 'reuse', 'revoked', 'renew', 'renew', 'restart', 'evict', 'outage'] as const
+const CALLS = ['join', 'join', 'reuse', 'revoked', 'renew', 'renew', 'restart', 'evict', 'outage', 'signHost'] as const
 
 const steps = fc.record({
   call: fc.constantFrom(...CALLS),
@@ -30,6 +32,8 @@ type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
 interface Worker {
   identity: OpenIdentity
   isEvicted: boolean
+  /** The host certificates since its last start. */
+  pairs: readonly HostPair[]
   readonly store: Store
   readonly token: string
   readonly tokenId: string
@@ -37,11 +41,13 @@ interface Worker {
   readonly name: string
 }
 
+const hosts = ({ nodeId, zone }: CaNode | OpenIdentity): string[] => [`${nodeId}.${zone}.internal`]
+
 /** Its listener responds with the id and the zone of the caller. */
 async function openServer(store: Store) {
   const events: BlockEvent[] = []
   const onEvent = (event: BlockEvent): number => events.push(event)
-  const ca = closedAtEnd(await openCa({ store, onEvent, temporary: { zones: ['web'] } }))
+  const ca = closedAtEnd(await openCa({ store, onEvent, temporary: { zones: ['web'] }, hosts }))
   const tokens = closedAtEnd(await openJoinTokens({ store, onEvent, trustBundle: () => ca.trustBundle }))
   const me = closedAtEnd(await openIdentity({ store: memoryStore(), onEvent, ca }))
   const server = me.serveHttps({ tokens }, (request, response) => {
@@ -64,6 +70,16 @@ async function checkRecords(servers: readonly Awaited<ReturnType<typeof openServ
     new Map(workers.map(({ identity, tokenId }) => [identity.nodeId, tokenId])),
   )
   expect(JSON.stringify(all)).not.toContain('SWMTKN')
+  // Each host certificate has the name of its node and an event, and does not outlast its node.
+  for (const { identity, pairs } of workers)
+    for (const pair of pairs) {
+      const { dnsNames, serial, notAfter } = leafIn(pair)
+      expect(dnsNames).toEqual(hosts(identity))
+      expect(notAfter).toBeLessThanOrEqual(identity.expiresAt)
+      expect(all.filter((each) => 'serial' in each && each.serial === serial)).toMatchObject([
+        { event: 'host-certificate-issued', nodeId: identity.nodeId },
+      ])
+    }
   // Only the zone `web` is temporary.
   for (const { identity } of workers) expect(identity.expiresAt < Date.now() + 3_601_000).toBe(identity.zone === 'web')
 }
@@ -87,7 +103,16 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
           memoryStore(),
         ]
         const identity = await open(store, token)
-        workers.push({ identity, store, token, tokenId, isEvicted: false, name: `${identity.nodeId} ${step.zone}` })
+        const pairs = await watchPairs(identity)
+        workers.push({
+          identity,
+          pairs,
+          store,
+          token,
+          tokenId,
+          isEvicted: false,
+          name: `${identity.nodeId} ${step.zone}`,
+        })
       },
       reuse: async () => await expect(open(memoryStore(), worker!.token)).rejects.toThrowCode('TOKEN_EXHAUSTED'),
       revoked: async () => {
@@ -97,12 +122,17 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
       },
       renew: async () => {
         if (worker!.isEvicted) await expect(worker!.identity.renewNow()).rejects.toThrowCode('NODE_EVICTED')
-        else await worker!.identity.renewNow()
+        else await renewPair(worker!.identity, worker!.pairs)
       },
       restart: async () => {
         if (worker!.isEvicted) return
         await worker!.identity.close()
         worker!.identity = await open(worker!.store)
+        worker!.pairs = await watchPairs(worker!.identity)
+      },
+      signHost: async () => {
+        const cert = await ca.signHost(await newCsr(), { hosts: [`${step.zone}.example`] })
+        expect(namesIn({ cert })).toBe(`DNS:${step.zone}.example`)
       },
       evict: async () => {
         await ca.evict(worker!.identity.nodeId)
@@ -133,7 +163,7 @@ async function runSteps(sequence: readonly Step[]): Promise<readonly string[]> {
 }
 
 it(
-  'serveHttps serves exactly the members that joined by url, under random joins, used tokens, renewals, restarts, evictions and outages of two servers',
+  'serveHttps serves exactly the members that joined by url, under random joins, used tokens, renewals, host certificates, restarts, evictions and outages of two servers',
   async () => {
     // An evicted worker warns that it cannot renew.
     watchWarnings()

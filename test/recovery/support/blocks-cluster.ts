@@ -38,7 +38,7 @@ export function keyOf(identity: OpenIdentity): RequestOptions {
 }
 
 export async function openServer({ port = 0, wrapTokens = (tokens) => tokens, ...shared }: ServerOptions) {
-  const ca = await openCa(shared)
+  const ca = await openCa({ ...shared, hosts: () => ['api.internal'] })
   const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
   const secrets = await openSecrets({ ...shared, ca })
   const me = await openIdentity({ ...shared, ca })

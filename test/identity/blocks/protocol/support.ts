@@ -5,6 +5,7 @@ import { type RequestOptions, request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { connect, type TLSSocket } from 'node:tls'
 import {
+  type CaOptions,
   createManualClock,
   memoryStore,
   type OpenIdentity,
@@ -24,13 +25,19 @@ export const V1 = '/.leastwise/v1/'
 export const ANONYMOUS = { rejectUnauthorized: false, agent: false } as const
 
 export type MachineOptions = Partial<Omit<FetchedTokenOptions, 'directory'>> & { readonly store?: Store }
-type ServerOptions = Pick<UrlIdentityOptions, 'clock' | 'onEvent'> & {
-  readonly store?: Store
-  readonly lifetimeMs?: number
-}
+type ServerOptions = Pick<UrlIdentityOptions, 'clock' | 'onEvent'> &
+  Pick<CaOptions, 'hosts'> & {
+    readonly store?: Store
+    readonly lifetimeMs?: number
+  }
 
-export async function openServer({ store = memoryStore(), lifetimeMs = 86_400_000, ...shared }: ServerOptions = {}) {
-  const ca = closedAtEnd(await openCa({ ...shared, store, lifetimeMs }))
+export async function openServer({
+  store = memoryStore(),
+  lifetimeMs = 86_400_000,
+  hosts,
+  ...shared
+}: ServerOptions = {}) {
+  const ca = closedAtEnd(await openCa({ ...shared, store, lifetimeMs, hosts }))
   const tokens = closedAtEnd(await openJoinTokens({ ...shared, store, trustBundle: () => ca.trustBundle }))
   const secrets = closedAtEnd(await openSecrets({ store: memoryStore(), unlockKey: generateUnlockKey(), ca }))
   const me = closedAtEnd(await openIdentity({ ...shared, store: memoryStore(), ca }))
