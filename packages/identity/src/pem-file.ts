@@ -142,7 +142,7 @@ export function pemInFile(kind: PemFileKind, file: string | Uint8Array, name = '
   for (const { label, body } of blocks) {
     if (!labels.test(label)) continue
     if (label.startsWith('ENCRYPTED') || body.includes('ENCRYPTED'))
-      throw new IdentityError(code, `${name} holds a key with a passphrase; take that off with openssl pkey`)
+      throw new IdentityError(code, `${name} holds a key with a passphrase; decrypt it with openssl pkey`)
     found.add(format(strict ?? label, body.replaceAll(/\s/g, '')))
   }
   if (found.size > 0) return [...found].join('')

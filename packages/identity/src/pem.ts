@@ -83,12 +83,12 @@ export function parsePem(label: PemLabel, text: Uint8Array, refusal: Refusal): r
   const refused = (problem: string): IdentityError =>
     new IdentityError(
       refusal.code,
-      `${refusal.document} ${problem}; send PEM blocks of that kind alone, in lines of ${LINE} letters`,
+      `${refusal.document} ${problem}; send only PEM blocks of that type, in lines of ${LINE} characters`,
     )
   const blocks: Uint8Array<ArrayBuffer>[] = []
   let at = 0
   do {
-    if (!startsWith(text, at, begin)) throw refused(`does not begin with the boundary line of a ${label.toLowerCase()}`)
+    if (!startsWith(text, at, begin)) throw refused(`does not begin with the BEGIN line of a ${label.toLowerCase()}`)
     at += begin.length
     const block = readBlock(text, at, end, refused)
     blocks.push(block)
@@ -113,13 +113,13 @@ function readBlock(
   const lines = stop - start
   // Every line but the last has 64 characters. Each line ends with LF.
   const letters = lines - Math.ceil(lines / (LINE + 1))
-  if (stop === -1 || !startsWith(text, stop, end)) throw refused('has a line of another width, or is cut off')
+  if (stop === -1 || !startsWith(text, stop, end)) throw refused('has a line of the wrong length, or is truncated')
   // If exactly one byte follows the full lines, that byte is the LF of an empty line.
   if (lines % (LINE + 1) === 1) throw refused('has an empty line')
   if (letters < 4 || letters % 4 !== 0) throw notBase64()
   for (let lineEnd = start + LINE; lineEnd < stop; lineEnd += LINE + 1)
-    if (text[lineEnd] !== NEWLINE) throw refused('has a line of another width')
-  if (text[stop - 1] !== NEWLINE) throw refused('has a line of another width')
+    if (text[lineEnd] !== NEWLINE) throw refused('has a line of the wrong length')
+  if (text[stop - 1] !== NEWLINE) throw refused('has a line of the wrong length')
 
   // The padding is at the very end, before the last LF.
   const out = allocate(decodedLength(text, stop - 5, stop - 1) + ((letters - 4) / 4) * 3)

@@ -219,7 +219,7 @@ describe('a renewal', () => {
     const renewal = me.renewNow()
     await until('the request', () => renew.mock.calls.length > 0)
     await (end === 'close' ? me.close() : clock.advance(60_000))
-    await expect(renewal).rejects.toThrow(end === 'close' ? 'was closed' : 'the time is over')
+    await expect(renewal).rejects.toThrow(end === 'close' ? 'was closed' : 'the operation timed out')
     expect(renew.mock.calls[0]?.[1].signal.aborted).toBe(true)
   })
 

@@ -55,7 +55,7 @@ describe('a root of another tool', () => {
     ['node-forge with a zero serial', /serial number that is not positive.*; make it again/],
     ['node-forge without extensions', /has no extensions; make it again/],
     ['node-forge with 1024 bits', /public key.*; use .*RSA of 2048/],
-    ['easy-rsa with a passphrase', /passphrase; take that off with openssl pkey/],
+    ['easy-rsa with a passphrase', /passphrase; decrypt it with openssl pkey/],
   ])('is refused with its cause and a remedy: %s', async (name, message) => {
     expect(await refusalOf(ROOTS[name]!)).toMatch(message)
   })

@@ -21,7 +21,7 @@ describe('parseCertificate names the fault of a certificate with', () => {
   it.each([
     ['a negative serial number', '02024a01', '02028001', 'serial number'],
     ['no version', 'a003020102', '0203020102', 'the version 1'],
-    ['a signature algorithm without a name', '06082a8648ce3d040302', '04082a8648ce3d040302', 'of another type'],
+    ['a signature algorithm without a name', '06082a8648ce3d040302', '04082a8648ce3d040302', 'an unexpected ASN.1 tag'],
     ['an element behind the value of an extension', '0405 30030101ff', '0402 3000 0101ff', 'more elements'],
   ])('%s', async (_, proper, flawed, fault) => {
     const der = Buffer.from((await forgedCa(1)).certificate.der)

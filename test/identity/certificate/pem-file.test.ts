@@ -67,7 +67,7 @@ describe('a file without usable content of the expected kind', () => {
     ['is cut off', 'certificate', one.slice(0, 300), /is cut off or damaged; copy it again/],
     ['holds a key instead', 'certificate', pemOf('PRIVATE KEY', key), /holds no certificate, but this: private key/],
     ['holds a certificate instead', 'private key', one, /holds no private key, but this: certificate/],
-    ['is in base64 once more', 'certificate', Buffer.from(one).toString('base64'), /decode it with base64 -d/],
+    ['has an extra layer of base64', 'certificate', Buffer.from(one).toString('base64'), /decode it with base64 -d/],
     ['is a key with a passphrase', 'private key', pemOf('ENCRYPTED PRIVATE KEY', 'AAAA'), /passphrase.*openssl pkey/],
     ['is in PKCS #12', 'private key', Uint8Array.of(0x30, 6, 2, 1, 3, 0x30, 0, 0), /openssl pkcs12/],
     ['is something else', 'certificate', 'hello', /holds no certificate in PEM or DER/],

@@ -24,7 +24,7 @@ const skipOctets = (reader: DerReader): number => skipContent(reader, 0x04)
 describe('the DER reader names the fault of', () => {
   it.each<[string, (reader: DerReader) => unknown, string, string]>([
     ['an element behind the end of its parent', skipOctets, '| 04 00', 'ends too early'],
-    ['an element of another type', skipOctets, '05 00', 'of another type'],
+    ['an element of another type', skipOctets, '05 00', 'an unexpected ASN.1 tag'],
     ['a surplus element', finish, '05 00', 'more elements'],
     ['a length behind the end of its parent', skipOctets, '04 | 00', 'inside an element header'],
     ['a long length that leaves its parent', skipOctets, '04 82 01 | 00', 'inside an element header'],
@@ -63,11 +63,11 @@ describe('the DER reader names the fault of', () => {
     [0x17, '260101000000+', 'whole seconds of UTC'],
     [0x18, '000000000000xxZ', 'than digits'],
     [0x18, '20491231235959Z', 'before 2050'],
-    [0x17, '260100000000Z', 'no calendar'],
-    [0x17, '260229000000Z', 'no calendar'],
-    [0x17, '260101240000Z', 'no calendar'],
-    [0x17, '260101006000Z', 'no calendar'],
-    [0x17, '260101000060Z', 'no calendar'],
+    [0x17, '260100000000Z', 'invalid date or time'],
+    [0x17, '260229000000Z', 'invalid date or time'],
+    [0x17, '260101240000Z', 'invalid date or time'],
+    [0x17, '260101006000Z', 'invalid date or time'],
+    [0x17, '260101000060Z', 'invalid date or time'],
   ])('a time with the tag %i and the text %s', (tag, text, fault) => {
     const hex = Buffer.of(tag, text.length, ...Buffer.from(text)).toString('hex')
     expect(() => readTime(readerOf(hex))).toThrow(fault)

@@ -72,14 +72,19 @@ describe('the header of a correctly signed eviction list', () => {
     ['the unknown form 3', 4, 3],
   ])('is refused with %s', async (_, at, value) => {
     expect(await verifySigned(unsigned())).toEqual({ ...HEAD, evictions: [EVICTION] })
-    await expect(verifySigned(withByte(unsigned(), at, value))).rejects.toEqual(malformed('another form'))
+    await expect(verifySigned(withByte(unsigned(), at, value))).rejects.toEqual(malformed('unsupported format'))
   })
 
   const latest = NOW + MAX_EVICTION_LIST_LIFETIME_MS
   it.each<[string, Partial<ListHead>, Partial<ListHead>, string]>([
-    ['its base is above its sequence number', { base: 5 }, { base: 6 }, 'comes after its own'],
-    ['it expires before its issue time', { validUntil: NOW }, { validUntil: NOW - 1000 }, 'valid for no time'],
-    ['its lifetime is over seven days', { validUntil: latest }, { validUntil: latest + 1000 }, 'for too long'],
+    ['its base is above its sequence number', { base: 5 }, { base: 6 }, 'higher than its sequence number'],
+    [
+      'it expires before its issue time',
+      { validUntil: NOW },
+      { validUntil: NOW - 1000 },
+      'validity period that is empty',
+    ],
+    ['its lifetime is over seven days', { validUntil: latest }, { validUntil: latest + 1000 }, 'empty or too long'],
   ])('is refused if %s', async (_, allowed, refused, words) => {
     expect(await verifySigned(unsigned(allowed))).toMatchObject(allowed)
     await expect(verifySigned(unsigned(refused))).rejects.toEqual(malformed(words))
@@ -99,7 +104,7 @@ describe('the parser of eviction lists', () => {
   it('reads a chain of the maximum length, and refuses one more certificate', () => {
     const chain = Array.from({ length: MAX_CHAIN_CERTIFICATES }, () => cluster.root.der)
     expect(parse(chain).signerChain).toHaveLength(MAX_CHAIN_CERTIFICATES)
-    expect(() => parse([...chain, cluster.root.der])).toThrow(malformed('too many certificates'))
+    expect(() => parse([...chain, cluster.root.der])).toThrow(malformed('signer chain that is too long'))
   })
 
   it('reads a certificate of the maximum size, and refuses one more byte', () => {
@@ -115,8 +120,8 @@ describe('the parser of eviction lists', () => {
   it('refuses entries that are repeated or in descending order', () => {
     const [first, second] = [entry({ serial: '01' }), entry({ serial: '02' })]
     expect(readEntries(Buffer.concat([first, second]))).toMatchObject([{ serial: '01' }, { serial: '02' }])
-    expect(() => readEntries(Buffer.concat([first, first]))).toThrow(malformed('the same twice'))
-    expect(() => readEntries(Buffer.concat([second, first]))).toThrow(malformed('not in order'))
+    expect(() => readEntries(Buffer.concat([first, first]))).toThrow(malformed('duplicate entries'))
+    expect(() => readEntries(Buffer.concat([second, first]))).toThrow(malformed('unsorted'))
   })
 })
 
@@ -162,7 +167,7 @@ describe('the signed header of an eviction list in parts', () => {
   it.each([
     [MAX_EVICTIONS + 1, 265, 'too many entries'],
     [MAX_EVICTIONS, 266, 'too many entries'],
-    [2, 1, 'fewer parts than two'],
+    [2, 1, 'fewer than two parts'],
     [2, 3, 'fewer entries than parts'],
   ])('is refused with %i entries in %i parts', async (count, parts, words) => {
     await expect(take(count, parts)).rejects.toEqual(malformed(words))

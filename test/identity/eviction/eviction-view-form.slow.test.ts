@@ -59,14 +59,14 @@ describe('a stored eviction view with a correct checksum', () => {
   })
 
   it('is refused with the last byte of its expiry missing', () => {
-    expect(() => decode(HEADER.subarray(0, -1))).toThrow(malformed('cut off'))
+    expect(() => decode(HEADER.subarray(0, -1))).toThrow(malformed('truncated'))
   })
 
   it('may have the maximum size, and not one byte more', () => {
     const count = (MAX_EVICTION_VIEW_BYTES - HEADER.length - 2 * 6 - 32) / 12
     const largest = [HEADER, bucket(0), bucket(1, count - 1)]
     expect(decode(...largest).set.size).toBe(count)
-    expect(() => decode(...largest, Uint8Array.of(0))).toThrow(malformed('larger than any'))
+    expect(() => decode(...largest, Uint8Array.of(0))).toThrow(malformed('exceed the size limit'))
   })
 })
 

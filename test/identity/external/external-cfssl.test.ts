@@ -231,18 +231,18 @@ describe('an answer of cfssl', () => {
   })
 
   it.each([
-    ['sign-empty', 'http status 400, code 400'],
-    ['sign-bad-csr', 'http status 400, code 9002'],
-    ['sign-notjson', 'http status 400, code 400'],
-    ['sign-GET', 'http status 405, code 405'],
+    ['sign-empty', 'HTTP status 400, code 400'],
+    ['sign-bad-csr', 'HTTP status 400, code 9002'],
+    ['sign-notjson', 'HTTP status 400, code 400'],
+    ['sign-GET', 'HTTP status 405, code 405'],
     [
       'sign-on-authserver',
-      'http status 404); check the path of the address, and whether the server wants authenticated requests',
+      'HTTP status 404); check the path of the address, and whether the server wants authenticated requests',
     ],
-    ['sign-authed-profile-on-sign', 'http status 400, code 400'],
-    ['authsign-badkey', 'http status 400, code 400'],
-    ['authsign-notoken', 'http status 400, code 400'],
-    ['authsign-tampered', 'http status 400, code 400'],
+    ['sign-authed-profile-on-sign', 'HTTP status 400, code 400'],
+    ['authsign-badkey', 'HTTP status 400, code 400'],
+    ['authsign-notoken', 'HTTP status 400, code 400'],
+    ['authsign-tampered', 'HTTP status 400, code 400'],
   ])('that was recorded for %s is a final refusal, with its status and code', (name, facts) => {
     const error = caught(() => decode(name))
     expect(error.code).toBe('EXTERNAL_CA_REFUSED')

@@ -47,19 +47,21 @@ describe('an external CA', () => {
 
   it('cannot give an operator a certificate that each manager would refuse', async () => {
     const { csr, authority } = await connect()
-    await expect(authority.issueOperator(csr, operator, asking())).rejects.toThrow('in a way that no peer accepts')
+    await expect(authority.issueOperator(csr, operator, asking())).rejects.toThrow(
+      'wrong critical flag on an extension',
+    )
   })
 
   it('cannot cross-sign a root beyond the end of that root', async () => {
     const [{ certificate: old }, { certificate: root }] = [await forgedCa(1), await forgedCa(2)]
     const { certificate } = await forgedCa(2, { notAfter: root.notAfter + ISSUED_TOLERANCE_MS + 1000 }, 1)
     const verified = verifyCrossSigned(certificate, { root, roots: [old], now: asking().now, verifier })
-    await expect(verified).rejects.toThrow('ends later than the new root')
+    await expect(verified).rejects.toThrow('expires later than the new root')
   })
 
   it.each([
-    [200, { success: true, result: {} }, 'is not of the protocol'],
-    [500, '', 'a fault of its own'],
+    [200, { success: true, result: {} }, 'is not a CFSSL response'],
+    [500, '', 'has a server error'],
   ])('gives no certificate with the status %i and the body %j', (status, body, reason) => {
     expect(() => decodeCfsslAnswer(answerOf(body, status))).toThrow(reason)
   })

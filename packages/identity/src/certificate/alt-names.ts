@@ -59,7 +59,7 @@ export function skipAltName(reader: DerReader): void {
     ascend(reader, outer)
   } else if (tag === X400_ADDRESS) skipAny(reader)
   else if (tag === REGISTERED_ID) skipOid(reader, REGISTERED_ID)
-  else throw fault(reader, 'has an alternative name of no known kind')
+  else throw fault(reader, 'has a subject alternative name of an unknown type')
 }
 
 /** Reads one GeneralName that {@link skipAltName} has accepted. */

@@ -35,6 +35,6 @@ function skipPoint(reader: DerReader): void {
   }
   if (peekTag(reader) === REASONS) skipBits(reader, REASONS)
   if (peekTag(reader) === CRL_ISSUER) skipNames(reader, CRL_ISSUER)
-  else if (!isNamed) throw fault(reader, 'has a place for a CRL that says nothing')
+  else if (!isNamed) throw fault(reader, 'has a CRL distribution point without a name or an issuer')
   ascend(reader, outer)
 }

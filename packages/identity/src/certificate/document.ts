@@ -47,7 +47,4 @@ export function readDocument(input: string | Uint8Array, kind: DerText): Uint8Ar
 }
 
 const tooLarge = (kind: DerText): IdentityError =>
-  new IdentityError(
-    kind.tooLarge,
-    `${kind.refusal.document} is larger than ${kind.maxBytes} bytes; send one without what is not needed`,
-  )
+  new IdentityError(kind.tooLarge, `${kind.refusal.document} is larger than ${kind.maxBytes} bytes; send a smaller one`)

@@ -209,7 +209,7 @@ function readKnown(found: ExtensionsLayout, type: number | string, reader: DerRe
       return true
     case 15: {
       const bits = readNamedBits(reader)
-      if (bits >= 1 << KEY_USAGES.length) throw fault(reader, 'has a key usage that does not exist')
+      if (bits >= 1 << KEY_USAGES.length) throw fault(reader, 'has an unknown key usage')
       found.keyUsage = bits
       return true
     }

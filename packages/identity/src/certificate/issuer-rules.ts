@@ -58,7 +58,7 @@ export const maySign = ({ keyUsage }: Certificate): boolean => keyUsage === null
  */
 function authorityProblems(certificate: Certificate): string[] {
   const { critical, nameConstraints } = certificate
-  if (!certificate.isCa) return ['is not of a CA']
+  if (!certificate.isCa) return ['is not a CA certificate']
   const problems: string[] = []
   if (!maySign(certificate)) problems.push('has a key usage that does not allow certificate signing')
   if (!critical.includes(BASIC_CONSTRAINTS)) problems.push('does not mark its basic constraints as critical')
@@ -67,7 +67,7 @@ function authorityProblems(certificate: Certificate): string[] {
     problems.push('marks a key identifier or a name as critical')
   if (nameConstraints !== null && !critical.includes(NAME_CONSTRAINTS))
     problems.push('does not mark its name constraints as critical')
-  if (certificate.subject.attributes.length === 0) problems.push('has no name')
+  if (certificate.subject.attributes.length === 0) problems.push('has an empty subject')
   return problems
 }
 
@@ -88,7 +88,7 @@ export const isAuthority = (certificate: Certificate): boolean => authorityProbl
  */
 export function rootProblem(root: Certificate, { keyIdentifiers }: PathRules): string | null {
   const { subjectKeyId, authorityKeyId, authorityKeyIdForm } = root
-  if (!isSelfIssued(root)) return 'was issued by another CA, so that it is no root'
+  if (!isSelfIssued(root)) return 'was issued by another CA, so it is not a root'
   const problems = authorityProblems(root)
   if (root.extKeyUsage !== null) problems.push('has an extended key usage, which a root must not have')
   if (authorityKeyIdForm === 'other')

@@ -50,7 +50,7 @@ function readHeader(reader: DerReader, tag: number): number {
 }
 
 const wrongTag = (reader: DerReader): IdentityError =>
-  fault(reader, reader.at < reader.end ? 'holds an element of another type than its place asks for' : 'ends too early')
+  fault(reader, reader.at < reader.end ? 'has an element with an unexpected ASN.1 tag' : 'ends too early')
 
 function readLongHeader(reader: DerReader): number {
   const { bytes, end } = reader

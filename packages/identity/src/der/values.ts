@@ -46,7 +46,7 @@ export function readBoolean(reader: DerReader): boolean {
  */
 export function readDefaultFalse(reader: DerReader): boolean {
   if (peekTag(reader) !== BOOLEAN) return false
-  if (!readBoolean(reader)) throw fault(reader, 'writes out a default value')
+  if (!readBoolean(reader)) throw fault(reader, 'encodes a default value, which DER forbids')
   return true
 }
 
@@ -64,7 +64,7 @@ export function skipBitString(reader: DerReader): number {
 /** Skips a BIT STRING that may have unused bits. Give `tag` if the string has an implicit tag. */
 export function skipBits(reader: DerReader, tag: number = BIT_STRING): void {
   const start = skipContent(reader, tag)
-  if (reader.at === start || (reader.bytes[start] ?? 0) > 7) throw fault(reader, 'has a bit string that is none')
+  if (reader.at === start || (reader.bytes[start] ?? 0) > 7) throw fault(reader, 'has a malformed bit string')
 }
 
 /**
@@ -165,11 +165,11 @@ export function readTime(reader: DerReader): number {
   const minute = pair(bytes, at + 6)
   const second = pair(bytes, at + 8)
   if (year + month + day + hour + minute + second >= NO_DIGITS)
-    throw fault(reader, 'has a time with something else than digits')
-  if (generalized && year < 2050) throw fault(reader, 'has a time before 2050 in the long form')
+    throw fault(reader, 'has a time with characters other than digits')
+  if (generalized && year < 2050) throw fault(reader, 'has a GeneralizedTime before 2050')
   const days = month === 2 && isLeap(year) ? 29 : (DAYS[month - 1] ?? 0)
   if (day < 1 || day > days || hour >= 24 || minute >= 60 || second >= 60)
-    throw fault(reader, 'has a time that is in no calendar')
+    throw fault(reader, 'has an invalid date or time')
   return ((daysTo(year, month, day) * 24 + hour) * 60 + minute) * 60_000 + second * 1000
 }
 

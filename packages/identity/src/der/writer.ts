@@ -92,7 +92,7 @@ export const encodeOctets = (...parts: readonly Uint8Array[]): Uint8Array<ArrayB
 
 /** Encodes ASCII text as a DER string with this tag. Throws a `RangeError` for 128 or more characters. */
 export function encodeText(tag: number, text: string): Uint8Array<ArrayBuffer> {
-  if (text.length >= 0x80) throw new RangeError('text of a certificate must be shorter than 128 letters')
+  if (text.length >= 0x80) throw new RangeError('a string in a certificate must be shorter than 128 characters')
   const out = new Uint8Array(2 + text.length)
   out[0] = tag
   out[1] = text.length
@@ -125,7 +125,8 @@ export function encodeTime(instant: number): Uint8Array<ArrayBuffer> {
   const time = new Date(instant)
   const year = time.getUTCFullYear()
   // RFC 5280 writes the years from 1950 to 2049 with two digits, and later years with four.
-  if (!(year >= 1950 && year <= 9999)) throw new RangeError('the time of a certificate or a list is from 1950 to 9999')
+  if (!(year >= 1950 && year <= 9999))
+    throw new RangeError('a time in a certificate or a CRL must be in the years 1950 to 9999')
   const long = year >= 2050
   const out = new Uint8Array(long ? 17 : 15)
   let at = writeHeader(out, 0, long ? GENERALIZED_TIME : UTC_TIME, out.length - 2)

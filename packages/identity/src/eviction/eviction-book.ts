@@ -123,7 +123,7 @@ function add(book: EvictionBook, evictions: readonly Eviction[]): readonly Evict
   if (book.size + added > MAX_EVICTIONS) {
     throw new IdentityError(
       'EVICTIONS_FULL',
-      `there are ${MAX_EVICTIONS} evictions already; forget those that have ended, and evict nodes rather than certificates`,
+      `there are ${MAX_EVICTIONS} evictions already; remove the expired ones, and evict nodes rather than certificates`,
     )
   }
   const all = [...fresh.values()]

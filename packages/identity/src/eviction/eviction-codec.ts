@@ -105,7 +105,7 @@ export function checkEviction(eviction: Eviction): void {
   checkNumberType('at', at)
   checkNumberType('until', until)
   if (!isInstant(at) || !isInstant(until) || until <= at)
-    throw new RangeError('an eviction begins and ends at whole seconds, and ends after it begins')
+    throw new RangeError('an eviction must begin and end at whole seconds, and end after it begins')
   if (eviction.kind === 'node') {
     parseNodeId(eviction.nodeId)
     return
@@ -186,7 +186,7 @@ function readNodeId(text: string): ReturnType<typeof parseNodeId> {
   try {
     return parseNodeId(text)
   } catch {
-    throw malformed('names a node by something that is no node id')
+    throw malformed('has a malformed node id')
   }
 }
 

@@ -70,13 +70,13 @@ export function checkFollows(view: EvictionView, list: ListHead): void {
   if (list.sequence < view.sequence) {
     throw new IdentityError(
       'EVICTION_LIST_ROLLED_BACK',
-      `eviction list has number ${list.sequence} and ${view.sequence} was seen already; ask a manager for its current one`,
+      `eviction list has the sequence number ${list.sequence}, but ${view.sequence} was already received; ask a manager for its current one`,
     )
   }
   if (list.base > view.sequence) {
     throw new IdentityError(
       'EVICTION_LIST_GAP',
-      `eviction list continues number ${list.base} and ${view.sequence} was the last one seen; ask for the whole list`,
+      `eviction list is a delta from the sequence number ${list.base}, but the last one received was ${view.sequence}; ask for the whole list`,
     )
   }
 }
@@ -115,7 +115,7 @@ export function notEvicted({ readView, now, whenStale }: NotEvictedOptions): (pe
         'PEER_EVICTED',
         hit === 'node'
           ? 'the peer was removed from the cluster; it must join again as a new node'
-          : "the peer's certificate was withdrawn; it must renew",
+          : "the peer's certificate was revoked; it must renew",
       )
     }
     if (whenStale === 'refuse' && at > view.validUntil) {

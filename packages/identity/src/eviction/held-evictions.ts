@@ -113,7 +113,7 @@ export function holdEvictions(options: HoldEvictionsOptions): HeldEvictions {
     if (next.set.size > MAX_HELD)
       throw new IdentityError(
         'EVICTIONS_FULL',
-        `a peer keeps ${MAX_HELD} evictions; look for the manager that signs more`,
+        `the eviction lists exceed the limit of ${MAX_HELD} entries; check which manager signs them`,
       )
     view = next
     heardAt = Math.max(heardAt ?? 0, issuedAt)
@@ -151,7 +151,7 @@ export function holdEvictions(options: HoldEvictionsOptions): HeldEvictions {
     },
     take: async (bytes, trust) => {
       const taken = await intake().take(bytes, trust)
-      if (taken === null) throw malformed('comes in several parts, of which this is the head')
+      if (taken === null) throw malformed('has several parts, and this is only its header')
       return taken
     },
     intake,

@@ -154,14 +154,14 @@ function readClusterId(cursor: Cursor): ClusterId {
   try {
     return parseClusterId(String.fromCharCode(...cursor.bytes.subarray(start, cursor.at)))
   } catch {
-    throw malformed('names no cluster')
+    throw malformed('has no valid cluster id')
   }
 }
 
 function readForm(cursor: Cursor): number {
-  for (const byte of MAGIC) if (readNumber(cursor, 1) !== byte) throw malformed('has another form than this one')
+  for (const byte of MAGIC) if (readNumber(cursor, 1) !== byte) throw malformed('has an unsupported format')
   const form = readNumber(cursor, 1)
-  if (form !== ENTIRE && form !== IN_PARTS) throw malformed('has another form than this one')
+  if (form !== ENTIRE && form !== IN_PARTS) throw malformed('has an unsupported format')
   return form
 }
 
@@ -171,15 +171,15 @@ function readHead(cursor: Cursor): ListHead {
   const base = readNumber(cursor, 6)
   const issuedAt = readNumber(cursor, 5) * SECOND_MS
   const validUntil = readNumber(cursor, 5) * SECOND_MS
-  if (base > sequence) throw malformed('continues a number that comes after its own')
+  if (base > sequence) throw malformed('has a base that is higher than its sequence number')
   if (validUntil < issuedAt || validUntil - issuedAt > MAX_EVICTION_LIST_LIFETIME_MS)
-    throw malformed('is valid for no time or for too long')
+    throw malformed('has a validity period that is empty or too long')
   return { clusterId, sequence, base, issuedAt, validUntil }
 }
 
 function readChain(cursor: Cursor): readonly Uint8Array<ArrayBuffer>[] {
   const count = readNumber(cursor, 1)
-  if (count > MAX_CHAIN_CERTIFICATES) throw malformed('names too many certificates of its signer')
+  if (count > MAX_CHAIN_CERTIFICATES) throw malformed('has a signer chain that is too long')
   return Array.from({ length: count }, () => {
     const length = readNumber(cursor, 3)
     if (length > MAX_CERTIFICATE_BYTES) throw malformed('has a certificate that is too large')
@@ -203,7 +203,7 @@ export function readEntries(bytes: Uint8Array): readonly Eviction[] {
     if (evictions.length === MAX_EVICTIONS) throw malformed('has too many entries')
     evictions.push(readEviction(cursor))
     const encoded = bytes.subarray(start, cursor.at)
-    if (last !== null && byBytes(last, encoded) >= 0) throw malformed('is not in order, or says the same twice')
+    if (last !== null && byBytes(last, encoded) >= 0) throw malformed('has unsorted or duplicate entries')
     last = encoded
   }
   return evictions
@@ -219,7 +219,7 @@ export function readSignedList(bytes: Uint8Array): SignedParts {
   if (bytes.length > MAX_EVICTION_LIST_BYTES) {
     throw new IdentityError(
       'EVICTION_LIST_TOO_LARGE',
-      `eviction list is larger than ${MAX_EVICTION_LIST_BYTES} bytes; no manager of this form makes such a list`,
+      `eviction list is larger than ${MAX_EVICTION_LIST_BYTES} bytes; ask another manager for its current one`,
     )
   }
   const cursor: Cursor = { bytes, at: 0 }
@@ -233,7 +233,7 @@ export function readSignedList(bytes: Uint8Array): SignedParts {
   const signatureLength = readNumber(cursor, 2)
   if (signatureLength > MAX_SIGNATURE_BYTES) throw malformed('has a signature that is too long')
   const signatureAt = skip(cursor, signatureLength)
-  if (cursor.at !== bytes.length) throw malformed('has something behind its signature')
+  if (cursor.at !== bytes.length) throw malformed('has trailing data after its signature')
   return {
     head,
     signerChain,

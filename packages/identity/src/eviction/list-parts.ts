@@ -63,7 +63,7 @@ export function readPartDigests(cursor: Cursor): PartDigests {
   const parts = readNumber(cursor, 2)
   if (count > MAX_EVICTIONS || parts > MAX_PARTS) throw malformed('has too many entries')
   // A list that fits into one part must contain its entries directly.
-  if (parts < 2 || parts > count) throw malformed('has fewer parts than two, or fewer entries than parts')
+  if (parts < 2 || parts > count) throw malformed('has fewer than two parts, or fewer entries than parts')
   const digests = Array.from({ length: parts }, () => {
     const start = skip(cursor, DIGEST_BYTES)
     return new Uint8Array(cursor.bytes.subarray(start, cursor.at))
@@ -105,14 +105,15 @@ export function withPart(soFar: PartsSoFar, bytes: Uint8Array, expected: PartDig
   if (bytes.length === 0 || bytes.length > MAX_PART_BYTES) throw malformed('has a part that is empty or too large')
   const sum = digest.sha256(bytes)
   const named = expected.digests[soFar.parts]
-  if (named?.some((byte, at) => sum[at] !== byte) !== false) throw malformed('has another part than the one it names')
+  if (named?.some((byte, at) => sum[at] !== byte) !== false)
+    throw malformed('has a part that does not match its header')
   const cursor: Cursor = { bytes, at: 0 }
   const entries: Eviction[] = []
   let { last } = soFar
   while (cursor.at < bytes.length) {
     const entry = readEviction(cursor)
     if (entries.length === 0 && cursor.at <= soFar.room) throw malformed('has a part that is not full')
-    if (last !== null && !isBehind(entry, last)) throw malformed('is not in order, or says the same twice')
+    if (last !== null && !isBehind(entry, last)) throw malformed('has unsorted or duplicate entries')
     entries.push(entry)
     last = entry
   }
@@ -125,6 +126,6 @@ export function withPart(soFar: PartsSoFar, bytes: Uint8Array, expected: PartDig
   }
   const isOver = taken.parts === expected.digests.length
   if (isOver ? taken.entries !== expected.count : taken.entries >= expected.count)
-    throw malformed('has another number of entries than it says')
+    throw malformed('has a wrong entry count')
   return taken
 }

@@ -44,7 +44,8 @@ const isSequence = (value: number): boolean => Number.isSafeInteger(value) && va
  */
 export async function signEvictionList(list: EvictionList, by: ListSigner): Promise<Uint8Array<ArrayBuffer>> {
   const { evictions } = list
-  if (evictions.length > MAX_EVICTIONS) throw new RangeError(`an eviction list has at most ${MAX_EVICTIONS} entries`)
+  if (evictions.length > MAX_EVICTIONS)
+    throw new RangeError(`an eviction list must have at most ${MAX_EVICTIONS} entries`)
   for (const eviction of evictions) checkEviction(eviction)
   return await signList(list, evictions.map(encodeEviction), by)
 }
@@ -69,9 +70,9 @@ export async function signList(
   if (!isSecond(issuedAt) || !isSecond(validUntil) || validUntil < issuedAt)
     throw new RangeError('issuedAt and validUntil must be whole seconds, one after the other')
   if (validUntil - issuedAt > MAX_EVICTION_LIST_LIFETIME_MS)
-    throw new RangeError(`an eviction list is valid for at most ${MAX_EVICTION_LIST_LIFETIME_MS} ms`)
+    throw new RangeError(`an eviction list must be valid for at most ${MAX_EVICTION_LIST_LIFETIME_MS} ms`)
   if (by.chain.length > MAX_CHAIN_CERTIFICATES)
-    throw new RangeError(`the chain of a signer has at most ${MAX_CHAIN_CERTIFICATES} certificates`)
+    throw new RangeError(`the chain of a signer must have at most ${MAX_CHAIN_CERTIFICATES} certificates`)
   const algorithm = signatureAlgorithmOf(by.signer.keyType)
   const unsigned = encodeUnsigned(
     list,
@@ -116,7 +117,7 @@ async function signersOf(parts: SignedParts, options: VerifyEvictionListOptions)
     if (cause instanceof IdentityError && cause.code === 'EVICTION_LIST_UNTRUSTED') throw cause
     throw new IdentityError(
       'EVICTION_LIST_UNTRUSTED',
-      'eviction list names a signer who is no node of this cluster now; ask another manager for its current one',
+      'eviction list has a signer that is not a valid node of this cluster; ask another manager for its current one',
       { cause },
     )
   }
@@ -134,7 +135,7 @@ async function signersOf(parts: SignedParts, options: VerifyEvictionListOptions)
  */
 export async function verifyEvictionList(bytes: Uint8Array, options: VerifyEvictionListOptions): Promise<EvictionList> {
   const { head, content } = await proveList(bytes, options)
-  if (!(content instanceof Uint8Array)) throw malformed('comes in several parts, of which this is the head')
+  if (!(content instanceof Uint8Array)) throw malformed('has several parts, and this is only its header')
   return { ...head, evictions: readEntries(content) }
 }
 
@@ -157,7 +158,7 @@ export async function proveList(bytes: Uint8Array, options: VerifyEvictionListOp
     if (!canSign(signer.keyType, parts.algorithm)) continue
     proven ||= await options.verifier.verify(signer, parts.algorithm, parts.signed, parts.signature)
   }
-  if (!proven) throw untrusted('is not signed by whom it names')
+  if (!proven) throw untrusted('has an invalid signature')
   // The tolerated clock skew is the same as for certificates. With a later issue time, the expiry would not prove that
   // the list is fresh.
   if (parts.head.issuedAt - options.now > MAX_BACKDATE_MS) {
@@ -167,7 +168,7 @@ export async function proveList(bytes: Uint8Array, options: VerifyEvictionListOp
     )
   }
   if (options.now > parts.head.validUntil) {
-    throw new IdentityError('EVICTION_LIST_EXPIRED', 'eviction list has ended; ask a manager for its current one')
+    throw new IdentityError('EVICTION_LIST_EXPIRED', 'eviction list has expired; ask a manager for its current one')
   }
   return parts
 }

@@ -36,7 +36,7 @@ export function encodeEvictionView(view: EvictionView, clusterId: ClusterId, dig
   const { sequence, validUntil, set } = view
   checkClusterId('clusterId', clusterId)
   if (!isNumber(sequence) || !isNumber(validUntil) || set.size > 2 * MAX_EVICTIONS)
-    throw new RangeError('only the view of a peer can be kept: with an end, and no more entries than a peer holds')
+    throw new RangeError('the eviction view must have a valid sequence and validUntil, and a size within the limit')
   const buckets = [...occupied(set.buckets)]
   const head = MAGIC.length + 1 + clusterId.length + 2 * NUMBER_BYTES
   const out = new Uint8Array(head + buckets.length * BUCKET_HEAD_BYTES + set.size * ENTRY_BYTES + SUM_BYTES)
@@ -61,7 +61,7 @@ export function encodeEvictionView(view: EvictionView, clusterId: ClusterId, dig
 const malformed = (problem: string): IdentityError =>
   new IdentityError(
     'EVICTION_FILE_MALFORMED',
-    `the kept evictions ${problem}; remove them, and the next list of a manager brings all of them again`,
+    `the stored evictions ${problem}; remove them, and the next list of a manager brings all of them again`,
   )
 
 /**
@@ -85,14 +85,14 @@ function readWords(data: DataView, start: number, count: number): Uint32Array<Ar
  * @throws {@link IdentityError} `EVICTION_FILE_MALFORMED` for any other bytes, and for the view of another cluster.
  */
 export function decodeEvictionView(bytes: Uint8Array, clusterId: ClusterId, digest: Digest): EvictionView {
-  if (bytes.length > MAX_EVICTION_VIEW_BYTES) throw malformed('are larger than any')
+  if (bytes.length > MAX_EVICTION_VIEW_BYTES) throw malformed('exceed the size limit')
   const data = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const end = bytes.length - SUM_BYTES
   const named = new TextEncoder().encode(clusterId)
   const head = [...MAGIC, named.length, ...named]
   let at = head.length
   if (end < at + 2 * NUMBER_BYTES || head.some((byte, index) => bytes[index] !== byte))
-    throw malformed('are of another form or cluster, or cut off')
+    throw malformed('are truncated, or have another format or cluster id')
   const sum = digest.sha256(bytes.subarray(0, end))
   if (sum.some((byte, index) => bytes[end + index] !== byte)) throw malformed('were damaged')
   const [sequence = 0, validUntil = 0] = [at, at + NUMBER_BYTES].map(

@@ -59,10 +59,10 @@ export async function inOrder<T>(
 
 function summary(failures: readonly IdentityError[]): IdentityError {
   const last = failures[failures.length - 1]
-  if (last === undefined) throw new RangeError('there must be a server to ask')
+  if (last === undefined) throw new RangeError('the external CA needs at least one server')
   if (failures.length === 1) return last
   return new IdentityError(last.code, last.message, {
     retryable: failures.some(({ retryable }) => retryable),
-    cause: new AggregateError(failures, 'no server of the external ca did what it was asked'),
+    cause: new AggregateError(failures, 'the request failed on each server of the external CA'),
   })
 }

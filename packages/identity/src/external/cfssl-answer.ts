@@ -51,7 +51,7 @@ function readJson(body: Uint8Array): unknown {
  */
 export function decodeCfsslAnswer(answer: HttpAnswer): Certificate {
   const pem = fieldOf(resultOf(answer), 'certificate')
-  if (typeof pem !== 'string') throw malformed('is not of the protocol')
+  if (typeof pem !== 'string') throw malformed('is not a CFSSL response')
   try {
     return parseCertificate(pem)
   } catch (cause) {
@@ -66,7 +66,7 @@ export function resultOf({ status, body }: HttpAnswer): unknown {
   if (body.length > MAX_CFSSL_ANSWER_BYTES) {
     throw new IdentityError(
       'EXTERNAL_CA_ANSWER_TOO_LARGE',
-      `answer of the external ca is larger than ${MAX_CFSSL_ANSWER_BYTES} bytes; check that the address is its signing endpoint`,
+      `answer of the external CA is larger than ${MAX_CFSSL_ANSWER_BYTES} bytes; check that the address is its signing endpoint`,
     )
   }
   const answer = readJson(body)
@@ -75,19 +75,19 @@ export function resultOf({ status, body }: HttpAnswer): unknown {
   if (status >= SERVER_FAULTS || LATER.includes(status) || isPassing(code)) {
     throw new IdentityError(
       'EXTERNAL_CA_BUSY',
-      `external ca has no time or a fault of its own (${factsOf(status, code)}); try again`,
+      `the external CA is busy or has a server error (${factsOf(status, code)}); try again`,
       { retryable: true },
     )
   }
   if (isRefused) throw refusal(status, code)
-  if (fieldOf(answer, 'success') !== true) throw malformed('is not of the protocol')
+  if (fieldOf(answer, 'success') !== true) throw malformed('is not a CFSSL response')
   return fieldOf(answer, 'result')
 }
 
 const malformed = (problem: string, options?: ErrorOptions): IdentityError =>
   new IdentityError(
     'EXTERNAL_CA_ANSWER_MALFORMED',
-    `answer of the external ca ${problem}; check that the address is its signing endpoint`,
+    `answer of the external CA ${problem}; check that the address is its signing endpoint`,
     options,
   )
 
@@ -97,7 +97,7 @@ function codeOf(answer: unknown): unknown {
 }
 
 const factsOf = (status: number, code: unknown): string =>
-  Number.isSafeInteger(code) ? `http status ${status}, code ${String(code)}` : `http status ${status}`
+  Number.isSafeInteger(code) ? `HTTP status ${status}, code ${String(code)}` : `HTTP status ${status}`
 
 /**
  * Creates the error `EXTERNAL_CA_REFUSED`, with the status and the code of the answer. The server's message is left
@@ -110,6 +110,6 @@ function refusal(status: number, code: unknown): IdentityError {
       : 'check the profile, the token key and the client certificate'
   return new IdentityError(
     'EXTERNAL_CA_REFUSED',
-    `external ca refuses the request (${factsOf(status, code)}); ${remedy}`,
+    `external CA refuses the request (${factsOf(status, code)}); ${remedy}`,
   )
 }

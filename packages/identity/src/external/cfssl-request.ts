@@ -119,7 +119,7 @@ export function encodeCrossSignRequest(
   if (common.length !== 1 || others.some(({ type }) => !FIELDS.has(type))) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'subject of the new root cannot be asked for from an external ca; make a root with one common name, organization and unit at most beside it',
+      'the external CA cannot cross-sign the subject of the new root; create a root whose subject has one CN, and otherwise only C, ST, L, O and OU',
     )
   }
   const pathLength = root.pathLength === null ? [] : [encodeUnsigned(Uint8Array.of(root.pathLength))]

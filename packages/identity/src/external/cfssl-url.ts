@@ -36,7 +36,7 @@ export function parseCfsslUrl(text: string): CfsslUrl {
   if (!isHost(host) || Number(port) > MAX_PORT) {
     throw new IdentityError(
       'EXTERNAL_CA_URL_INVALID',
-      'address of an external ca is not https with a host, a port and a path alone; give the full address of its signing endpoint',
+      'the URL of an external CA must be https, with only a host, a port and a path; give the full URL of its signing endpoint',
     )
   }
   return text as CfsslUrl

@@ -101,7 +101,7 @@ export async function createCrossSignCsr(root: Certificate, signer: Signer): Pro
   if (!equalBytes(signer.publicKey, root.publicKey)) {
     throw new IdentityError(
       'AUTHORITY_KEY_MISMATCH',
-      'private key does not belong to the new root; use the pair that was made together',
+      'private key does not belong to the new root; use the matching key and certificate',
     )
   }
   const info = encodeSequence(VERSION, root.subject.der, root.publicKey, NO_ATTRIBUTES)
@@ -165,7 +165,7 @@ export function openExternalAuthority(options: ExternalAuthorityOptions): Extern
       if (intermediates.length > 0) {
         throw new IdentityError(
           'AUTHORITY_UNFIT',
-          'operators come from a root itself, and this external ca signs with an intermediate; issue them with the root of the cluster',
+          'only a root can issue operator certificates, and this external CA signs with an intermediate; issue them with the root of the cluster',
         )
       }
       checkEnd(operatorValidity(grant, now), now, lastEnd)
@@ -190,13 +190,13 @@ export function openExternalAuthority(options: ExternalAuthorityOptions): Extern
 function serversOf({ urls, http, roots, authenticator, deadlineMs }: ExternalAuthorityOptions): Servers {
   const deadline = deadlineMs ?? EXTERNAL_CA_DEADLINE_MS
   if (urls.length === 0 || roots.length === 0)
-    throw new RangeError('an external ca has at least one address and one root')
+    throw new RangeError('an external CA needs at least one URL and one root')
   if (!(deadline > 0)) throw new RangeError('deadlineMs must be above zero')
   // An authenticator that a URL would silently ignore is refused, like a missing authenticator.
   if (urls.some((url) => wantsToken(url) !== (authenticator !== undefined))) {
     throw new IdentityError(
       'EXTERNAL_CA_URL_INVALID',
-      'addresses that end in /authsign go with a token key, and no others do; pass both or neither',
+      'a URL that ends in /authsign needs a token key, and other URLs take none; pass both or neither',
     )
   }
   return { urls: [...urls], http, authenticator: authenticator ?? null, deadlineMs: deadline }
@@ -206,7 +206,7 @@ function checkEnd({ notAfter }: Validity, now: number, lastEnd: number): void {
   if (notAfter > lastEnd) {
     throw new IdentityError(
       'LIFETIME_EXCEEDS_ISSUER',
-      `certificate would outlive every root, the last of which ends in ${inWords(lastEnd - now)}; grant less or renew the root`,
+      `certificate would outlive every root, the last of which expires in ${inWords(lastEnd - now)}; request a shorter lifetime, or renew the root`,
     )
   }
 }
@@ -217,7 +217,7 @@ function checkRoot(root: Certificate, roots: readonly Certificate[]): void {
   if (!fit || !apart) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'the new root may not sign certificates, or has the name of an old one; make a root with a name of its own',
+      'the new root may not sign certificates, or has the subject of an old root; create a CA certificate with a new subject',
     )
   }
 }

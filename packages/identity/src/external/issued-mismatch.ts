@@ -10,6 +10,6 @@ type MismatchCode = Extract<IdentityErrorCode, `ISSUED_${string}`>
 export const mismatch = (code: MismatchCode, problem: string, options?: ErrorOptions): IdentityError =>
   new IdentityError(
     code,
-    `certificate of the external ca ${problem}; correct its profile, or find out who answers there`,
+    `certificate of the external CA ${problem}; correct its profile, or check which server answers at its URL`,
     options,
   )

@@ -42,7 +42,7 @@ export async function verifyCrossSigned(
   if (!equalBytes(certificate.subject.der, root.subject.der)) throw subjectMismatch(certificate, root)
   checkExtensions(certificate, expected)
   if (!isWithin(certificate, now) || certificate.notAfter > root.notAfter + ISSUED_TOLERANCE_MS)
-    throw mismatch('ISSUED_LIFETIME_MISMATCH', 'is not valid now, or ends later than the new root')
+    throw mismatch('ISSUED_LIFETIME_MISMATCH', 'is not valid now, or expires later than the new root')
   await verifyVouched(certificate, expected)
   return certificate
 }
@@ -55,21 +55,22 @@ const subjectMismatch = (certificate: Certificate, root: Certificate): IdentityE
   sortedAttributesOf(certificate) === sortedAttributesOf(root)
     ? new IdentityError(
         'ISSUED_SUBJECT_MISMATCH',
-        'the external ca has encoded the name of the new root in another string type or order, as cfssl does with a name that is no PrintableString; make the new root with cfssl genkey -initca, and then rotate again if you need this root',
+        'the external CA has encoded the name of the new root in another string type or order, as cfssl does with a name that is not a PrintableString; make the new root with cfssl genkey -initca, and then rotate again if you need this root',
       )
-    : mismatch('ISSUED_SUBJECT_MISMATCH', 'has another name than the new root')
+    : mismatch('ISSUED_SUBJECT_MISMATCH', 'has a different subject than the new root')
 
 function checkExtensions(certificate: Certificate, { root, roots, intermediates = [] }: CrossSignedExpectation): void {
   const extensions = listExtensions(certificate)
-  if (countAltNames(extensions) > 0) throw mismatch('ISSUED_NAMES_MISMATCH', 'has alternative names, which no root has')
+  if (countAltNames(extensions) > 0)
+    throw mismatch('ISSUED_NAMES_MISMATCH', 'has subject alternative names, which a root must not have')
   const constraints = extensions.find(({ type }) => type === BASIC_CONSTRAINTS)
   if (!certificate.isCa || certificate.pathLength !== root.pathLength || constraints?.critical !== true)
-    throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is not that of a ca with the constraints of the new root')
+    throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is not a CA certificate with the basic constraints of the new root')
   const { keyUsage, extKeyUsage } = certificate
   const fit = keyUsage?.includes('keyCertSign') === true && keyUsage.every((usage) => CA_USAGES.includes(usage))
   // The extended key usages of a CA restrict the certificates that it issues. So they must include those of a node.
   if (!fit || (extKeyUsage !== null && !NODE_USES.every((use) => extKeyUsage.includes(use))))
-    throw mismatch('ISSUED_USAGE_MISMATCH', 'is not for signing certificates of nodes')
+    throw mismatch('ISSUED_USAGE_MISMATCH', 'has key usages that do not allow it to issue node certificates')
   checkExtensionTypes(extensions)
   const { authorityKeyId } = certificate
   const named =

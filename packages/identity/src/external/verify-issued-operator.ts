@@ -34,12 +34,15 @@ export async function verifyIssuedOperator(
   if (!equalBytes(certificate.publicKey, csr.publicKey))
     throw mismatch('ISSUED_KEY_MISMATCH', 'is for another key than the request')
   checkSubject(certificate, [grant.clusterId, OPERATOR_UNIT, grant.operatorId])
-  if (certificate.isCa) throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is that of a ca')
+  if (certificate.isCa) throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is a CA certificate')
   const extensions = listExtensions(certificate)
   if (countAltNames(extensions) > 0)
-    throw mismatch('ISSUED_NAMES_MISMATCH', 'has an alternative name, which no operator has')
+    throw mismatch(
+      'ISSUED_NAMES_MISMATCH',
+      'has a subject alternative name, which an operator certificate must not have',
+    )
   if (!sameSet(certificate.keyUsage, ['digitalSignature']) || !sameSet(certificate.extKeyUsage, [CLIENT_AUTH]))
-    throw mismatch('ISSUED_USAGE_MISMATCH', 'is for other uses than signing and tls client')
+    throw mismatch('ISSUED_USAGE_MISMATCH', 'has key usages other than digitalSignature and clientAuth')
   checkExtensionTypes(extensions)
   checkMarks(certificate, { purposes: [CLIENT_AUTH], keyIdentifiers: 'optional' })
   checkLifetime(certificate, operatorValidity(grant, now), now)

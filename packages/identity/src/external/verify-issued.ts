@@ -66,13 +66,10 @@ export async function verifyIssued(certificate: Certificate, expected: IssuedExp
   checkLifetime(certificate, askedValidity(grant, now), now)
   const { notBefore, notAfter } = certificate
   if (notAfter - notBefore < MIN_LIFETIME_MS && grant[allowShortLifetime] !== true)
-    throw mismatch('ISSUED_LIFETIME_MISMATCH', 'lives less than a node needs')
+    throw mismatch('ISSUED_LIFETIME_MISMATCH', 'has too short a lifetime for a node')
   const issuers = await verifyVouched(certificate, expected)
   if (grant.zone === undefined && issuers.some(({ nameConstraints }) => nameConstraints !== null))
-    throw mismatch(
-      'ISSUED_NAMES_MISMATCH',
-      'is below an issuer that binds names, where every peer wants a zone in those of a node',
-    )
+    throw mismatch('ISSUED_NAMES_MISMATCH', 'has an issuer with name constraints, so the node needs a zone')
   return certificate
 }
 
@@ -84,7 +81,7 @@ export function checkMarks(certificate: Certificate, rules: PathRules): void {
   try {
     checkLeaf(certificate, rules)
   } catch (cause) {
-    throw mismatch('ISSUED_EXTENSION_UNEXPECTED', 'marks an extension in a way that no peer accepts', { cause })
+    throw mismatch('ISSUED_EXTENSION_UNEXPECTED', 'has a wrong critical flag on an extension', { cause })
   }
 }
 
@@ -96,7 +93,7 @@ export function checkSubject(certificate: Certificate, [cluster, unit, id]: read
 }
 
 function checkExtensions(certificate: Certificate, grant: Grant): void {
-  if (certificate.isCa) throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is that of a ca')
+  if (certificate.isCa) throw mismatch('ISSUED_CONSTRAINTS_MISMATCH', 'is a CA certificate')
   const extensions = listExtensions(certificate)
   const names = nodeNames(grant)
   const uris = grant.spiffeId === undefined ? [] : [grant.spiffeId]
@@ -108,7 +105,7 @@ function checkExtensions(certificate: Certificate, grant: Grant): void {
   if (!(signsAlone || sameSet(certificate.keyUsage, KEY_USAGES)) || !sameSet(certificate.extKeyUsage, EXT_KEY_USAGES))
     throw mismatch(
       'ISSUED_USAGE_MISMATCH',
-      'is for other uses than signing, key encipherment, tls server and tls client',
+      'has key usages other than digitalSignature, keyEncipherment, serverAuth and clientAuth',
     )
   checkExtensionTypes(extensions)
 }
@@ -121,9 +118,9 @@ export function checkLifetime(certificate: Certificate, asked: Validity, now: nu
   const { notBefore, notAfter } = certificate
   const problem =
     notAfter > asked.notAfter + ISSUED_TOLERANCE_MS
-      ? 'ends later than was asked for'
+      ? 'expires later than requested'
       : notBefore < now - MAX_BACKDATE_MS - ISSUED_TOLERANCE_MS
-        ? 'begins too far in the past'
+        ? 'has a notBefore too far in the past'
         : notBefore > now + ISSUED_TOLERANCE_MS
           ? 'is not valid yet'
           : notAfter < now

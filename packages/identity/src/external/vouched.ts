@@ -42,13 +42,13 @@ export async function verifyVouched(certificate: Certificate, vouchers: Vouchers
   if (!outlives) throw untrusted()
   throw new IdentityError(
     'ISSUED_LIFETIME_MISMATCH',
-    'certificate of the external ca outlives its issuer; shorten the lifetime in its profile, or renew the issuer',
+    'certificate of the external CA outlives its issuer; shorten the lifetime in its profile, or renew the issuer',
   )
 }
 
 const untrusted = (options?: ErrorOptions): IdentityError =>
   new IdentityError(
     'ISSUED_ISSUER_UNTRUSTED',
-    'certificate of the external ca was signed under no root of this cluster; point to the ca that holds its key, or give openCa the signing intermediate as external.intermediates',
+    'certificate of the external CA does not chain to a root of this cluster; point to the CA that holds its key, or give openCa the signing intermediate as external.intermediates',
     options,
   )

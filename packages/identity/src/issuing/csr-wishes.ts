@@ -38,7 +38,7 @@ function skipString(reader: DerReader): void {
   const tag = peekTag(reader)
   if (tag === UTF8_STRING || tag === IA5_STRING) skipText(reader, tag)
   else if (UNCHECKED_STRINGS.includes(tag)) skipContent(reader, tag)
-  else throw fault(reader, 'has a name that is no text')
+  else throw fault(reader, 'has a name that is not a string')
 }
 
 /**

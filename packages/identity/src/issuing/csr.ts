@@ -100,13 +100,13 @@ function readCsr(der: Uint8Array<ArrayBuffer>): Csr {
   if (keyType === 'rsa' || keyType === 'p521') {
     throw new IdentityError(
       'CSR_KEY_UNSUPPORTED',
-      'certificate request has a key that no node may have; make a P-256, P-384 or Ed25519 key',
+      'certificate request has an unsupported key type; make a P-256, P-384 or Ed25519 key',
     )
   }
   if (!canSign(keyType, signatureAlgorithm)) {
     throw new IdentityError(
       'CSR_KEY_UNSUPPORTED',
-      'certificate request is signed with an algorithm of another kind of key; sign it with its own key',
+      'certificate request has a signature algorithm that does not match its key type; sign it with its own key',
     )
   }
   const place = { keyType, start, bitsAt, end }

@@ -183,7 +183,10 @@ export function askedValidity(grant: Grant, now: number): Validity {
   if (!(backdateMs >= 0 && backdateMs <= MAX_BACKDATE_MS))
     throw new RangeError(`backdateMs must be between 0 and ${MAX_BACKDATE_MS}`)
   if (lifetimeMs < MIN_LIFETIME_MS && grant[allowShortLifetime] !== true)
-    throw new IdentityError('LIFETIME_TOO_SHORT', `lifetime is under ${inWords(MIN_LIFETIME_MS)}; grant at least that`)
+    throw new IdentityError(
+      'LIFETIME_TOO_SHORT',
+      `lifetime is under ${inWords(MIN_LIFETIME_MS)}; request at least that`,
+    )
   return periodAround(now, lifetimeMs, backdateMs)
 }
 
@@ -195,6 +198,6 @@ export function withinIssuer(validity: Validity, authority: Authority, now: numb
   if (validity.notAfter <= authority.certificate.notAfter) return validity
   throw new IdentityError(
     'LIFETIME_EXCEEDS_ISSUER',
-    `certificate would outlive its issuer, which ends in ${inWords(longestLifetimeMs(authority, now))}; grant less or renew the authority`,
+    `certificate would outlive its issuer, which expires in ${inWords(longestLifetimeMs(authority, now))}; request a shorter lifetime, or renew the CA certificate`,
   )
 }

@@ -157,7 +157,7 @@ function checkGrant(constraints: NameConstraints | null, subject: LeafSubject, s
   if (constraints === null || isSubjectPermitted(constraints, subject, spiffeId)) return
   throw new IdentityError(
     'GRANT_OUTSIDE_ISSUER',
-    'issuer is bound to other clusters, roles, zones or trust domains than the grant names; ask an issuer that may grant this',
+    'the name constraints of the issuer forbid the cluster, role, zone or trust domain of the grant; use an issuer that permits it',
   )
 }
 

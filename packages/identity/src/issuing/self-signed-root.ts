@@ -52,7 +52,7 @@ const END_OF_TIME = Date.UTC(9999, 11, 31, 23, 59, 59)
 function keyBitsOf(publicKey: Uint8Array): Uint8Array<ArrayBuffer> {
   const own = new Uint8Array(publicKey)
   const { bitsAt, end } = skipPublicKey(
-    openDer(own, { code: 'PRIVATE_KEY_MALFORMED', document: 'public half of the key' }),
+    openDer(own, { code: 'PRIVATE_KEY_MALFORMED', document: 'public key of the signer' }),
     'PRIVATE_KEY_UNSUPPORTED',
   )
   return own.subarray(bitsAt, end)
@@ -122,7 +122,7 @@ export async function selfSignedRoot(
   checkString('commonName', commonName)
   if (clusterId !== undefined) checkClusterId('clusterId', clusterId)
   if (options.trustDomain !== undefined) checkTrustDomain('trustDomain', options.trustDomain)
-  if (!PRINTABLE.test(commonName)) throw new TypeError('commonName must be 1 to 64 printable letters')
+  if (!PRINTABLE.test(commonName)) throw new TypeError('commonName must be 1 to 64 printable characters')
   if (!(lifetimeMs > 0) || !(now + lifetimeMs <= END_OF_TIME) || !(now >= BACKDATE_MS))
     throw new RangeError('now and lifetimeMs must be numbers, lifetimeMs above zero and its end before the year 10000')
   const name = encodeRootName(clusterId, commonName)

@@ -43,7 +43,7 @@ const MIN_RSA_BYTES = 256
 const MAX_RSA_BYTES = 1024
 
 const refused = (problem: string, options?: ErrorOptions): IdentityError =>
-  new IdentityError('SIGNER_FAILED', `${problem}; see that it is reachable and may use the key`, options)
+  new IdentityError('SIGNER_FAILED', `${problem}; check that it is reachable and may use the key`, options)
 
 /** Validates and copies bytes. Web Crypto returns its results as an `ArrayBuffer`. */
 const copyOf = (name: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(toBytes(name, bytes))
@@ -53,10 +53,11 @@ function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array
     keyType === 'rsa'
       ? raw.length >= MIN_RSA_BYTES && raw.length <= MAX_RSA_BYTES
       : raw.length === (keyType === 'ed25519' ? ED25519_BYTES : 2 * SCALAR_BYTES[keyType])
-  if (!fits) throw refused(`key holder gave ${raw.length} bytes, which is no signature of its key`)
+  if (!fits)
+    throw refused(`the key provider returned ${raw.length} bytes, which is the wrong signature length for its key`)
   if (keyType === 'rsa' || keyType === 'ed25519') return raw
   const der = encodeEcdsaSignature(raw)
-  if (der === null) throw refused('key holder gave a signature of zeros')
+  if (der === null) throw refused('the key provider returned a signature of zeros')
   return der
 }
 
@@ -86,7 +87,7 @@ function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array
  */
 export function webCryptoSigner<Key>({ subtle, privateKey, publicKey }: WebCryptoSignerParts<Key>): Signer {
   const own = copyOf('publicKey', publicKey)
-  const reader = openDer(own, { code: 'PRIVATE_KEY_MALFORMED', document: 'public half of the key' })
+  const reader = openDer(own, { code: 'PRIVATE_KEY_MALFORMED', document: 'public key of the signer' })
   const { keyType } = skipPublicKey(reader, 'PRIVATE_KEY_UNSUPPORTED')
   finish(reader)
   return {
@@ -100,7 +101,7 @@ export function webCryptoSigner<Key>({ subtle, privateKey, publicKey }: WebCrypt
         raw = await subtle.sign(ALGORITHMS[keyType], privateKey, copy)
       } catch (error) {
         if (error instanceof IdentityError) throw error
-        throw refused('key holder did not sign', { cause: error })
+        throw refused('the key provider failed to sign', { cause: error })
       }
       return signatureOf(keyType, new Uint8Array(raw))
     },

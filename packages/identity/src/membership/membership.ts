@@ -85,16 +85,13 @@ function admit(state: Membership, command: MembershipCommand & { type: 'admit' }
 function checkNotLast(state: Membership, nodeId: string): void {
   for (const each of valuesOf(state.nodes))
     if (each.role === 'manager' && each.nodeId !== nodeId && each.latestNotAfter !== null) return
-  throw new IdentityError(
-    'LAST_MANAGER',
-    'no other node is a manager with a certificate; promote another one before this one stops to be a manager',
-  )
+  throw new IdentityError('LAST_MANAGER', 'no other node is a manager with a certificate; promote another one first')
 }
 
 function evict(state: Membership, command: MembershipCommand & { type: 'evict' }): readonly MembershipEvent[] {
   const { nodeId, reason, now, until = 0 } = command
   if (reason.length > MAX_REASON_LENGTH)
-    throw new RangeError(`an eviction's reason has at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`)
+    throw new RangeError(`an eviction's reason must have at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`)
   if (isEvicted(state, nodeId)) return []
   if (command.mayBeUnknown === true && nodeOf(state, nodeId) === null)
     return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, now + EVICTION_MARGIN_MS) }]

@@ -19,12 +19,12 @@ function checkAsker(node: NodeRecord, by: ShownCertificate): void {
   if (certificate === null)
     throw new IdentityError(
       'PEER_UNKNOWN',
-      'the certificate that asks does not count; a newer one of this node is in use, or it was never recorded',
+      'the certificate of the request is superseded or was never recorded; renew with the newest certificate of this node',
     )
   if (asksWith(node, certificate)) return
   throw new IdentityError(
     'PEER_ROLE_STALE',
-    'the node has a certificate for its new role already and renews by that alone',
+    'the node already has a certificate for its new role; renew with that certificate',
   )
 }
 
@@ -47,12 +47,12 @@ export function renew(
   if (node.csr === csr && node.status !== 'rotate') return []
   if (by !== undefined) checkAsker(node, by)
   if (node.publicKeyHash === publicKeyHash && keepsKey !== true) {
-    throw new IdentityError('NODE_KEY_REUSED', 'a renewal must bring a new key; generate one and send its CSR')
+    throw new IdentityError('NODE_KEY_REUSED', 'a renewal must use a new key; generate one and send its CSR')
   }
   if (now !== undefined && !isWanted(node, by) && renewsTooOften(node, now)) {
     throw new IdentityError(
       'RENEWALS_TOO_MANY',
-      `the node has ${MAX_LIVE_CERTIFICATES} certificates that are not half over; use the last one, or remove the node`,
+      `the node has ${MAX_LIVE_CERTIFICATES} certificates in the first half of their lifetime; use the last one, or remove the node`,
     )
   }
   return [{ type: 'renewal-received', nodeId, csr, publicKeyHash, ...(by === undefined ? {} : { by: shownBy(by) }) }]
@@ -80,7 +80,7 @@ const isOfAnother = ({ nodes }: Membership, serial: string, nodeId: string): boo
 export const serialRepeated = (): IdentityError =>
   new IdentityError(
     'ISSUED_SERIAL_REPEATED',
-    'the certificate has the serial number of another one; see that the ca never gives a number twice, also after a restore',
+    'the certificate has the serial number of another one; make sure that the CA never reuses a serial number, even after a restore',
   )
 
 export function record(

@@ -113,7 +113,7 @@ export function parseNodeSubject(name: DistinguishedName): NodeSubject {
   if (role === null || !CLUSTER_ID.test(organization) || !NODE_ID.test(common)) {
     throw new IdentityError(
       'PEER_SUBJECT_INVALID',
-      'subject names no cluster, role and node of their forms; use a certificate that the cluster issued to a node',
+      'subject has no valid cluster id (O), role (OU) and node id (CN); use a certificate that the cluster issued to a node',
     )
   }
   return { clusterId: organization as ClusterId, role, nodeId: common as NodeId }

@@ -65,7 +65,9 @@ export function operatorValidity(
   checkNumberType('now', now)
   checkNumberType('lifetimeMs', lifetimeMs)
   if (!Number.isFinite(now) || !(lifetimeMs >= SECOND_MS && lifetimeMs <= maxLifetimeMs))
-    throw new RangeError(`an operator's certificate lives between one second and ${inWords(maxLifetimeMs)}`)
+    throw new RangeError(
+      `the lifetime of an operator certificate must be between one second and ${inWords(maxLifetimeMs)}`,
+    )
   return periodAround(now, lifetimeMs)
 }
 
@@ -87,7 +89,7 @@ export async function issueOperatorCertificate(
   if (!isSelfIssued(authority.certificate)) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'operators come from a root itself, and this authority is an intermediate; issue them with the root of the cluster',
+      'only a root can issue operator certificates, and this authority is an intermediate; issue them with the root of the cluster',
     )
   }
   checkOperatorSubject(grant)

@@ -19,7 +19,7 @@ export const OPERATOR_UNIT = 'leastwise-operator'
 const invalid = (): IdentityError =>
   new IdentityError(
     'PEER_SUBJECT_INVALID',
-    'subject is not exactly a cluster, the unit of operators and an operator; use a certificate that was issued to an operator',
+    'subject is not exactly a cluster id (O), the operator unit (OU) and an operator id (CN); use a certificate that was issued to an operator',
   )
 
 /**

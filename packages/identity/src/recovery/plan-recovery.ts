@@ -79,7 +79,7 @@ export function planRecovery(proven: ProvenRecovery, options: PlanRecoveryOption
     recoveries: [{ type: 'claim-recovery', nodeId, serial, now }],
     refusal: new IdentityError(
       'RECOVERY_AWAITS_APPROVAL',
-      'this node comes back too late, or is a manager; it waits until an operator approves it',
+      'this node returns after the grace period, or is a manager; it waits until an operator approves it',
     ),
   }
 }

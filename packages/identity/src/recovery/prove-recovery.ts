@@ -63,7 +63,7 @@ export interface ProveRecoveryOptions {
 export const superseded = (): IdentityError =>
   new IdentityError(
     'RECOVERY_KEY_SUPERSEDED',
-    'a newer certificate was issued to this node than the one whose key asks; join again as a new node, with a token',
+    'the request is signed with the key of a superseded certificate of this node; join again as a new node, with a token',
   )
 
 /**

@@ -87,7 +87,7 @@ function decide(state: Recoveries, given: RecoveryCommand): readonly RecoveryEve
     case 'set-recovery-grace': {
       const { graceMs } = command
       if (!Number.isSafeInteger(graceMs) || graceMs < 0 || graceMs > MAX_RECOVERY_GRACE_MS)
-        throw new RangeError(`a grace is a whole number of milliseconds up to ${MAX_RECOVERY_GRACE_MS}`)
+        throw new RangeError(`the grace period must be a whole number of milliseconds up to ${MAX_RECOVERY_GRACE_MS}`)
       return graceMs === state.graceMs ? [] : [{ type: 'recovery-grace-set', graceMs }]
     }
     case 'claim-recovery': {

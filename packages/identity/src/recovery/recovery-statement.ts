@@ -30,7 +30,7 @@ function encodeStatement({ clusterId, nodeId, serial, challenge, csr }: Recovery
   checkString('serial', serial)
   checkBytes('challenge', challenge)
   if (challenge.length !== RECOVERY_CHALLENGE_BYTES)
-    throw new RangeError(`a challenge has ${RECOVERY_CHALLENGE_BYTES} bytes, got ${challenge.length}`)
+    throw new RangeError(`a challenge must have ${RECOVERY_CHALLENGE_BYTES} bytes, got ${challenge.length}`)
   const parts = [utf8.encode(clusterId), utf8.encode(nodeId), utf8.encode(serial), challenge, digest.sha256(csr.der)]
   if (parts.some(({ length }) => length > 0xff_ff))
     throw new RangeError('a part of a recovery statement is longer than 65535 bytes')

@@ -63,8 +63,8 @@ export function createSchedule(options: ScheduleOptions = {}): Schedule {
     size: heap.size,
     add: (id, at) => {
       if (!Number.isInteger(id) || id < 0 || id >= MAX_SCHEDULED)
-        throw new RangeError(`an identity is a whole number from 0 to ${MAX_SCHEDULED - 1}, got ${id}`)
-      if (!Number.isFinite(at)) throw new RangeError(`an instant is a finite number of milliseconds, got ${at}`)
+        throw new RangeError(`id must be a whole number from 0 to ${MAX_SCHEDULED - 1}, got ${id}`)
+      if (!Number.isFinite(at)) throw new RangeError(`a timestamp must be a finite number of milliseconds, got ${at}`)
       const before = heap.firstAt()
       heap.set(id, at)
       if (at < before) earlier.request()

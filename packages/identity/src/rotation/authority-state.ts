@@ -60,23 +60,23 @@ export type AuthorityEvent =
 function checkLifetime(lifetimeMs: number, shortest: number, certificate: string): void {
   checkNumberType('lifetimeMs', lifetimeMs)
   if (!Number.isSafeInteger(lifetimeMs) || lifetimeMs <= 0)
-    throw new RangeError('a lifetime is a positive whole number of milliseconds')
+    throw new RangeError('lifetimeMs must be a positive integer')
   if (lifetimeMs < shortest) {
     throw new IdentityError(
       'LIFETIME_TOO_SHORT',
-      `node certificates live at least ${inWords(shortest)}; choose a longer lifetime`,
+      `node certificates must be valid for at least ${inWords(shortest)}; choose a longer lifetime`,
     )
   }
   const root = parseCertificate(certificate)
   if (!root.isCa)
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'the certificate may not issue others; found the cluster with a root certificate',
+      'the certificate may not sign certificates; bootstrap the CA with a root certificate',
     )
   if (lifetimeMs > root.notAfter - root.notBefore) {
     throw new IdentityError(
       'LIFETIME_EXCEEDS_ISSUER',
-      'node certificates would outlive every root of this kind; choose a shorter lifetime',
+      'node certificates would outlive the root; choose a shorter lifetime',
     )
   }
 }
@@ -91,7 +91,8 @@ const shortestFor = (command: { readonly [allowShortLifetime]?: true }): number 
   command[allowShortLifetime] === true ? 1 : MIN_LIFETIME_MS
 
 function existing(state: AuthorityState): FoundedAuthority {
-  if (state.phase === 'unfounded') throw new IdentityError('CLUSTER_MISSING', 'there is no cluster yet; found it first')
+  if (state.phase === 'unfounded')
+    throw new IdentityError('CLUSTER_MISSING', 'the CA is not bootstrapped; run the command "found" first')
   return state
 }
 
@@ -102,7 +103,7 @@ function decide(state: AuthorityState, command: AuthorityCommand): readonly Auth
       if (state.phase !== 'unfounded')
         throw new IdentityError(
           'CLUSTER_EXISTS',
-          'this log has a cluster already; found another one in a directory of its own',
+          'this log has a cluster already; create another one in a directory of its own',
         )
       const { clusterId, certificate, privateKey, intermediates, lifetimeMs, now } = command
       checkClusterId('clusterId', clusterId)

@@ -59,7 +59,7 @@ function checkDistinct(state: FoundedAuthority, current: Certificate, root: Cert
   const gone = state.bridges.map(({ certificate }) => parseCertificate(certificate))
   for (const known of [current, ...gone, ...tried]) {
     if (equalBytes(known.publicKey, root.publicKey)) throw unfit('has the key of a root of this cluster')
-    if (equalBytes(known.subject.der, root.subject.der)) throw unfit('has the name of a root of this cluster')
+    if (equalBytes(known.subject.der, root.subject.der)) throw unfit('has the subject of a root of this cluster')
     if (rootIdOf(known) === rootIdOf(root)) throw unfit('has the key identifier of a root of this cluster')
   }
 }
@@ -67,17 +67,17 @@ function checkDistinct(state: FoundedAuthority, current: Certificate, root: Cert
 /** Checks that peers accept the root and its intermediates as issuers, and that each names the next as its issuer. */
 function checkFit({ root, intermediates }: TargetParts, lifetimeMs: number, now: number): void {
   if (!isWithin(root, now) || root.notAfter - now < lifetimeMs)
-    throw unfit('is not valid now, or ends before the first certificate that it would issue')
+    throw unfit('is not valid now, or expires before the first certificate that it would issue')
   const problem = rootProblem(root, NODE_RULES)
   if (problem !== null) throw unfit(problem)
   const chain = [...intermediates, root]
   for (const [depth, lower] of intermediates.entries()) {
     const upper = chain[depth + 1] ?? root
     if (!isFitIntermediate(lower, now, NODE_RULES) || !names(lower, upper) || upper.nameConstraints !== null)
-      throw unfit('comes with an intermediate that it did not make, or that may not issue for nodes')
+      throw unfit('comes with an intermediate that it did not sign, or that may not issue for nodes')
   }
   if (!chain.every(({ pathLength }, depth) => pathLength === null || pathLength >= depth))
-    throw unfit('has no room for what stands below it')
+    throw unfit('has a path length constraint that forbids its intermediates')
 }
 
 /**
@@ -95,12 +95,12 @@ function checkVouched(state: FoundedAuthority, current: Certificate, parts: Targ
   const signed = crossSigned.authorityKeyId !== null && current.subjectKeyId !== null && names(crossSigned, current)
   if (!twin || !signed)
     throw refused(
-      'the cross-signed certificate is not the new root signed by the root in force, or may not issue for nodes; let the root in force sign it again',
+      'the cross-signed certificate is not the new root signed by the current root, or may not issue for nodes; let the current root sign it again',
     )
   const isOver = now > current.notAfter
   if (!isOver && Math.min(crossSigned.notAfter, current.notAfter) - now < state.lifetimeMs)
     throw refused(
-      'the cross-signed certificate, or the root that signed it, ends before a certificate that hangs on it; sign it for longer, or shorten lifetimes',
+      'the cross-signed certificate, or the root that signed it, expires before a certificate that chains to it; sign it for longer, or shorten lifetimes',
     )
   const bridges = state.bridges.filter(({ until }) => until > now)
   const ladder = [crossSigned, ...bridges.map((bridge) => parseCertificate(bridge.crossSigned))]
@@ -112,6 +112,6 @@ function checkVouched(state: FoundedAuthority, current: Certificate, parts: Targ
     trusted.every((each, at) => hasRoom(each, intermediates.length + at + 1))
   if (!room || current.nameConstraints !== null)
     throw refused(
-      'the root in force has no room for another CA below it, or binds names, so that it cannot vouch for a new root; import the new one without an intermediate, or found a cluster on it',
+      'the path length or name constraints of the current root forbid cross-signing this root; import the new root without an intermediate, or bootstrap a new CA with it',
     )
 }

@@ -63,19 +63,21 @@ export async function crossSignRoot(options: CrossSignOptions): Promise<Certific
   if (!mayVouchForRoots(issuer)) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'the root in force may have no ca below it, or binds names, so that it cannot vouch for another root; found a cluster on the new one',
+      'the current root has path length 0 or name constraints, so it cannot cross-sign; bootstrap a new CA',
     )
   }
   if (!canIssue(root) || !canIssue(issuer) || !apart || root.subjectKeyId === null || issuer.subjectKeyId === null) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'a root may not sign or has no key identifier, or both roots have one name or key; make a root with a name and key of its own',
+      apart
+        ? 'a root may not sign certificates, or has no key identifier; use CA certificates that follow RFC 5280'
+        : 'both roots have the same subject or key; create a root with a different subject and key',
     )
   }
   if (!equalBytes(signer.publicKey, issuer.publicKey)) {
     throw new IdentityError(
       'AUTHORITY_KEY_MISMATCH',
-      'private key does not belong to the root in force; use the pair that was made together',
+      'private key does not belong to the current root; use the matching key and certificate',
     )
   }
   if (!isWithin(root, now))

@@ -42,7 +42,7 @@ export interface ImportOptions {
 /** A root and one intermediate. A node's chain has room for only one intermediate beside a cross-signed root. */
 const MAX_IMPORTED = 2
 
-const unfit = (problem: string, remedy = 'ask its issuer for one that fits'): IdentityError =>
+const unfit = (problem: string, remedy = 'ask its issuer for a suitable CA certificate'): IdentityError =>
   new IdentityError('AUTHORITY_UNFIT', `the imported certificate ${problem}; ${remedy}`)
 
 /**
@@ -72,7 +72,7 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
   if (issuing === undefined || root === undefined || chain.length > MAX_IMPORTED) {
     throw new IdentityError(
       'AUTHORITY_CHAIN_INVALID',
-      `an import is a root, or an intermediate and its root, not ${chain.length} certificates; pass these alone`,
+      `an import must be a root, or an intermediate and its root, not ${chain.length} certificates; pass only these`,
     )
   }
   if (root !== issuing && equalBytes(root.der, issuing.der))
@@ -87,13 +87,13 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
     throw new IdentityError(
       'AUTHORITY_CHAIN_INVALID',
       isSelfIssued(issuing)
-        ? 'an import has one root, and these are two; pass the one whose key you have'
+        ? 'the import has two roots; pass the one whose key you have'
         : 'the imported intermediate was not signed by the root beside it; pass its own root',
     )
   }
   await verifyTrustBundleRoots(parseTrustBundle(root.pem), { verifier, now })
   if (root !== issuing && root.nameConstraints !== null)
-    throw unfit('is below a root that binds names, which leaves of the intermediate would not follow')
+    throw unfit('has a root with name constraints, which its leaf certificates would violate')
   for (const certificate of chain) {
     if (!isWithin(certificate, now) || certificate.notAfter - now < lifetimeMs)
       throw new IdentityError(
@@ -102,7 +102,9 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
       )
   }
   if (root !== issuing && !isFitIntermediate(issuing, now, NODE_RULES))
-    throw unfit('is for other uses than TLS servers and clients, or marks its extensions wrongly')
+    throw unfit(
+      'has extended key usages other than serverAuth and clientAuth, or a wrong critical flag on an extension',
+    )
   if (!(await isKeyOf(signer, issuing, verifier))) throw keyMismatch(signer, issuing)
   const kept = { certificate: root.pem, privateKey: privateKey?.slice() ?? null }
   return root === issuing ? kept : { ...kept, intermediates: [issuing.pem] }
@@ -114,7 +116,8 @@ function checkProfile(certificate: Certificate, depth: number): void {
   if (problem !== null && isSelfIssued(certificate))
     throw unfit(rootProblem(certificate, {}) ?? problem, SIGN_ROOT_AGAIN)
   if (problem !== null) throw unfit(problem)
-  if (certificate.pathLength !== null && certificate.pathLength < depth) throw unfit('has no room for what is below it')
+  if (certificate.pathLength !== null && certificate.pathLength < depth)
+    throw unfit('has a path length constraint that forbids its intermediates')
 }
 
 async function isSignedBy(lower: Certificate, upper: Certificate, verifier: SignatureVerifier): Promise<boolean> {

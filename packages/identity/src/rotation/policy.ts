@@ -84,6 +84,7 @@ export function checkPolicy(policy: RotationPolicy): void {
     afterMs: [policy.stragglers.mode === 'evict' ? policy.stragglers.afterMs : 0, 0],
   }
   for (const [name, [value, lowest]] of Object.entries(least))
-    if (!isCount(value, lowest)) throw new RangeError(`${name} of a rotation is a whole number of at least ${lowest}`)
-  if (policy.maxEvictPercent > 100) throw new RangeError('maxEvictPercent of a rotation is at most 100')
+    if (!isCount(value, lowest))
+      throw new RangeError(`${name} of a rotation must be a whole number of at least ${lowest}`)
+  if (policy.maxEvictPercent > 100) throw new RangeError('maxEvictPercent of a rotation must be at most 100')
 }

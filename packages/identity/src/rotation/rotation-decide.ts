@@ -43,7 +43,7 @@ function start(
   if (bridges > MAX_BRIDGES || above > MAX_ABOVE_LEAF) {
     throw refused(
       'ROTATION_BRIDGED',
-      'nodes may still trust nothing but a root before the one in force, and their chains would be too long; wait until that time is over',
+      'some nodes may still trust only an earlier root, and another cross-signed certificate would make chains too long; wait until the certificates of that root have expired',
     )
   }
   // The caller may wipe its copy of the key.
@@ -77,7 +77,7 @@ function nextBatch(
   { members, load, now }: RotationCommand & { type: 'next-batch' },
 ): readonly RotationEvent[] {
   const rotation = underWay(state)
-  if (!asksNodes(rotation)) throw wrongPhase(rotation, 'nodes are asked once the new root issues')
+  if (!asksNodes(rotation)) throw wrongPhase(rotation, 'nodes can renew only after the new root has begun to issue')
   const { underWay: asked, next } = membersOf(members).behind(rotation, aimOf(rotation, state.roots[0]), now)
   const window = nextWindow(rotation.window, load, asked >= rotation.window, rotation.policy)
   const nodes = next(Math.max(0, window - asked))
@@ -90,14 +90,14 @@ function finish(
   { members, now }: RotationCommand & { type: 'finish-rotation' },
 ): readonly RotationEvent[] {
   const rotation = underWay(state)
-  if (!asksNodes(rotation)) throw wrongPhase(rotation, 'it can be finished once the new root issues')
+  if (!asksNodes(rotation)) throw wrongPhase(rotation, 'finish it after the new root has begun to issue')
   const aim = aimOf(rotation, state.roots[0])
   const all = 'behind' in members ? members : memberList(members.map((nodeId) => ({ nodeId, reachable: false })))
   const { count } = all.behind(rotation, aim, now)
   if (count > 0) {
     throw refused(
       'ROTATION_INCOMPLETE',
-      `${count} of ${all.size} members have not presented a certificate of the root that is to stay; wait for them, or evict them`,
+      `${count} of ${all.size} members have not presented a certificate of the target root; wait for them, or evict them`,
     )
   }
   if (rotation.phase === 'reverting') return [{ type: 'rotation-reverted', at: now }]
@@ -109,7 +109,7 @@ function finish(
 /** Returns the events for a command of a root rotation, or throws if the command is not allowed in this state. */
 export function decideRotation(state: FoundedAuthority, command: RotationCommand): readonly RotationEvent[] {
   checkNumberType('now', command.now)
-  if (!Number.isSafeInteger(command.now)) throw new RangeError('now is not an instant in whole epoch milliseconds')
+  if (!Number.isSafeInteger(command.now)) throw new RangeError('now must be an integer timestamp in epoch milliseconds')
   switch (command.type) {
     case 'plan-rotation':
       checkPolicy(command.policy)
@@ -140,7 +140,7 @@ export function decideRotation(state: FoundedAuthority, command: RotationCommand
       const rotation = underWay(state)
       if (rotation.phase === 'reverting') return []
       if (rotation.phase === 'finishing')
-        throw wrongPhase(rotation, 'the old root has gone; start another rotation instead')
+        throw wrongPhase(rotation, 'the old root is no longer trusted; start another rotation instead')
       return [{ type: 'rotation-aborted', at: command.now }]
     }
     case 'finish-rotation':
@@ -149,10 +149,7 @@ export function decideRotation(state: FoundedAuthority, command: RotationCommand
       const rotation = underWay(state)
       if (rotation.phase !== 'finishing') throw wrongPhase(rotation, 'finish it first')
       if (command.early !== true && command.now < (rotation.tokensUntil ?? 0))
-        throw refused(
-          'ROTATION_INCOMPLETE',
-          'tokens of the old root are still good; wait, or say that it is to be early',
-        )
+        throw refused('ROTATION_INCOMPLETE', 'join tokens of the old root are still valid; wait, or pass early: true')
       return [{ type: 'rotation-closed', at: command.now }]
     }
   }

@@ -20,7 +20,7 @@ export function mayVouchFor(domain: TrustDomain, issuer: Certificate): boolean {
 const invalid = (problem: string): IdentityError =>
   new IdentityError(
     'PEER_SPIFFE_ID_INVALID',
-    `peer certificate ${problem}; present an x509-svid with the spiffe id of one workload`,
+    `peer certificate ${problem}; present an X509-SVID with the SPIFFE ID of one workload`,
   )
 
 /**
@@ -33,12 +33,12 @@ const invalid = (problem: string): IdentityError =>
 export function spiffeIdOfLeaf(leaf: Certificate): SpiffeId | null {
   const [uri, ...more] = urisOf(leaf)
   if (uri === undefined) return null
-  if (more.length > 0) throw invalid('names more than one uri')
+  if (more.length > 0) throw invalid('names more than one URI')
   let id: SpiffeId
   try {
     id = parseSpiffeId(uri)
   } catch (error) {
-    if (error instanceof IdentityError) throw invalid('names a uri that is not a spiffe id')
+    if (error instanceof IdentityError) throw invalid('names a URI that is not a SPIFFE ID')
     throw error
   }
   if (spiffePathOf(id) === '') throw invalid('names a trust domain and no workload')
@@ -57,7 +57,7 @@ export function spiffeIdWithin(domain: TrustDomain, leaf: Certificate): SpiffeId
   if (id !== null && trustDomainOf(id) !== domain) {
     throw new IdentityError(
       'PEER_WRONG_TRUST_DOMAIN',
-      'peer certificate carries a spiffe id of another trust domain than its roots vouch for; use one that its own trust domain issued',
+      'peer certificate carries a SPIFFE ID outside the trust domain of its roots; use one that its own trust domain issued',
     )
   }
   return id

@@ -85,7 +85,7 @@ export function parseSpiffeId(text: string): SpiffeId {
   if (!isSpiffeId(text)) {
     throw new IdentityError(
       'SPIFFE_ID_MALFORMED',
-      `text is not a spiffe id of at most ${MAX_SPIFFE_ID_BYTES} bytes; write spiffe://trust-domain/path, the path in segments of letters, digits, dots, dashes and underscores`,
+      `text is not a SPIFFE ID of at most ${MAX_SPIFFE_ID_BYTES} bytes; write spiffe://trust-domain/path, the path in segments of letters, digits, dots, dashes and underscores`,
     )
   }
   return text as SpiffeId

@@ -59,7 +59,7 @@ export function allowRoles(...roles: readonly Role[]): Authorizer {
     if (!roles.includes(peer.role)) {
       throw new IdentityError(
         'PEER_WRONG_ROLE',
-        `this is open to ${roles.join(' and ')} nodes; the peer is a ${peer.role}`,
+        `only ${roles.join(' and ')} nodes are allowed; the peer is a ${peer.role}`,
       )
     }
   }

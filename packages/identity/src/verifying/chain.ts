@@ -15,7 +15,7 @@ export function parseCertificateChain(pem: string | Uint8Array): readonly Certif
   if (pem.length > MAX_CHAIN_BYTES)
     throw new IdentityError(
       'CERTIFICATE_TOO_LARGE',
-      `certificate chain is larger than ${MAX_CHAIN_BYTES} bytes; send the leaf and its intermediates alone`,
+      `certificate chain is larger than ${MAX_CHAIN_BYTES} bytes; send only the leaf and its intermediates`,
     )
   const blocks = parsePem('CERTIFICATE', pemBytes(pem), REFUSAL)
   if (blocks.length > MAX_CHAIN_CERTIFICATES) {
@@ -28,7 +28,7 @@ export function parseCertificateChain(pem: string | Uint8Array): readonly Certif
     if (der.length > MAX_CERTIFICATE_BYTES)
       throw new IdentityError(
         'CERTIFICATE_TOO_LARGE',
-        `certificate of a chain is larger than ${MAX_CERTIFICATE_BYTES} bytes; send one without what is not needed`,
+        `a certificate in the chain is larger than ${MAX_CERTIFICATE_BYTES} bytes; send a smaller one`,
       )
     return readCertificate(der)
   })

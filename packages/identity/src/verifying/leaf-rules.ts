@@ -9,13 +9,13 @@ import { COMMON_NAME } from '../certificate/name.ts'
 import { IdentityError } from '../errors.ts'
 
 function profileProblem(leaf: Certificate, { purposes = [], keyIdentifiers }: PathRules): string | null {
-  if (leaf.isCa) return 'is of a CA'
+  if (leaf.isCa) return 'is a CA certificate'
   if (isOffCurve(leaf)) return 'has a key that is not a point of its curve'
   if (leaf.unknownCritical.length > 0 || leaf.nameConstraints !== null)
     return 'has a critical extension that is not understood'
   const { critical, keyUsage, extKeyUsage } = leaf
   if (isWronglyCritical(critical) || critical.includes(EXT_KEY_USAGE))
-    return 'marks an extension as critical that is not'
+    return 'has a critical flag on an extension that must not be critical'
   if (keyUsage?.includes('digitalSignature') !== true || keyUsage.includes('keyCertSign'))
     return 'has other key usages than a node needs'
   if (
@@ -23,8 +23,8 @@ function profileProblem(leaf: Certificate, { purposes = [], keyIdentifiers }: Pa
     extKeyUsage.includes(ANY_USE) ||
     !purposes.every((purpose) => extKeyUsage.includes(purpose))
   )
-    return 'is not for TLS servers and clients'
-  return keyIdentifiers !== 'optional' && leaf.authorityKeyId === null ? 'does not say which key signed it' : null
+    return 'lacks the extended key usage for TLS servers and clients'
+  return keyIdentifiers !== 'optional' && leaf.authorityKeyId === null ? 'has no authority key identifier' : null
 }
 
 // Table (rules for leaves):
@@ -49,13 +49,13 @@ export function checkLeaf(leaf: Certificate, rules: PathRules): void {
   const { altNames } = leaf
   const asked = (leaf.subject.attributes.length === 0) === leaf.critical.includes(SUBJECT_ALT_NAME)
   if (altNames.length > 0 && !(asked && altNames.every(isWellFormed)))
-    throw namesInvalid('has an alternative name that is none, or that is marked wrongly')
+    throw namesInvalid('has a subject alternative name that is malformed, or has a wrong critical flag')
 }
 
 const namesInvalid = (problem: string): IdentityError =>
   new IdentityError(
     'PEER_NAMES_INVALID',
-    `peer certificate ${problem}; present a certificate with the names that it is met under`,
+    `peer certificate ${problem}; present a certificate with the expected subject alternative names`,
   )
 
 /**
@@ -67,10 +67,10 @@ const namesInvalid = (problem: string): IdentityError =>
 export function checkNames(leaf: Certificate, names: readonly AltName[]): void {
   const { altNames } = leaf
   if (!names.every((name) => altNames.some((own) => isSameName(own, name))))
-    throw namesInvalid('does not have the name under which the peer was met')
+    throw namesInvalid('does not match the expected host name or address')
   const common = leaf.subject.attributes.filter(({ type }) => type === COMMON_NAME)
   if (!common.every(({ value }) => altNames.some((own) => textOf(own) === value)))
-    throw namesInvalid('has a common name that is none of its alternative names')
+    throw namesInvalid('has a common name that is not among its subject alternative names')
 }
 
 function isSameName(own: AltName, wanted: AltName): boolean {

@@ -23,9 +23,9 @@ type Problem = 'PEER_ISSUER_UNFIT' | 'PEER_ISSUER_REVOKED'
 
 const PROBLEMS: Readonly<Record<Problem, string>> = {
   PEER_ISSUER_UNFIT:
-    'an issuer of the peer certificate may not vouch for it now; renew the issuer or present its current chain',
+    'a CA certificate in the chain of the peer is expired, not yet valid, or not allowed to issue its certificate; check the clock and that CA certificate',
   PEER_ISSUER_REVOKED:
-    'an issuer of the peer certificate was withdrawn; get a certificate from another manager of the cluster',
+    'an issuer of the peer certificate was revoked; get a certificate from another manager of the cluster',
 }
 
 /**
@@ -64,7 +64,7 @@ export function findPaths(
   if (problem !== null) throw new IdentityError(problem, PROBLEMS[problem])
   throw new IdentityError(
     'PEER_UNTRUSTED',
-    'peer certificate was issued under no root of the trust bundle; present a chain that ends at a root of this cluster',
+    'peer certificate does not chain to a root of the trust bundle; present a chain that ends at a root of this cluster',
   )
 }
 
@@ -162,6 +162,6 @@ function noneOf(signed: boolean): null {
   if (!signed) return null
   throw new IdentityError(
     'PEER_NAMES_FORBIDDEN',
-    'an issuer of the peer certificate may not give it its names; get a certificate from an issuer for this cluster, role and zone',
+    'the peer certificate violates the name constraints of an issuer; get a certificate from an issuer for this cluster, role and zone',
   )
 }

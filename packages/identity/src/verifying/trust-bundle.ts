@@ -59,7 +59,7 @@ export function parseTrustBundle(pem: string | Uint8Array): TrustBundle {
 const tooLarge = (): IdentityError =>
   new IdentityError(
     'TRUST_BUNDLE_TOO_LARGE',
-    `trust bundle is larger than ${MAX_TRUST_BUNDLE_BYTES} bytes or ${MAX_TRUST_BUNDLE_ROOTS} roots; send the roots in use alone`,
+    `trust bundle is larger than ${MAX_TRUST_BUNDLE_BYTES} bytes or ${MAX_TRUST_BUNDLE_ROOTS} roots; send only the roots in use`,
   )
 
 /**
@@ -89,7 +89,7 @@ export async function verifyTrustBundleRoots(
         `is valid from ${atTime(root.notBefore)} to ${atTime(root.notAfter)}, and it is ${atTime(options.now)}`,
         options.now < root.notBefore
           ? 'check the clock of this machine first; if it is right, the root was made while a clock was ahead, so rotate the root and use a new join token'
-          : 'check the clock of this machine first, and then whether the root has ended',
+          : 'check the clock of this machine first, and then whether the root has expired',
       )
     const selfIssued = equalBytes(root.subject.der, root.issuer.der) && couldSign(root, root)
     if (!selfIssued || !(await options.verifier.verify(root, root.signatureAlgorithm, root.tbs, root.signature))) {

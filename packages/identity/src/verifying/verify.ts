@@ -169,7 +169,7 @@ function zoneOf(leaf: Certificate, subject: NodeSubject, path: TrustPath): Zone 
     // from the names would evade the constraints, and so would a kind of name that they do not cover.
     throw new IdentityError(
       'PEER_NAMES_INVALID',
-      'names of the peer certificate are not those of its subject, which its issuer is bound to; get a certificate that is made for this issuer',
+      'the subject alternative names of the peer certificate do not match its subject, as an issuer with name constraints requires; issue the certificate again',
     )
   }
   return named?.zone ?? null

@@ -378,8 +378,8 @@ describe('a disk error', () => {
   it.each([
     ['ENOSPC', 'no space is left'],
     ['EDQUOT', 'quota'],
-    ['EACCES', 'no right'],
-    ['EPERM', 'no right'],
+    ['EACCES', 'no permission'],
+    ['EPERM', 'no permission'],
     ['EROFS', 'read-only'],
     ['EIO', 'the system reported an error'],
   ])('%s gets its own message, and is kept as the cause', async (code, words) => {

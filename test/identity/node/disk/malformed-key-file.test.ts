@@ -52,5 +52,5 @@ it('a private directory in the place of a key file is refused', async () => {
   const path = join(tempDir(), 'key')
   mkdirSync(path, { mode: 0o700 })
   await using file = await openKeyFile(path)
-  await expect(file.inspect()).rejects.toThrow('no ordinary file')
+  await expect(file.inspect()).rejects.toThrow('not a regular file')
 })

@@ -18,7 +18,7 @@ async function restartAfterGrant(replacedCertificate?: string) {
   const granted = node.certificate
   node.certificate = replacedCertificate ?? granted
   manager.rotate(credentials.nodeId)
-  manager.settings.renewalError = new IdentityError('NODE_KEY_REUSED', 'a renewal must bring a new key')
+  manager.settings.renewalError = new IdentityError('NODE_KEY_REUSED', 'a renewal must use a new key')
   const agent = probeAgent({ credentials, managers: [address], recoveryKey: key, clock: hurriedClock(50) })
   return { agent, manager, key, granted }
 }

@@ -46,7 +46,7 @@ export function createRootWarnings(log: CaLog, issuers: Issuers): () => Promise<
       const obstacle = isReplaced ? null : whyIrreplaceable(root, issuer)
       if (obstacle !== null && before === undefined)
         process.emitWarning(
-          `ca.rotateRoot cannot replace this root, because ${obstacle}; when the root ends or its key leaks, each machine has to join a new CA`,
+          `ca.rotateRoot cannot replace this root, because ${obstacle}; when the root expires or its key leaks, each machine has to join a new CA`,
           { code: 'LEASTWISE_ROOT_IRREPLACEABLE' },
         )
       const remedy = obstacle === null ? 'call ca.rotateRoot' : 'let each machine join a CA with another root'

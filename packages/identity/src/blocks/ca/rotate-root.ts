@@ -40,7 +40,7 @@ export async function rotateRoot(
   if (under !== null && exposed && !isExposed(state))
     throw new IdentityError(
       'ROTATION_PHASE',
-      'a rotation without exposed is under way; let it end first, and repeat this call',
+      'a rotation without exposed: true is under way; let it end first, and repeat this call',
     )
   if (wanted === roots[0].certificate && state.roots[0]?.privateKey === null && isKeyFile(given.key))
     throw new IdentityError(

@@ -50,7 +50,7 @@ export function decideRoom(state: CaState, nodeId: string, times: CaTimes): read
     if (events.length === 0 || state.book.size < MAX_BEFORE_RENEWAL) return events
     throw new IdentityError(
       'EVICTIONS_FULL',
-      'the list of evictions has no room for a valid certificate that is merely renewed; renew after half of the lifetime',
+      'the eviction list has no room to revoke the certificate that this renewal replaces; renew after half of the lifetime',
     )
   }
   // `evolveCa` evicts the oldest certificate, unless it has expired by the stored time. That time may be behind.

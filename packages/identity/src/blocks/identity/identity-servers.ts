@@ -28,7 +28,7 @@ export function socketOf(given: unknown): TLSSocket {
     if (socket !== null) return socket
     throw new IdentityError(
       'PEER_UNKNOWN',
-      'the call shows no certificate; it must be open, and come through identity.serveGrpc',
+      'the call has no client certificate; it must be open, and come through identity.serveGrpc',
     )
   }
   const socket = socketBehind(request instanceof TLSSocket ? request : Reflect.get(request, 'socket'))

@@ -23,6 +23,9 @@ export function allowPeer(wanted: Role | WantedPeer): Authorizer {
   return (peer) => {
     if (role !== undefined) allowRoles(role)(peer)
     if (zone !== undefined && peer.zone !== zone)
-      throw new IdentityError('PEER_WRONG_ZONE', `this is open to the zone ${zone}; join with a token for that zone`)
+      throw new IdentityError(
+        'PEER_WRONG_ZONE',
+        `only nodes of the zone ${zone} are allowed; join with a token for that zone`,
+      )
   }
 }

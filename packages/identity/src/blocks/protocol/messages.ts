@@ -23,7 +23,7 @@ export function parseMessage(text: string): Message | null {
 }
 
 export const malformedRequest = (): IdentityError =>
-  new IdentityError('REQUEST_MALFORMED', 'the request is no POST of a JSON object with the fields of its route')
+  new IdentityError('REQUEST_MALFORMED', 'the request is not a POST of a JSON object with the fields of its route')
 
 export const unknownRoute = (): IdentityError => new IdentityError('ROUTE_UNKNOWN', 'the server has no such route')
 

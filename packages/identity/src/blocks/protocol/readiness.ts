@@ -31,7 +31,7 @@ export function readinessOf(
     if (isEvicted(nodeId)) throw new Error('this server is evicted; remove its stored identity')
     // A restored CA may lack this server, and workers still accept it. A demotion counts before the renewal.
     if ([role, node?.role].includes('worker')) throw new Error('this server is demoted; promote it with ca.setRole')
-    if (clock.now() > notAfter) throw new Error('the certificate of this server has ended; look at onRenewalFailed')
+    if (clock.now() > notAfter) throw new Error('the certificate of this server has expired; look at onRenewalFailed')
     return {}
   }
 }

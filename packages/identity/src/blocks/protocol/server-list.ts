@@ -35,7 +35,7 @@ function originOf(given: unknown, name: string): string {
   const noText =
     given === undefined
       ? 'is missing; give the address of a server of serveHttps, or ca on that server, or renew for your own transport'
-      : 'is no string and no URL'
+      : 'is neither a string nor a URL'
   const problem = text === null ? noText : problemOf(text)
   if (problem !== null)
     throw new TypeError(`openIdentity: url must be an https: origin or an array of them, but ${name} ${problem}`)

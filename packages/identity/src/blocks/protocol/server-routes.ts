@@ -78,7 +78,7 @@ function evictionsOf(ca: Ca): Route {
 /** Any client can show a certificate that this package does not read. That is no outage of the server. */
 export function asPeerFault(error: unknown): unknown {
   if (errorCodeOf(error)?.startsWith('CERTIFICATE_') !== true) return error
-  return new IdentityError('PEER_UNTRUSTED', 'the certificate of the client is of no node', { cause: error })
+  return new IdentityError('PEER_UNTRUSTED', 'the client certificate is not a node certificate', { cause: error })
 }
 
 /** A host's proxy may expect only the names of methods, so this does not call its `get`. */

@@ -55,14 +55,14 @@ export async function issueIntermediate(
   for (const zone of zones) checkZone('each of zones', zone)
   if (trustDomain !== null) checkString('trustDomain', trustDomain)
   if (grant.zones !== undefined && (zones.length === 0 || zones.length > MAX_INTERMEDIATE_ZONES))
-    throw new RangeError(`zones must be 1 to ${MAX_INTERMEDIATE_ZONES}, or absent for the whole cluster`)
+    throw new RangeError(`zones must have 1 to ${MAX_INTERMEDIATE_ZONES} entries, or be omitted for the whole cluster`)
   // The name of a trust domain may contain underscores, but the host in a name constraint may not.
   if (trustDomain !== null && !isDnsName(trustDomain)) throw new TypeError('trustDomain must be a host name')
   const validity = validityOf(root, grant, options.now)
   if (equalBytes(csr.publicKey, grant.manager.publicKey) || equalBytes(csr.publicKey, root.certificate.publicKey)) {
     throw new IdentityError(
       'INTERMEDIATE_KEY_REUSED',
-      'request has the key that the manager shows in tls, or that of the root; make a key for issuing alone',
+      'the CSR reuses the TLS key of the manager or the root key; generate a separate key for the intermediate',
     )
   }
   await verifyCsr(csr, options.verifier)
@@ -89,7 +89,7 @@ function checkRoot({ certificate, intermediates }: Authority): Uint8Array {
     return subjectKeyId
   throw new IdentityError(
     'AUTHORITY_UNFIT',
-    'authority may have no ca below it; make intermediates with the root of the cluster',
+    'the path length constraint of this CA forbids an intermediate; issue it with the root of the cluster',
   )
 }
 
@@ -106,11 +106,14 @@ function validityOf({ certificate }: Authority, grant: IntermediateGrant, now: n
   if (!Number.isFinite(now) || !(lifetimeMs > 0 && lifetimeMs <= MAX_INTERMEDIATE_LIFETIME_MS))
     throw new RangeError(`now must be a number, and lifetimeMs between 0 and ${MAX_INTERMEDIATE_LIFETIME_MS}`)
   if (lifetimeMs < MIN_LIFETIME_MS)
-    throw new IdentityError('LIFETIME_TOO_SHORT', `lifetime is under ${inWords(MIN_LIFETIME_MS)}; grant at least that`)
+    throw new IdentityError(
+      'LIFETIME_TOO_SHORT',
+      `lifetime is under ${inWords(MIN_LIFETIME_MS)}; request at least that`,
+    )
   const validity = periodAround(now, lifetimeMs)
   if (validity.notAfter <= certificate.notAfter) return validity
   throw new IdentityError(
     'LIFETIME_EXCEEDS_ISSUER',
-    'intermediate would outlive the root that signs it; grant less, or renew the root',
+    'intermediate would outlive the root that signs it; request a shorter lifetime, or renew the root',
   )
 }

@@ -113,7 +113,9 @@ function known(state: Operators, operatorId: string): OperatorRecord {
 function admit(state: Operators, command: OperatorCommand & { type: 'admit' }): readonly OperatorEvent[] {
   const { operatorId, name, now } = command
   if (name.length > MAX_OPERATOR_NAME_LENGTH)
-    throw new RangeError(`an operator's name has at most ${MAX_OPERATOR_NAME_LENGTH} characters, got ${name.length}`)
+    throw new RangeError(
+      `an operator's name must have at most ${MAX_OPERATOR_NAME_LENGTH} characters, got ${name.length}`,
+    )
   const present = operatorWithId(state, operatorId)
   if (present !== null && present.eviction !== null) throw evicted()
   if (present?.name === name) return []
@@ -139,7 +141,7 @@ function record(state: Operators, command: OperatorCommand & { type: 'record-cer
 function evict(state: Operators, command: OperatorCommand & { type: 'evict' }): readonly OperatorEvent[] {
   const { operatorId, reason, now } = command
   if (reason.length > MAX_REASON_LENGTH)
-    throw new RangeError(`an eviction's reason has at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`)
+    throw new RangeError(`an eviction's reason must have at most ${MAX_REASON_LENGTH} characters, got ${reason.length}`)
   const { eviction, certificates } = known(state, operatorId)
   if (eviction !== null) return []
   const last = Math.max(now, ...certificates.map(({ notAfter }) => notAfter))

@@ -42,7 +42,7 @@ export function verifyOperator(chain: readonly Certificate[], options: VerifyOpe
   if (extKeyUsage?.length !== 1 || keyUsage?.length !== 1 || altNames.length > 0) {
     throw new IdentityError(
       'PEER_PROFILE_INVALID',
-      'peer certificate is for more than a client; use a certificate that was issued to an operator',
+      'peer certificate has key usages beyond TLS client authentication; use a certificate that was issued to an operator',
     )
   }
   if (subject.clusterId !== clusterId) {

@@ -35,7 +35,7 @@ export function observePresented(chain: readonly Certificate[], options: Observe
   const isRootAdded = chain.length > MAX_CHAIN_CERTIFICATES && last !== undefined && isSelfIssued(last)
   const presented = isRootAdded ? chain.slice(0, -1) : chain
   if (options.roots.length === 0)
-    throw new IdentityError('PEER_UNTRUSTED', 'there is no root to hold the chain against; pass one or two')
+    throw new IdentityError('PEER_UNTRUSTED', 'there is no root to verify the chain against; pass one or two')
   let refusal: unknown = null
   for (const root of options.roots) {
     try {

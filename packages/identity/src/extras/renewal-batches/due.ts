@@ -44,8 +44,8 @@ export async function* dueRenewals(
 ): AsyncGenerator<readonly number[], void, void> {
   const { clock, signal, batchSize = DEFAULT_BATCH_SIZE, spacingMs = DEFAULT_BATCH_SPACING_MS } = options
   if (!Number.isSafeInteger(batchSize) || batchSize < 1)
-    throw new RangeError(`a batch has a whole number of identities, got ${batchSize}`)
-  if (!(spacingMs >= 1)) throw new RangeError(`batches are at least 1 ms apart, got ${spacingMs}`)
+    throw new RangeError(`batchSize must be a positive integer, got ${batchSize}`)
+  if (!(spacingMs >= 1)) throw new RangeError(`spacingMs must be at least 1, got ${spacingMs}`)
   for (;;) {
     signal.throwIfAborted()
     const now = clock.now()

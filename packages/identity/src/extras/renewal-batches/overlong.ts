@@ -98,7 +98,7 @@ export function overlongNodes(state: Membership, options: OverlongOptions): read
 export function nextToShorten(state: Membership, options: ShorteningOptions): readonly NodeId[] {
   const { isReachable, window = DEFAULT_SHORTENING_WINDOW } = options
   if (!Number.isSafeInteger(window) || window < 1)
-    throw new RangeError(`a window has a whole number of nodes, got ${window}`)
+    throw new RangeError(`window must be a whole number of nodes, got ${window}`)
   const end = endOf(options)
   const rows = certified(state.nodes)
   let room = window

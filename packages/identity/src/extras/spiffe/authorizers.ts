@@ -16,7 +16,7 @@ const wrongId = (problem: string): IdentityError =>
   new IdentityError('PEER_WRONG_SPIFFE_ID', `${problem}; connect as a workload that is allowed here`)
 
 function idOf({ spiffeId }: SpiffePeer): SpiffeId {
-  if (spiffeId === undefined) throw wrongId('the peer has no spiffe id')
+  if (spiffeId === undefined) throw wrongId('the peer has no SPIFFE ID')
   return spiffeId
 }
 
@@ -57,7 +57,7 @@ export function inTrustDomain(domain: TrustDomain): SpiffeAuthorizer {
 export function allowSpiffeIds(...ids: readonly SpiffeId[]): SpiffeAuthorizer {
   if (ids.length === 0) throw new RangeError('allowSpiffeIds needs at least one id')
   return (peer) => {
-    if (!ids.includes(idOf(peer))) throw wrongId('this is not open to the spiffe id of the peer')
+    if (!ids.includes(idOf(peer))) throw wrongId('the SPIFFE ID of the peer is not allowed')
   }
 }
 
@@ -71,6 +71,6 @@ export function underSpiffePath(id: SpiffeId): SpiffeAuthorizer {
   if (spiffePathOf(id) === '') throw new RangeError('underSpiffePath needs an id with a path')
   return (peer) => {
     const own = idOf(peer)
-    if (own !== id && !own.startsWith(`${id}/`)) throw wrongId('this is open to other paths than that of the peer')
+    if (own !== id && !own.startsWith(`${id}/`)) throw wrongId('the path in the SPIFFE ID of the peer is not allowed')
   }
 }

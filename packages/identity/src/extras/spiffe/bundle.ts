@@ -55,7 +55,7 @@ const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const malformed = (problem: string, options?: ErrorOptions): IdentityError =>
   new IdentityError(
     'SPIFFE_BUNDLE_MALFORMED',
-    `spiffe bundle ${problem}; fetch the document that the trust domain publishes`,
+    `SPIFFE bundle ${problem}; fetch the document that the trust domain publishes`,
     options,
   )
 
@@ -63,14 +63,14 @@ function textOf(document: string | Uint8Array): string {
   if (document.length > MAX_SPIFFE_BUNDLE_BYTES) {
     throw new IdentityError(
       'SPIFFE_BUNDLE_TOO_LARGE',
-      `spiffe bundle is larger than ${MAX_SPIFFE_BUNDLE_BYTES} bytes; publish the roots in use alone`,
+      `SPIFFE bundle is larger than ${MAX_SPIFFE_BUNDLE_BYTES} bytes; publish only the roots in use`,
     )
   }
   if (typeof document === 'string') return document
   try {
     return utf8.decode(document)
   } catch {
-    throw malformed('is not utf-8')
+    throw malformed('is not UTF-8')
   }
 }
 
@@ -96,7 +96,7 @@ function readKey(key: JsonValue): Certificate | null {
   if (first === undefined) return null
   const der = typeof first === 'string' ? decodeBase64(encoder.encode(first)) : null
   // DER begins with 0x30 (SEQUENCE). This check refuses base64 of PEM, so that a certificate has only one encoding.
-  if (der?.[0] !== 0x30) throw malformed('has a certificate that is not canonical base64 of der')
+  if (der?.[0] !== 0x30) throw malformed('has a certificate that is not canonical base64 of DER')
   const certificate = readCertificate(der)
   if (certificate === null) return null
   if (!certificate.isCa || !maySign(certificate)) throw malformed('has a certificate that may not sign certificates')
@@ -129,7 +129,7 @@ function readCertificate(der: Uint8Array): Certificate | null {
  */
 export function parseSpiffeBundle(document: string | Uint8Array): SpiffeBundle {
   const value = readStrictJson(textOf(document))
-  if (!isObject(value)) throw malformed('is not one json object without repeated names')
+  if (!isObject(value)) throw malformed('is not one JSON object without repeated names')
   const keys = value.get('keys')
   if (!Array.isArray(keys)) throw malformed('has no list of keys')
   const roots: Certificate[] = []
@@ -140,7 +140,7 @@ export function parseSpiffeBundle(document: string | Uint8Array): SpiffeBundle {
   if (keys.length > MAX_KEYS || roots.length > MAX_SPIFFE_BUNDLE_ROOTS) {
     throw new IdentityError(
       'SPIFFE_BUNDLE_TOO_LARGE',
-      `spiffe bundle has more than ${MAX_KEYS} keys or ${MAX_SPIFFE_BUNDLE_ROOTS} roots; publish the roots in use alone`,
+      `SPIFFE bundle has more than ${MAX_KEYS} keys or ${MAX_SPIFFE_BUNDLE_ROOTS} roots; publish only the roots in use`,
     )
   }
   const hint = readWhole(value.get('spiffe_refresh_hint'), BigInt(MAX_HINT_SECONDS), 'refresh hint')

@@ -72,7 +72,7 @@ function checkNew(state: Federation, own: TrustDomain, trustDomain: TrustDomain)
   if (trustDomain === own) {
     throw new IdentityError(
       'FEDERATION_OWN_DOMAIN',
-      'this is the own trust domain, whose roots only this cluster publishes; federate with another one',
+      'this is the local trust domain, whose roots only this cluster publishes; federate with another one',
     )
   }
   if (state.has(trustDomain))
@@ -104,7 +104,7 @@ function taken(
   if (!bundle.roots.every((root) => mayVouchFor(trustDomain, root))) {
     throw new IdentityError(
       'SPIFFE_BUNDLE_FOREIGN',
-      'bundle has a root with a spiffe id other than that of the trust domain; take the bundle of that trust domain',
+      'bundle has a root with a SPIFFE ID other than that of the trust domain; take the bundle of that trust domain',
     )
   }
   return [{ type: 'bundle-taken', trustDomain, document, at }]

@@ -61,7 +61,9 @@ export async function issueSvid(
   checkNumberType('lifetimeMs', lifetimeMs)
   checkEpochMs('now', now)
   if (!COMMON_NAME_PATTERN.test(commonName) || spiffePathOf(spiffeId) === '' || !(lifetimeMs >= 1000))
-    throw new RangeError('an svid needs a common name of 1 to 64 characters, an id with a path, and a second of life')
+    throw new RangeError(
+      'an SVID needs a common name of 1 to 64 characters, an id with a path, and a lifetime of at least one second',
+    )
   const { issuer, authorityKeyId } = compiledOf(authority)
   const validity = withinIssuer(periodAround(now, lifetimeMs), authority, now)
   await verifyCsr(csr, verifier)

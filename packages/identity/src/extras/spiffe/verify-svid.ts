@@ -87,7 +87,7 @@ function prepare(chain: readonly Certificate[], { domains, now, isRevokedIssuer 
   if (spiffeId === null) {
     throw new IdentityError(
       'PEER_SPIFFE_ID_INVALID',
-      'peer certificate names no uri; present an x509-svid with the spiffe id of one workload',
+      'peer certificate names no URI; present an X509-SVID with the SPIFFE ID of one workload',
     )
   }
   const domain = trustDomainOf(spiffeId)
@@ -95,7 +95,7 @@ function prepare(chain: readonly Certificate[], { domains, now, isRevokedIssuer 
   if (roots === null) {
     throw new IdentityError(
       'PEER_WRONG_TRUST_DOMAIN',
-      'trust domain of the peer is not trusted here; federate with it first, or present an svid of a trusted one',
+      'trust domain of the peer is not trusted here; federate with it first, or present an SVID of a trusted one',
     )
   }
   const rules = isRevokedIssuer === undefined ? RULES : { ...RULES, isRevokedIssuer }
@@ -104,7 +104,7 @@ function prepare(chain: readonly Certificate[], { domains, now, isRevokedIssuer 
   if (fit.length === 0) {
     throw new IdentityError(
       'PEER_ISSUER_UNFIT',
-      'an issuer of the peer certificate has a spiffe id other than that of the trust domain; issue from a ca of that trust domain',
+      'an issuer of the peer certificate has a SPIFFE ID other than that of the trust domain; issue from a CA of that trust domain',
     )
   }
   return { leaf, spiffeId, paths: fit }
@@ -117,7 +117,7 @@ function checkLeaf({ keyUsage }: Certificate): void {
   if (keyUsage?.includes('cRLSign') === true) {
     throw new IdentityError(
       'PEER_PROFILE_INVALID',
-      'peer certificate may sign revocation lists; present the x509-svid of a workload',
+      'peer certificate may sign revocation lists; present the X509-SVID of a workload',
     )
   }
 }

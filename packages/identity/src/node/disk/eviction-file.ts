@@ -37,7 +37,7 @@ const WRITABLE_BY_OTHERS = 0o022
 const failed = (cause: unknown): IdentityError =>
   new IdentityError(
     'EVICTION_FILE_FAILED',
-    'the kept evictions cannot be read or written; see the cause, and look at the disk and the rights of this user',
+    'the stored evictions cannot be read or written; see the cause, and check the disk and the file permissions',
     { cause },
   )
 
@@ -74,7 +74,7 @@ export async function openEvictionFile(
       if (found.bytes === null || foreign) {
         throw new IdentityError(
           'EVICTION_FILE_MALFORMED',
-          'the kept evictions are no ordinary file of this user alone, or too large; remove them, and the next list of a manager brings all of them again',
+          'the stored evictions are too large, or not in a regular file that only this user can access; remove them, and the next list of a manager brings all of them again',
         )
       }
       return decodeEvictionView(found.bytes, clusterId, systemDigest)

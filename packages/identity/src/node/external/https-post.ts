@@ -40,7 +40,7 @@ export const httpsPost = (options: HttpsPostOptions): HttpPost => ({
     if (!URL.canParse(asked.url) || new URL(asked.url).protocol !== 'https:') {
       throw new IdentityError(
         'EXTERNAL_CA_URL_INVALID',
-        'address of an external ca is not one of https; give the full address of its signing endpoint',
+        'the URL of an external CA must be https; give the full URL of its signing endpoint',
       )
     }
     const identity = options.identity()
@@ -63,20 +63,20 @@ export function connectionFailure(error: Error & { readonly code?: string }): Id
     // No cause: it holds the certificate that the server showed.
     return new IdentityError(
       'EXTERNAL_CA_UNTRUSTED',
-      `server of the external ca is not the one that its address names (${refused}); check the address and the roots that it is expected under`,
+      `the TLS certificate of the external CA failed verification (${refused}); check the URL and the roots that are trusted for it`,
     )
   }
   const code = error.code ?? ''
   if (CERTIFICATE_ALERT.test(code)) {
     return new IdentityError(
       'EXTERNAL_CA_REFUSED',
-      'external ca does not accept the client certificate; let it trust the roots of this cluster',
+      'external CA does not accept the client certificate; let it trust the roots of this cluster',
       { cause: error },
     )
   }
   return new IdentityError(
     'EXTERNAL_CA_UNREACHABLE',
-    `external ca cannot be reached, or broke the connection (${code === '' ? 'no code' : code}); see whether it runs, then try again`,
+    `external CA cannot be reached, or broke the connection (${code === '' ? 'no code' : code}); check whether it runs, then try again`,
     { cause: error, retryable: true },
   )
 }
@@ -85,7 +85,7 @@ export function connectionFailure(error: Error & { readonly code?: string }): Id
 const tooLarge = (maxBytes: number): IdentityError =>
   new IdentityError(
     'EXTERNAL_CA_ANSWER_TOO_LARGE',
-    `answer of the external ca is larger than ${maxBytes} bytes; check that the address is its signing endpoint`,
+    `answer of the external CA is larger than ${maxBytes} bytes; check that the address is its signing endpoint`,
   )
 
 async function exchange(asked: HttpRequest, context: ConnectionOptions): Promise<HttpAnswer> {
@@ -111,7 +111,7 @@ async function exchange(asked: HttpRequest, context: ConnectionOptions): Promise
     if (!deadline.signal.aborted) throw connectionFailure(asError(error))
     throw new IdentityError(
       'EXTERNAL_CA_TIMEOUT',
-      `external ca gave no answer within ${inWords(deadlineMs)}; try again, or see whether it is overloaded`,
+      `external CA gave no answer within ${inWords(deadlineMs)}; try again, or check whether it is overloaded`,
       { retryable: true },
     )
   })

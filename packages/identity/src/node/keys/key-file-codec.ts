@@ -159,11 +159,14 @@ function checkContent(content: KeyFileContent, wrapperId: string): void {
   checkString('the id of the wrapper', wrapperId)
   const names = Object.keys(content.companion)
   if (names.length > MAX_COMPANIONS)
-    throw new RangeError(`a key file has at most ${MAX_COMPANIONS} companions, got ${names.length}`)
+    throw new RangeError(`a key file must have at most ${MAX_COMPANIONS} companions, got ${names.length}`)
   if (!names.every((name) => COMPANION_NAME.test(name)))
-    throw new RangeError('a companion is named by 1 to 64 of a-z, 0-9 and -, a letter first')
-  if (!hasPlainText(content)) throw new RangeError('chain and trust bundle of a key file are PEM text')
-  if (!WRAPPER_ID.test(wrapperId)) throw new RangeError('a wrapper id has 1 to 128 printable characters without spaces')
+    throw new RangeError(
+      'the name of a companion must have 1 to 64 characters of a-z, 0-9 and -, and begin with a letter',
+    )
+  if (!hasPlainText(content)) throw new RangeError('chain and trust bundle of a key file must be PEM text')
+  if (!WRAPPER_ID.test(wrapperId))
+    throw new RangeError('a wrapper id must have 1 to 128 printable characters without spaces')
   if (content.privateKey.length === 0) throw new RangeError('the private key is empty')
 }
 
@@ -198,7 +201,9 @@ export function sealKeyFile(content: KeyFileContent, key: FileKey, random: Rando
   const sealedKey = copied(Buffer.concat([cipher.update(content.privateKey), cipher.final(), cipher.getAuthTag()]))
   const bytes = encodeKeyFile({ ...header, nonce, sealedKey })
   if (bytes.length > MAX_KEY_FILE_BYTES)
-    throw new RangeError(`a key file has at most ${MAX_KEY_FILE_BYTES} bytes, this one would have ${bytes.length}`)
+    throw new RangeError(
+      `a key file must have at most ${MAX_KEY_FILE_BYTES} bytes, this one would have ${bytes.length}`,
+    )
   return bytes
 }
 

@@ -80,35 +80,40 @@ function checkDirectory(facts: FileFacts, user: number | null, allowGroupWrite: 
       `its directory belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown)`,
     )
   if ((facts.mode & (allowGroupWrite ? WRITABLE_BY_ALL : WRITABLE_BY_OTHERS)) !== 0 && (facts.mode & STICKY) === 0) {
-    throw unsafe('others may write in its directory; take that right away (chmod go-w)')
+    throw unsafe('others may write in its directory; remove that permission (chmod go-w)')
   }
 }
 
 function checkFile(facts: FileFacts, user: number | null): void {
-  if (facts.kind !== 'file') throw unsafe('it is no ordinary file; put the key file itself there')
+  if (facts.kind !== 'file') throw unsafe('it is not a regular file; put the key file itself there')
   if (user === null) return
   if (facts.owner !== user)
     throw unsafe(
       `it belongs to another user (${facts.owner}); run as that user, or give it to user ${user} (chown) and renew the key if the other user is not trusted`,
     )
   if ((facts.mode & GROUP_AND_OTHERS) !== 0)
-    throw unsafe('others may read it; take that right away (chmod 600) and let the node renew its key')
+    throw unsafe('others may read it; remove that permission (chmod 600) and let the node renew its key')
 }
 
 const REASONS: readonly (readonly [code: string, reason: string])[] = [
   ['ENOSPC', 'no space is left on its disk; free some, then try again'],
   ['EDQUOT', 'the disk quota of this user is used up; free some space, then try again'],
-  ['EACCES', 'this user has no right to it; give the directory and the file to the user who runs this process'],
-  ['EPERM', 'this user has no right to it; give the directory and the file to the user who runs this process'],
+  [
+    'EACCES',
+    'this user has no permission to access it; give the directory and the file to the user who runs this process',
+  ],
+  [
+    'EPERM',
+    'this user has no permission to access it; give the directory and the file to the user who runs this process',
+  ],
   ['EROFS', 'its file system is read-only; choose a directory that can be written'],
   ['ENOENT', 'its directory does not exist; create it first'],
-  ['ENOTDIR', 'its directory is no directory; choose another path'],
+  ['ENOTDIR', 'its parent is not a directory; choose another path'],
   ['ELOOP', 'it is a symbolic link, which is not followed; name the file itself'],
 ]
 
 const reasonOf = (cause: unknown): string =>
-  REASONS.find(([code]) => isSystemError(cause, code))?.[1] ??
-  'the system reported an error, which is the cause of this one'
+  REASONS.find(([code]) => isSystemError(cause, code))?.[1] ?? 'the system reported an error; see the cause'
 
 /**
  * Creates the error `KEY_FILE_WRITE_FAILED`. After such an error, the file has either the old or the complete new
@@ -130,7 +135,7 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
   if (found.bytes === null) {
     throw new IdentityError(
       'KEY_FILE_MALFORMED',
-      `the key file has more than ${MAX_KEY_FILE_BYTES} bytes, so it is none; restore it from a backup`,
+      `the key file has more than ${MAX_KEY_FILE_BYTES} bytes, so it is invalid; restore it from a backup`,
     )
   }
   return decodeKeyFile(found.bytes)

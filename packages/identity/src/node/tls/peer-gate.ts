@@ -102,7 +102,10 @@ export function createGate(options: GateRules): PeerGate {
       isRevokedIssuer,
     })
     if (proven === null)
-      throw new IdentityError('PEER_UNKNOWN', 'the peer shows no certificate; it must come as a node of this cluster')
+      throw new IdentityError(
+        'PEER_UNKNOWN',
+        'the peer presents no certificate; connect with a node certificate of this cluster',
+      )
     // A verified chain has a leaf.
     const [leaf] = provenChainOf(socket) as readonly [Certificate]
     const isDemoted = options.demotes === true && evictionHitting(evictions.view.set, proven, now()) === 'certificate'

@@ -115,7 +115,7 @@ export function certificateOf(socket: TLSSocket): DetailedPeerCertificate | null
   if (certificate === null || certificate === undefined) {
     throw new IdentityError(
       'PEER_DISCONNECTED',
-      'the connection is closed, so who was there cannot be asked any more; drop it',
+      'the connection is closed, so its peer certificate is no longer available; drop it',
     )
   }
   return 'raw' in certificate ? (certificate as DetailedPeerCertificate) : null
@@ -131,7 +131,7 @@ export function admitUntilEnd(socket: TLSSocket, notAfter: number, now: number, 
   if (!socket.authorized) {
     throw new IdentityError(
       'PEER_UNTRUSTED',
-      `TLS does not vouch for the certificate of the peer; connect again with a chain to a root of ${whose}`,
+      `the peer certificate failed TLS verification; connect again with a chain to a root of ${whose}`,
     )
   }
   endWithCertificate(socket, notAfter, clockAt(now))

@@ -99,7 +99,7 @@ export function secureContextOptions({
     // The error has no cause, because the original error may quote the key or the certificates.
     throw new IdentityError(
       'TLS_IDENTITY_INVALID',
-      'key, chain and trust bundle do not go together; pass those of one saved identity',
+      'key, chain and trust bundle do not match; pass those of one saved identity',
     )
   }
   return options

@@ -54,7 +54,7 @@ export async function guardAddress(where: ListenAddress): Promise<string> {
   if (where[dangerouslyExposeManagerToTheInternet] !== true && isExposed(address)) {
     throw new IdentityError(
       'ADDRESS_EXPOSED',
-      'a manager does not listen on a public address or on all addresses at once; name a private address, or say that it shall be exposed',
+      'a manager does not listen on a public address or on all addresses at once; name a private address, or set the symbol dangerouslyExposeManagerToTheInternet',
     )
   }
   return address

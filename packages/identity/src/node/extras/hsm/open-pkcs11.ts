@@ -110,7 +110,7 @@ const MAX_LABEL_LENGTH = 64
 
 function checkLabel(label: string): void {
   if (label.length === 0 || label.length > MAX_LABEL_LENGTH)
-    throw new TypeError(`label must have 1 to ${MAX_LABEL_LENGTH} letters`)
+    throw new TypeError(`label must have 1 to ${MAX_LABEL_LENGTH} characters`)
 }
 
 function checkChoice({ label, id }: TokenKeyChoice): void {
@@ -161,7 +161,7 @@ function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKe
 /** Refuses a key without an id, because later operations find the key by its id. */
 function checkId(facts: TokenKeyFacts): void {
   if (facts.id === '')
-    throw hsmError('HSM_KEY_ABSENT', 'key has no id on the token; give it one with the tools of the hsm')
+    throw hsmError('HSM_KEY_ABSENT', 'key has no id on the token; give it one with the tools of the HSM')
 }
 
 /** Does the same as {@link openPkcs11}, but loads the PKCS #11 package through `load`, which tests can replace. */
@@ -224,7 +224,7 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     openWrappingKey,
     removeKey: async (id) => {
       const removed = await turns.use('once', async (crypto) => await removeTokenKey(crypto, id))
-      if (removed === 0) throw hsmError('HSM_KEY_ABSENT', 'token has no such key; look at its list of keys')
+      if (removed === 0) throw hsmError('HSM_KEY_ABSENT', 'the HSM token has no such key; look at its list of keys')
     },
     close: turns.close,
     [Symbol.asyncDispose]: turns.close,

@@ -44,11 +44,11 @@ export const hsmError = (
 export function tokenFailure(error: unknown): IdentityError {
   if (error instanceof IdentityError) return error
   if (isTokenGone(error)) {
-    return hsmError('HSM_TOKEN_ABSENT', `token does not answer${nameOf(error)}; insert or restore it`, {
+    return hsmError('HSM_TOKEN_ABSENT', `the HSM token does not answer${nameOf(error)}; insert or restore it`, {
       retryable: true,
     })
   }
-  return hsmError('HSM_FAILED', `token failed${nameOf(error)}; its own log says why`, {
+  return hsmError('HSM_FAILED', `the HSM token failed${nameOf(error)}; its own log says why`, {
     retryable: isSessionGone(error),
   })
 }

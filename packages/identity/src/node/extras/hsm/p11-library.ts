@@ -89,7 +89,7 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
       if (returnValueOf(error) === 0) {
         throw hsmError(
           'HSM_LIBRARY_INVALID',
-          'pkcs #11 library cannot be loaded; give the path of the shared library that came with the hsm',
+          'PKCS #11 library cannot be loaded; give the path of the shared library that came with the HSM',
         )
       }
       // The next slot is tried if this slot is empty, or if its token was never initialized.
@@ -98,7 +98,7 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
     }
   }
   throw last === undefined
-    ? hsmError('HSM_TOKEN_ABSENT', 'no token is present; insert or initialize one', { retryable: true })
+    ? hsmError('HSM_TOKEN_ABSENT', 'no HSM token is present; insert or initialize one', { retryable: true })
     : tokenFailure(last)
 }
 

@@ -91,13 +91,14 @@ export async function findTokenKey(crypto: P11Crypto, kind: TokenKeyKind, choice
     return key.type !== 'public' && kindOf(key) === kind && key.algorithm.label === label && idOf(key) === id
   })
   const [only, ...more] = found
-  if (only === undefined) throw hsmError('HSM_KEY_ABSENT', `token has no such ${kind} key; look at its list of keys`)
+  if (only === undefined)
+    throw hsmError('HSM_KEY_ABSENT', `the HSM token has no such ${kind} key; look at its list of keys`)
   if (more.length > 0)
-    throw hsmError('HSM_KEY_ABSENT', `token has ${found.length} such ${kind} keys; give the id of one`)
+    throw hsmError('HSM_KEY_ABSENT', `the HSM token has ${found.length} such ${kind} keys; give the id of one`)
   if (!staysInside(only)) {
     throw hsmError(
       'HSM_KEY_UNSAFE',
-      'token would give this key out, so that copies of it may exist; make one with this package and change over to it',
+      'the key on the HSM token is extractable, so copies may exist; generate a key with this package, and rotate to it',
     )
   }
   return only
@@ -114,7 +115,7 @@ export async function publicHalfOf(crypto: P11Crypto, privateKey: P11Key): Promi
   if (half === undefined || id === '')
     throw hsmError(
       'HSM_KEY_ABSENT',
-      'token has the private key without its public half; put it beside it with the same id',
+      'the HSM token has the private key, but not its public key; import the public key with the same id',
     )
   return new Uint8Array(await crypto.subtle.exportKey('spki', half))
 }
@@ -122,7 +123,10 @@ export async function publicHalfOf(crypto: P11Crypto, privateKey: P11Key): Promi
 /** Throws `HSM_KEY_EXISTS` if a key on the token has this label. A second key would make the label ambiguous. */
 export async function checkLabelFree(crypto: P11Crypto, label: string): Promise<void> {
   if ((await allKeys(crypto)).some(({ algorithm }) => algorithm.label === label))
-    throw hsmError('HSM_KEY_EXISTS', 'token has a key of this label; open it, or choose another label')
+    throw hsmError(
+      'HSM_KEY_EXISTS',
+      'the HSM token already has a key with this label; open it, or choose another label',
+    )
 }
 
 /**
@@ -134,7 +138,7 @@ export async function keepIfSafe(crypto: P11Crypto, key: P11Key): Promise<void> 
   await removeTokenKey(crypto, idOf(key))
   throw hsmError(
     'HSM_KEY_UNSAFE',
-    'token made a key that it would give out, which was removed again; set the token up to make keys that stay inside',
+    'the HSM token generated an extractable key, which was deleted; configure it to generate non-extractable keys',
   )
 }
 

@@ -32,7 +32,7 @@ const READ_WRITE = 0x2
 const PIN_FINAL_TRY = 0x20000
 const PIN_LOCKED = 0x40000
 
-const LOCKED = 'pin of the token is locked; have its security officer unlock it'
+const LOCKED = 'the PIN of the token is locked; have its security officer unlock it'
 
 /** Returns the slot's token, or `null` if it does not answer. So a faulty token does not stop the search for others. */
 function tokenOf(slot: P11Slot): P11Token | null {
@@ -59,7 +59,7 @@ export function findToken(p11: P11Package, library: string, choice: TokenChoice)
   if (only === undefined) {
     throw hsmError(
       'HSM_TOKEN_ABSENT',
-      'no such token is present and answers; insert it, or look at its label and serial number',
+      'no such HSM token is available; insert it, or look at its label and serial number',
       {
         retryable: true,
       },
@@ -77,7 +77,7 @@ function checkTries(flags: number, time: LoginTime): void {
   if ((flags & PIN_FINAL_TRY) !== 0 && time !== 'asked') {
     throw hsmError(
       'HSM_PIN_REFUSED',
-      'pin of the token has one try left, which is kept for an operator; log in once with the tool of the hsm, or open the token with a function that asks for the pin',
+      'the PIN of the token has one try left, which is kept for an operator; log in once with the tool of the HSM, or open the token with a function that asks for the PIN',
     )
   }
 }
@@ -94,7 +94,7 @@ function login(session: P11Session, pin: string, time: LoginTime): void {
     if (isPinRefused(error)) {
       throw hsmError(
         'HSM_PIN_REFUSED',
-        'token refused the pin; give the right one before its tries are used up, it is not tried again by itself',
+        'the HSM token refused the PIN, and the login is not retried; give the right PIN before the token locks',
       )
     }
     throw tokenFailure(error)

@@ -45,7 +45,7 @@ const open = new WeakMap<P11Package, Set<string>>()
 async function readPin(pin: PinSource): Promise<string> {
   const value = typeof pin === 'function' ? await pin() : pin
   if (typeof value !== 'string' || value.length === 0 || value.length > MAX_PIN_LENGTH)
-    throw new TypeError(`pin must be a text of 1 to ${MAX_PIN_LENGTH} letters`)
+    throw new TypeError(`pin must be a string of 1 to ${MAX_PIN_LENGTH} characters`)
   return value
 }
 
@@ -122,7 +122,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
       await inTurn(() => {
         if (closed) return
         closed = true
-        ended = hsmError('HSM_CLOSED', 'token was closed; open it again')
+        ended = hsmError('HSM_CLOSED', 'the HSM token was closed; open it again')
         if (crypto !== null) closeSession(crypto)
         crypto = null
         taken.delete(name)

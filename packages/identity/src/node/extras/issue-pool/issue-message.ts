@@ -57,7 +57,7 @@ export interface IssueAnswer extends IssueOutcomes {
 
 /** Returns the thrown value if it is an `Error`, and a `TypeError` otherwise. */
 export const errorOf = (thrown: unknown): Error =>
-  isError(thrown) ? thrown : new TypeError('a port threw something that is no error')
+  isError(thrown) ? thrown : new TypeError('a callback threw a value that is not an Error')
 
 /**
  * Converts an error for posting to another thread. An `IdentityError` is split into its fields, because cloning would
