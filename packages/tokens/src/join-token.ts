@@ -122,6 +122,6 @@ function checkDigest(trustDigest: Uint8Array): void {
   if (Array.isArray(trustDigest)) toBytes('trustDigest', trustDigest)
   else checkBytes('trustDigest', trustDigest)
   if (trustDigest.length !== TRUST_DIGEST_BYTES) {
-    throw new RangeError(`a trust digest has ${TRUST_DIGEST_BYTES} bytes, not ${trustDigest.length}`)
+    throw new RangeError(`a trust digest must have ${TRUST_DIGEST_BYTES} bytes, not ${trustDigest.length}`)
   }
 }

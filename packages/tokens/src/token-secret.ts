@@ -21,7 +21,7 @@ export class TokenSecret extends SecretBytes {
   constructor(bytes: Uint8Array) {
     const given = toBytes('bytes', bytes)
     if (given.length !== TOKEN_SECRET_BYTES) {
-      throw new RangeError(`a token secret has ${TOKEN_SECRET_BYTES} bytes, not ${given.length}`)
+      throw new RangeError(`a token secret must have ${TOKEN_SECRET_BYTES} bytes, not ${given.length}`)
     }
     super(given)
   }

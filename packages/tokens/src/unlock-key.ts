@@ -19,7 +19,7 @@ export class UnlockKey extends SecretBytes {
   constructor(bytes: Uint8Array) {
     const given = toBytes('bytes', bytes)
     if (given.length !== UNLOCK_KEY_BYTES) {
-      throw new RangeError(`an unlock key has ${UNLOCK_KEY_BYTES} bytes, not ${given.length}`)
+      throw new RangeError(`an unlock key must have ${UNLOCK_KEY_BYTES} bytes, not ${given.length}`)
     }
     super(given)
   }

@@ -46,11 +46,11 @@ it.each([
   ['token create worker --uses 0', 'USAGE: --uses takes a whole number from 1 up'],
   [
     'token create worker --uses 9999999',
-    'USES_OUT_OF_RANGE: a join token is for 1 to 1000000 nodes; choose a number in this range',
+    'USES_OUT_OF_RANGE: a join token must allow 1 to 1000000 uses; choose a number in this range',
   ],
   [
     'token create worker --zone EU',
-    'ZONE_MALFORMED: the name of a zone has 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; choose another name',
+    'ZONE_MALFORMED: the name of a zone must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; choose another name',
   ],
   ['secret create db', 'SECRET_VALUE_SIZE: the value of the secret is empty; give it at least one byte'],
   [

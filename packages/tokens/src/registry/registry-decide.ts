@@ -22,7 +22,7 @@ const HASH_SHAPE = /^[0-9a-f]{64}$/
 export function decide(registry: TokenRegistry, command: TokenCommand): readonly TokenEvent[] {
   checkNumberType('now', command.now)
   if (!Number.isSafeInteger(command.now) || command.now < 0)
-    throw new RangeError('now is not an instant in whole epoch ms')
+    throw new RangeError('now must be an integer timestamp in epoch milliseconds')
   switch (command.type) {
     case 'mint':
       return [...makeRoom(registry, command.now), mint(registry, command)]
@@ -55,7 +55,7 @@ function mint(registry: TokenRegistry, terms: TokenTerms): TokenMinted {
   if (maxUses !== null && !isWholeBetween(maxUses, 1, MAX_TOKEN_USES)) {
     throw new TokenError(
       'USES_OUT_OF_RANGE',
-      `a join token is for 1 to ${MAX_TOKEN_USES} nodes; choose a number in this range`,
+      `a join token must allow 1 to ${MAX_TOKEN_USES} uses; choose a number in this range`,
     )
   }
   const expiresAt = ttlMs === null ? null : now + ttlMs
@@ -162,7 +162,7 @@ function refusal(state: 'revoked' | 'expired' | 'exhausted', tokenId: Id): Token
     case 'expired':
       return new TokenError('TOKEN_EXPIRED', `the join token has expired; ${again}`, { tokenId })
     case 'exhausted':
-      return new TokenError('TOKEN_EXHAUSTED', `the join token was used as often as it may be; ${again}`, { tokenId })
+      return new TokenError('TOKEN_EXHAUSTED', `the join token is used up; ${again}`, { tokenId })
   }
 }
 

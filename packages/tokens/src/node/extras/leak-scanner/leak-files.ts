@@ -78,7 +78,7 @@ export async function* scanFiles(
 ): AsyncGenerator<FileFinding, void, void> {
   const { signal, maxFileBytes = MAX_SCANNED_FILE_BYTES } = options
   if (!Number.isSafeInteger(maxFileBytes) || maxFileBytes < 0) {
-    throw new RangeError('maxFileBytes is not a whole number from 0')
+    throw new RangeError('maxFileBytes must be a non-negative integer')
   }
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
   let spent = 0

@@ -7,7 +7,7 @@ const UNREAD: Readonly<Record<UnreadReason, string>> = {
   absent: 'is not there',
   denied: 'cannot be read: give this user access',
   failed: 'could not be read',
-  'history-cut': 'says that this clone has not all commits: get them with git fetch --unshallow',
+  'history-cut': 'says that this clone is shallow: get them with git fetch --unshallow',
   'nothing-piped': 'gave nothing to search: did the command before it fail?',
   pointer: 'points to content that is not here: get it with git lfs fetch --all',
   'special-file': 'is not a file',

@@ -38,7 +38,7 @@ export async function listStaged(
     const [, mode, object] = STAGED.exec(fields[at] ?? '') ?? []
     const path = fields[at + 1]
     if (mode === undefined || object === undefined || path === undefined)
-      throw new GitError('its list of staged files has another form than is known here')
+      throw new GitError('its list of staged files has an unknown format')
     staged.push({ path, object: mode === SUBMODULE_MODE ? null : object })
   }
   return staged
