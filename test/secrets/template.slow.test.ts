@@ -65,16 +65,16 @@ describe('a template', () => {
   })
 
   it.each<readonly [TemplateFormat, string, RegExp]>([
-    ['yaml', 'a: {{ a }}\n"a": 2', /no YAML/],
-    ['yaml', 'a: [{ k: 1, k: {{ a }} }]', /no YAML/],
-    ['json', '{"a": {{ a }},}', /no JSON/],
-    ['json', '{"a": "\\{{ a }}"}', /no JSON/],
-    ['json', '[-{{ a }}]', /no JSON/],
+    ['yaml', 'a: {{ a }}\n"a": 2', /not valid YAML/],
+    ['yaml', 'a: [{ k: 1, k: {{ a }} }]', /not valid YAML/],
+    ['json', '{"a": {{ a }},}', /not valid JSON/],
+    ['json', '{"a": "\\{{ a }}"}', /not valid JSON/],
+    ['json', '[-{{ a }}]', /not valid JSON/],
     ['configparser', '[a:{{ a }}]', /name of a section/],
     ['configparser', 'a = "{{ a }}"', /keeps quotes/],
     ['configparser', 'a = 5%{{ a }}', /percent/],
-    ['json', '// {{ a }}\n{}', /no JSON/],
-    ['yaml', 'a: [1', /no YAML/],
+    ['json', '// {{ a }}\n{}', /not valid JSON/],
+    ['yaml', 'a: [1', /not valid YAML/],
     ['yaml', 'b: 1\na: user:{{ a }}', /line 2: .*double quotes/],
     ['yaml', "a: '{{ a }}'", /line 1: single quotes/],
     ['yaml', 'a: |\n  {{ a }}', /line 2: a block/],
@@ -100,7 +100,7 @@ describe('a template', () => {
 
   it('is refused if it is too deeply nested, too large, or has too many placeholders', async () => {
     for (const [format, text, why] of [
-      ['yaml', '['.repeat(60_000), /no YAML/],
+      ['yaml', '['.repeat(60_000), /not valid YAML/],
       ['none', 'ä'.repeat(33_000), /1 to 65536 bytes/],
       ['none', '{{ a }}'.repeat(MAX_PLACES + 1), /more than 256/],
     ] as const)

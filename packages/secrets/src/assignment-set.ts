@@ -144,7 +144,7 @@ function checkChange(change: AssignmentChange<AssignedTask>): void {
     if (secretIds.length > MAX_TASK_SECRETS)
       throw new SecretsError(
         'ASSIGNMENT_INVALID',
-        `a task needs at most ${MAX_TASK_SECRETS} secrets; refuse the manager that sent it`,
+        `a task must have at most ${MAX_TASK_SECRETS} secrets; refuse the manager that sent it`,
       )
     for (const secretId of secretIds) checkId(secretId, 'secret')
   }
@@ -170,18 +170,18 @@ export function checkSet(cursor: string, set: AssignmentSet<AssignedTask>): void
     resultsIn === appliesTo ||
     (opens && appliesTo !== FRESH_CURSOR)
   ) {
-    throw new SecretsError('ASSIGNMENT_INVALID', 'the assignment set is not numbered as one; reopen the stream')
+    throw new SecretsError('ASSIGNMENT_INVALID', 'the assignment set has an invalid sequence number; reopen the stream')
   }
   if (!opens && (cursor === FRESH_CURSOR || appliesTo !== cursor)) {
     throw new SecretsError(
       'ASSIGNMENT_GAP',
-      'the assignment set does not follow on the last one; reopen the stream with a fresh cursor',
+      'the assignment set is out of sequence; reopen the stream with a fresh cursor',
     )
   }
   if (changes.length > MAX_CHANGES)
     throw new SecretsError(
       'ASSIGNMENT_INVALID',
-      `an assignment set has at most ${MAX_CHANGES} changes; refuse the manager that sent it`,
+      `an assignment set must have at most ${MAX_CHANGES} changes; refuse the manager that sent it`,
     )
   changes.forEach(checkChange)
 }

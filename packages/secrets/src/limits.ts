@@ -55,7 +55,7 @@ export function checkId(id: string, of: 'secret' | 'task' | 'node'): void {
   if (id.length > MAX_ID_LENGTH || !ID.test(id)) {
     throw new SecretsError(
       'ID_INVALID',
-      `a ${of} id has 1 to ${MAX_ID_LENGTH} characters of a-z, A-Z, 0-9, dot, dash and underscore and starts with a letter or digit; use the id that the cluster gave`,
+      `a ${of} id must have 1 to ${MAX_ID_LENGTH} characters of a-z, A-Z, 0-9, dot, dash and underscore and start with a letter or digit; use the id that the cluster gave`,
     )
   }
 }
@@ -84,7 +84,7 @@ export function checkValueSize(sizeBytes: number): void {
       'SECRET_VALUE_SIZE',
       sizeBytes < 1
         ? 'the value of the secret is empty; give it at least one byte'
-        : `a secret has at most ${MAX_SECRET_BYTES} bytes and this one has more; keep a key as the secret, and the data elsewhere`,
+        : `a secret must have at most ${MAX_SECRET_BYTES} bytes and this one has more; keep a key as the secret, and the data elsewhere`,
     )
   }
 }
@@ -104,14 +104,14 @@ export function checkLabels(labels: Readonly<Record<string, string>>): Readonly<
   if (Symbol.iterator in labels) throw wrongArgument('labels', 'a plain object', labels)
   const entries = Object.entries(labels)
   if (entries.length > MAX_LABELS) {
-    throw new SecretsError('SECRET_LABELS_INVALID', `a secret has at most ${MAX_LABELS} labels; remove some`)
+    throw new SecretsError('SECRET_LABELS_INVALID', `a secret must have at most ${MAX_LABELS} labels; remove some`)
   }
   for (const [key, value] of entries) {
     checkLabelValue('the value of a label', value)
     if (key === '' || isLongerThan(key, MAX_LABEL_KEY_BYTES) || isLongerThan(value, MAX_LABEL_VALUE_BYTES)) {
       throw new SecretsError(
         'SECRET_LABELS_INVALID',
-        `a label has a key of 1 to ${MAX_LABEL_KEY_BYTES} bytes and a value of at most ${MAX_LABEL_VALUE_BYTES}; shorten it`,
+        `a label must have a key of 1 to ${MAX_LABEL_KEY_BYTES} bytes and a value of at most ${MAX_LABEL_VALUE_BYTES}; shorten it`,
       )
     }
     if (!isPlainText(key) || !isPlainText(value)) {

@@ -29,7 +29,7 @@ export function parseService(text: string): string {
   if (NAME.test(text)) return text
   throw new SecretsError(
     'SECRET_REACH_INVALID',
-    'the name of a service has 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',
+    'the name of a service must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',
   )
 }
 
@@ -40,7 +40,7 @@ function checkNames(names: readonly string[] | undefined): readonly string[] | u
   if (names.length < 1 || names.length > MAX_REACH || !names.every((name) => NAME.test(name)))
     throw new SecretsError(
       'SECRET_REACH_INVALID',
-      `there are 1 to ${MAX_REACH} zones or services, each with a name of 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the names, or leave them out`,
+      `there must be 1 to ${MAX_REACH} zones or services, each with a name of 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the names, or leave them out`,
     )
   return Object.freeze([...new Set(names)].sort())
 }
@@ -96,11 +96,11 @@ export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
   if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
     throw new SecretsError(
       'SECRET_WRONG_ZONE',
-      `a secret of the task is for nodes of zone ${zones.join(' or ')} alone, and this node is not one; run the task there`,
+      `a secret of the task is only for nodes of zone ${zones.join(' or ')}, and this node is not one; run the task there`,
     )
   if (services !== undefined && (service === undefined || !services.includes(service)))
     throw new SecretsError(
       'SECRET_WRONG_SERVICE',
-      `a secret of the task is for the service ${services.join(' or ')} alone, and this task belongs to ${service ?? 'none'}; give it that service if it is one of its tasks`,
+      `a secret of the task is only for the service ${services.join(' or ')}, and this task belongs to ${service ?? 'none'}; give it that service if it is one of its tasks`,
     )
 }

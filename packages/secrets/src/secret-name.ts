@@ -20,7 +20,7 @@ export function parseSecretName(text: string): SecretName {
   if (text.length > MAX_SECRET_NAME_LENGTH || !NAME.test(text)) {
     throw new SecretsError(
       'SECRET_NAME_INVALID',
-      `a secret name has 1 to ${MAX_SECRET_NAME_LENGTH} characters of a-z, A-Z, 0-9, dot, dash and underscore, with a letter or digit at both ends; choose another name`,
+      `a secret name must have 1 to ${MAX_SECRET_NAME_LENGTH} characters of a-z, A-Z, 0-9, dot, dash and underscore, with a letter or digit at both ends; choose another name`,
     )
   }
   return text as SecretName

@@ -231,7 +231,7 @@ describe('task identities', () => {
       { ...identity, sub: 'spiffe://prod.example/service/bank' },
     ]
     for (const one of invalid) await expect(create({ identity: one as never })).rejects.toThrowCode('TASK_INVALID')
-    await expect(create({ service: 'shop.api' })).rejects.toThrow('the name of a service has')
+    await expect(create({ service: 'shop.api' })).rejects.toThrow('the name of a service must have')
     await expect(create({ service: 's'.repeat(24) })).rejects.toThrow('64 characters')
     await expect(create({ identity: { jwt: { a: 'vault' }, certificate: 'a' } })).rejects.toThrowCode(
       'TARGET_DUPLICATE',

@@ -69,7 +69,7 @@ export async function parseServiceRequest(given: ServiceRequest): Promise<Parsed
   if (!SERVICE_NAME_PATTERN.test(name))
     throw new ClusterError(
       'USAGE',
-      'the name of a service has 1 to 40 characters of a-z, 0-9 and hyphen, a letter first',
+      'the name of a service must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first',
     )
   if (replicas > MAX_REPLICAS)
     throw new ClusterError('USAGE', `a service has at most ${MAX_REPLICAS} copies; ask for fewer`)

@@ -34,7 +34,7 @@ function create(parts: CatalogueParts, command: CommandOf<'create'>): readonly S
   checkValueSize(command.value.length)
   const labels = checkLabels(command.labels)
   if (parts.secrets.has(command.id))
-    throw new SecretsError('SECRET_EXISTS', 'a secret with this id exists already; draw a fresh id')
+    throw new SecretsError('SECRET_EXISTS', 'a secret with this id exists already; generate a new id')
   if (parts.idsByName.has(nameKey(name))) {
     throw new SecretsError(
       'SECRET_EXISTS',
@@ -101,7 +101,7 @@ function checkReferences(parts: CatalogueParts, { references, now, ...place }: C
   if (references.length > MAX_REFERENCES) {
     throw new SecretsError(
       'REFERENCE_INVALID',
-      `a task has at most ${MAX_REFERENCES} references and this one has ${references.length}; merge some secrets`,
+      `a task must have at most ${MAX_REFERENCES} references, and this one has ${references.length}; merge some secrets`,
     )
   }
   const targets = new Set<string>()
@@ -113,7 +113,7 @@ function checkReferences(parts: CatalogueParts, { references, now, ...place }: C
     if (versions.has(secretId) && versions.get(secretId) !== version)
       throw new SecretsError(
         'REFERENCE_INVALID',
-        'a task has one version of a secret; name the same one in each reference',
+        'a task can use only one version of a secret; name the same one in each reference',
       )
     versions.set(secretId, version)
     const held = heldVersion(secret.values, version ?? secret.valueVersion)

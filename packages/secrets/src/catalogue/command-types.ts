@@ -24,7 +24,7 @@ const COMMAND_TYPES: readonly SecretCatalogueCommand['type'][] = [
 
 function checkNow(now: unknown): void {
   if (typeof now === 'number' && !Number.isFinite(now))
-    throw new RangeError('expected an instant in epoch milliseconds')
+    throw new RangeError('expected a timestamp in epoch milliseconds')
   checkEpochMs('now', now)
 }
 

@@ -116,14 +116,14 @@ function nextVersion(values: SecretValues, { minVersion = 1 }: { readonly minVer
 const rotating = (): SecretsError =>
   new SecretsError(
     'SECRET_ROTATING',
-    'two values of the secret are valid while it is rotated; retire the one that is to go, then update',
+    'two values of the secret are valid while it is rotated; retire the one that you no longer need, then update',
   )
 
 export function update(parts: CatalogueParts, secret: CataloguedSecret, command: CommandOf<'update'>): Events {
   const { value, expiresAt, keep, next = false, now } = command
   checkValueSize(value.length)
   if (expiresAt !== undefined && !(expiresAt > now && Number.isFinite(expiresAt)))
-    throw new SecretsError('SECRET_EXPIRED', 'the value would have expired already; name a later instant')
+    throw new SecretsError('SECRET_EXPIRED', 'the value would have expired already; give a later expiry time')
   if (keep !== undefined && !(Number.isInteger(keep) && keep >= 0 && keep <= MAX_KEPT_VALUES))
     throw new RangeError(`expected 0 to ${MAX_KEPT_VALUES} former values to keep`)
   const { id, values } = secret
@@ -177,7 +177,7 @@ export function rollback(parts: CatalogueParts, secret: CataloguedSecret, comman
     if (originOf(values, command.to ?? values.current) === originOf(values, values.current)) return []
     throw new SecretsError(
       'SECRET_ROTATING',
-      'the rotation of the secret goes back, and tasks get the former value already; continue the rotation to end it',
+      'the rotation of the secret is being rolled back, and tasks get the former value already; continue the rotation to end it',
     )
   }
   if (values.next !== null && command.to === undefined) throw rotating()
@@ -225,7 +225,7 @@ export function retire(parts: CatalogueParts, secret: CataloguedSecret, command:
   const going = values.versions.filter((one) => one.value?.equals(value) === true)
   const pins = pinsOf(parts, id)
   const taskIds = going.flatMap((one) => pins.get(one.valueVersion) ?? [])
-  if (taskIds.length > 0) throw neededBy(taskIds, 'this very version is needed')
+  if (taskIds.length > 0) throw neededBy(taskIds, 'this version is needed')
   return going.map((one) => ({ type: 'version-retired', id, valueVersion: one.valueVersion, at: now }))
 }
 

@@ -27,7 +27,7 @@ export function checkDevice({ dev }: Pick<Stats, 'dev'>, device: number): void {
   if (dev === device) return
   throw new SecretsError(
     'MOUNT_FAILED',
-    'another file system is mounted where secrets lie; unmount it, so that they stay in memory',
+    'another file system is mounted in the directory for secrets; unmount it, so that they stay in memory',
   )
 }
 

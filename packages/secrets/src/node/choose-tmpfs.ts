@@ -57,7 +57,8 @@ export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & Tm
     }
   }
   const last = failures.at(-1)
-  if (last === undefined || failures.length === 1) throw last ?? new TypeError('expected a candidate')
+  if (last === undefined || failures.length === 1)
+    throw last ?? new TypeError('expected at least one candidate directory')
   throw new SecretsError(
     last.code,
     `no memory-only directory was found: ${failures.map(({ message }, at) => `${dirname(candidates[at] ?? '')}: ${message}`).join('; ')}`,

@@ -141,7 +141,9 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
   checkCommand(plan)
   if (setpriv === null || sh === null) {
     if (plan.level === 'directory') return plan
-    throw unavailable('setpriv is missing, which keeps a task from programs that run as root; install util-linux')
+    throw unavailable(
+      'setpriv is missing, which keeps a task from gaining root through setuid programs; install util-linux',
+    )
   }
   const env = carried(plan.env)
   const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]

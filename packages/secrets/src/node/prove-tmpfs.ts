@@ -63,7 +63,7 @@ function openDirectory(path: string): number {
   } catch (error) {
     const code = systemCode(error)
     if (code === 'ELOOP' || code === 'ENOTDIR')
-      throw unsafe('the directory for secrets is a symbolic link or no directory; give a real directory')
+      throw unsafe('the directory for secrets is a symbolic link or not a directory; give a real directory')
     throw error
   }
 }
@@ -124,7 +124,7 @@ export function provePrivate(path: string, mode: RootMode): void {
 /** Opens or creates a directory that no other user can replace. If `verify` returns, it owns the descriptor. */
 function openVerified<Result>(path: string, verify: (descriptor: number, uid: number) => Result): Result {
   if (!isAbsolute(path) || resolve(path) !== path)
-    throw new TypeError('expected the absolute, normal path of the directory for secrets')
+    throw new TypeError('expected the absolute, normalized path of the directory for secrets')
   const uid = process.geteuid?.() ?? -1
   let descriptor: number | null = null
   let made = false

@@ -96,7 +96,9 @@ export function envParts(
   const withMarks = statements.filter((one) => one.marks.length > 0)
   const probes = [...marks.map(({ mark }) => mark), ...withMarks.map(({ from }) => from)]
   const found = inShell(text, probes) ?? []
-  const shellPlaces = new Map(probes.map((at, index) => [at, found[index] ?? 'it cannot stand here']))
+  const shellPlaces = new Map(
+    probes.map((at, index) => [at, found[index] ?? 'a secret is not allowed at this position']),
+  )
   const parts: (string | Placeholder)[] = []
   let literal = ''
   const add = (more: Template): void => {
@@ -139,7 +141,7 @@ export function envParts(
       const isAfterName = /\$\w+$/.test(text.slice(at, one.mark))
       if (isAfterName && !isForShell)
         throw refuse(
-          'the name of a variable stands before it; write ${NAME}, or give the format shell if a shell reads the file',
+          'the name of a variable comes before it; write ${NAME}, or give the format shell if a shell reads the file',
           one.line,
         )
       literal += text.slice(at, one.mark)

@@ -45,7 +45,7 @@ function by(form: Form, unfit: string, readAt: typeof characterAt = characterAt)
     let kept = 0
     for (let at = 0; at < value.length; ) {
       const read = readAt(value, at)
-      if (read === null) return 'bytes that are no text in UTF-8; keep it as text, for example in base64'
+      if (read === null) return 'bytes that are not valid UTF-8; keep it as text, for example in base64'
       const written = form(read.character)
       if (written === null) return unfit
       if (written !== undefined) {
@@ -77,7 +77,7 @@ const IN_QUOTES_ONLY =
   'a character that needs double quotes; add them if the program knows them, or give the format configparser'
 
 const NEVER_IN_INI =
-  'a line break or another control character, which INI files cannot have; make it without, for example with printf in place of echo'
+  'a line break or another control character, which INI files cannot have; store the value without it, for example with printf in place of echo'
 
 const bare = by((character) => (character > DELETE || SPECIAL_IN_INI.has(character) ? null : undefined), IN_QUOTES_ONLY)
 
@@ -127,7 +127,9 @@ export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
   /** Writes a value for Python's `configparser`, which has neither quotes nor escapes. */
   configparser: (value, write) =>
     oneLine(value, write) ??
-    (hasBlankEnd(value) ? 'white space at its start or end, which configparser drops; make it without' : null),
+    (hasBlankEnd(value)
+      ? 'white space at its start or end, which configparser drops; store the value without it'
+      : null),
   /** Writes an unquoted INI value. It accepts only characters that all INI parsers read in the same way. */
   ini: (value, write) => {
     if (value.some(isControl)) return NEVER_IN_INI

@@ -59,7 +59,7 @@ function takeGaps(text: string): { readonly rest: string; readonly gaps: readonl
     if (file !== undefined) gaps.push({ file, isUrl: url !== undefined, line, mark: rest.length })
     rest += file === undefined ? '{{' : MARK
     line += whole.split('\n').length - 1
-    if (gaps.length > MAX_PLACES) throw refuse(`there are more than ${MAX_PLACES} places for secrets`)
+    if (gaps.length > MAX_PLACES) throw refuse(`there are more than ${MAX_PLACES} placeholders for secrets`)
   }
   keep(text.length)
   return { rest, gaps }
@@ -93,7 +93,8 @@ function percentIn(format: TemplateFormat, as: Escape): Pick<Placeholder, 'perce
 export async function parseTemplate(text: string, format: TemplateFormat): Promise<Template> {
   checkString('the text of a template', text)
   checkOneOf('the format of a template', format, [...Object.keys(FINDERS), 'env', 'yaml'])
-  if (text === '' || isLongerThan(text, MAX_TEMPLATE_BYTES)) throw refuse(`it has 1 to ${MAX_TEMPLATE_BYTES} bytes`)
+  if (text === '' || isLongerThan(text, MAX_TEMPLATE_BYTES))
+    throw refuse(`it must have 1 to ${MAX_TEMPLATE_BYTES} bytes`)
   const { rest, gaps } = takeGaps(text)
   if (format === 'env') return envParts(rest, gaps, refuse)
   const find = await finderFor(format)
@@ -101,12 +102,12 @@ export async function parseTemplate(text: string, format: TemplateFormat): Promi
     rest,
     gaps.map(({ mark }) => mark),
   )
-  if (places === null) throw refuse(`it is no ${format.toUpperCase()}`)
+  if (places === null) throw refuse(`it is not valid ${format.toUpperCase()}`)
   const parts: (string | Placeholder)[] = []
   let literal = ''
   let from = 0
   for (const [at, { file, isUrl, line, mark }] of gaps.entries()) {
-    const place = places[at] ?? 'it cannot stand here'
+    const place = places[at] ?? 'a secret is not allowed at this position'
     if (typeof place === 'string') throw refuse(place, line)
     const [open, as, close] = place
     literal += rest.slice(from, mark) + open

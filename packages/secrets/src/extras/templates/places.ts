@@ -56,9 +56,9 @@ const inIniValues =
     const lines = regionsOf(text, /[^\n]+/g)
     return marks.map((mark) => {
       const { from, text: line } = lines(mark) ?? { from: mark, text: '' }
-      if (/^\s*[;#]/.test(line)) return 'it stands in a comment; remove it there'
+      if (/^\s*[;#]/.test(line)) return 'it is in a comment; remove it there'
       const before = /^[^=:]*[=:]\s*(\S.*|)$/.exec(line.slice(0, mark - from))?.[1]
-      if (before === undefined) return 'it stands before the equals sign; INI files have values after it'
+      if (before === undefined) return 'it is before the equals sign; INI files have values after it'
       return placeAfter(before, line)
     })
   }
@@ -71,10 +71,10 @@ export const inIni: FindPlaces = inIniValues((before) => {
 })
 
 export const inConfigparser: FindPlaces = inIniValues((before, line) => {
-  if (/^\s*\[/.test(line)) return 'it stands in the name of a section; INI files have values after an equals sign'
+  if (/^\s*\[/.test(line)) return 'it is in the name of a section; INI files have values after an equals sign'
   if (/^["']/.test(before)) return 'configparser keeps quotes as a part of the value; leave them out'
   return before.replaceAll('%%', '').endsWith('%')
-    ? 'a percent sign stands before it; write %%'
+    ? 'a percent sign comes before it; write %%'
     : ['', 'configparser', '']
 })
 
@@ -99,10 +99,10 @@ export const inShell: FindPlaces = (text, marks) => {
       return 'the file has a command, a here-document or an open quote; keep these in a file that reads this one'
     const region = around(mark)
     const before = text.slice(region?.from ?? 0, mark)
-    if (region?.text.startsWith('#') === true) return 'it stands in a comment; remove it there'
+    if (region?.text.startsWith('#') === true) return 'it is in a comment; remove it there'
     if (region?.text.startsWith("'") === true) return ['', 'shell', '']
     if (region?.text.startsWith('\\') === true || /(?:^|[^\\])(?:\\\\)*[\\$]$/.test(before))
-      return 'a backslash or a dollar sign stands before it; put something between them'
+      return 'a backslash or a dollar sign comes before it; put something between them'
     return region === null ? ["'", 'shell', "'"] : [`"'`, 'shell', `'"`]
   })
 }

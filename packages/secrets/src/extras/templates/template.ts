@@ -64,7 +64,7 @@ export function renderTemplate(
     if (size + bytes.length > MAX_SECRET_BYTES)
       throw new SecretsError(
         'TEMPLATE_VALUE_UNFIT',
-        `the file of a template has at most ${MAX_SECRET_BYTES} bytes; put less into it`,
+        `a rendered template must have at most ${MAX_SECRET_BYTES} bytes; put less into it`,
       )
     if (size + bytes.length > file.length) {
       const small = file

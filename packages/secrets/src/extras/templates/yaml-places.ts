@@ -1,9 +1,9 @@
 import type { isScalar, parseAllDocuments, Scalar, visit, YAMLMap } from 'yaml'
 import type { FindPlaces } from './places.ts'
 
-const NOT_A_VALUE = 'it stands in a comment, a key or another part of YAML that is no value'
+const NOT_A_VALUE = 'it is in a comment, a key or another part of YAML that is not a value'
 const NOT_ALONE: Readonly<Record<string, string>> = {
-  PLAIN: 'other text stands beside it; put all of the value into double quotes',
+  PLAIN: 'other text is next to it; put all of the value into double quotes',
   QUOTE_SINGLE: 'single quotes cannot hold every value; take double quotes, or none',
 }
 const IN_BLOCK = 'a block of text cannot hold every value; write it as the value itself, without | or >'

@@ -40,7 +40,7 @@ const isString = (value: unknown): value is string => typeof value === 'string'
 /** The host gets `taskId`, and may use it in a path or a command. `placeSecrets` checks the names of the files. */
 function checkTask({ taskId, references }: SentTask): void {
   if (!isString(taskId) || !references.every(({ target, secretId }) => isString(target) && isString(secretId)))
-    throw new TypeError('a field of a task is no string')
+    throw new TypeError('a field of a task is not a string')
   checkId(taskId, 'task')
 }
 
@@ -75,6 +75,6 @@ export function decodeAnswer(encoded: unknown, ownId: string): Answer {
   }
   throw new SecretsError(
     'ASSIGNMENT_INVALID',
-    'the result of ask is no answer for this node; return the text of secrets.assignments, and do not parse it',
+    'the result of ask is not an answer for this node; return the text of secrets.assignments, and do not parse it',
   )
 }

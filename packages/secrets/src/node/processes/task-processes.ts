@@ -82,7 +82,7 @@ export function sendSignal(
   to: 'process' | 'group' = 'process',
 ): void {
   if (!Number.isSafeInteger(pid) || pid <= 1 || pid === processes.own.pid)
-    throw new RangeError('expected the number of another process, above 1')
+    throw new RangeError('expected the pid of another process, above 1')
   processes.kill(to === 'group' ? -pid : pid, signal)
 }
 
@@ -117,7 +117,7 @@ export function watchChildren(processes: Processes, pid: number): () => Promise<
  */
 export async function endProcessesOf(processes: Processes, uid: number): Promise<void> {
   if (!isDrawn(uid) || processes.own.users.includes(uid))
-    throw new RangeError('expected a user that was drawn for a task')
+    throw new RangeError('expected a uid that was allocated for a task')
   await until(processes, () => {
     const living = processes
       .list()

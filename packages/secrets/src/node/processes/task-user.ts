@@ -31,7 +31,7 @@ const DRAWN_RANGE: UserRange = { first: 2_000_300_000, count: 147_000_000 }
  */
 export function allocateTaskUser(taken: ReadonlySet<number>, range: UserRange = TASK_USER_RANGE): number {
   for (let id = range.first; id < range.first + range.count; id += 1) if (!taken.has(id)) return id
-  throw unavailable('every user number for tasks is in use; end some tasks or widen the range')
+  throw unavailable('every uid for tasks is in use; end some tasks or widen the range')
 }
 
 /**

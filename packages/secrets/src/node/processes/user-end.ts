@@ -19,7 +19,7 @@ exec "$1" --reuid="$2" --regid="$2" --clear-groups "$3" -c 'test "$(id -u)" = "$
  * line from its input, or when this process ends.
  */
 export function userEndCommand(uid: number, setpriv: string, sh: string): readonly [string, readonly string[]] {
-  if (!isDrawn(uid)) throw new RangeError('expected a user that was drawn for a task')
+  if (!isDrawn(uid)) throw new RangeError('expected a uid that was allocated for a task')
   return [sh, ['-c', SCRIPT, 'sh', setpriv, String(uid), sh]]
 }
 
