@@ -29,7 +29,7 @@ export function checkEntries(entries: readonly Uint8Array[]): void {
 /** Checks that a term is in range, and not lower than the term `last`. */
 export function checkTerm(term: bigint, last: bigint): void {
   if (typeof term !== 'bigint') throw new TypeError('term must be a bigint')
-  if (term < 1n || term > MAX_INDEX || term < last) throw new RangeError('term must be at least 1 and never fall')
+  if (term < 1n || term > MAX_INDEX || term < last) throw new RangeError('term must be at least 1 and never decrease')
 }
 
 /** Checks that a snapshot covers only durable entries, has at least the index `least`, and is not too large. */
@@ -39,9 +39,9 @@ export function checkSnapshot(snapshot: Snapshot, least: bigint, lastIndex: bigi
     throw new TypeError('snapshot index and term must be bigint')
   }
   if (snapshot.index < 1n || snapshot.index < least || snapshot.index > lastIndex) {
-    throw new RangeError(`snapshot index must lie between ${String(least)} and ${String(lastIndex)}`)
+    throw new RangeError(`snapshot index must be between ${String(least)} and ${String(lastIndex)}`)
   }
-  if (snapshot.term < 1n || snapshot.term > lastTerm) throw new RangeError('snapshot term must be one of the log')
+  if (snapshot.term < 1n || snapshot.term > lastTerm) throw new RangeError('snapshot term must match a term of the log')
   if (snapshot.data.length > MAX_SNAPSHOT_BYTES) {
     throw new RangeError(`snapshot must have at most ${MAX_SNAPSHOT_BYTES} bytes, got ${snapshot.data.length}`)
   }
@@ -99,19 +99,20 @@ export function checkState(state: HardState, before: HardState | null, last: big
   if (typeof term !== 'bigint' || typeof commit !== 'bigint') throw new TypeError('term and commit must be bigint')
   if (vote !== null) checkStringOrNumber('vote', vote)
   if (vote !== null && !isLogId(vote)) throw new RangeError('vote must be 1 to 64 visible ASCII characters, or null')
-  if (term < (before?.term ?? 0n) || term > MAX_INDEX) throw new RangeError('term of the hard state must never fall')
+  if (term < (before?.term ?? 0n) || term > MAX_INDEX)
+    throw new RangeError('term of the hard state must never decrease')
   if (commit < (before?.commit ?? 0n) || commit > last) {
-    throw new RangeError('commit must never fall, and lie in the log')
+    throw new RangeError('commit must never decrease, or exceed the last index of the log')
   }
   if (term === before?.term && before.vote !== null && vote !== before.vote) {
-    throw new RangeError('vote must stay what it is for the rest of its term')
+    throw new RangeError('vote must not change within a term')
   }
 }
 
 /** Checks that a snapshot from another node is newer than the local snapshot, and covers all committed entries. */
 export function checkInstalled(snapshot: Snapshot, newest: bigint, commit: bigint): void {
   checkSnapshot(snapshot, newest + 1n, MAX_INDEX - 1n, MAX_INDEX)
-  if (snapshot.index < commit) throw new RangeError('a snapshot from elsewhere must reach as far as what is committed')
+  if (snapshot.index < commit) throw new RangeError('an installed snapshot must include all committed entries')
 }
 
 /** Throws a `TypeError` if the index is not a bigint. */

@@ -22,13 +22,13 @@ const RINGS_AT = 65
 
 describe('decodeAnchorHead names the fault of a head with', () => {
   it.each([
-    ['one byte more than the limit', new Uint8Array(MAX_HEAD_BYTES + 1), 'more than any'],
-    ['another mark', BYTES.with(0, 0), 'its mark'],
+    ['one byte more than the limit', new Uint8Array(MAX_HEAD_BYTES + 1), 'exceeds the limit'],
+    ['another mark', BYTES.with(0, 0), 'its magic bytes'],
     ['a later version', BYTES.with(4, 2), 'has version 2'],
-    ['the epoch 0', BYTES.with(8, 0), 'may not hold'],
+    ['the epoch 0', BYTES.with(8, 0), 'an invalid field'],
     ['no key ring', BYTES.with(RINGS_AT, 0), 'number of key rings'],
     ['too many key rings', BYTES.with(RINGS_AT, MAX_ANCHORED_RINGS + 1), 'number of key rings'],
-    ['a trailing byte', Uint8Array.of(...BYTES, 0), 'after its end'],
+    ['a trailing byte', Uint8Array.of(...BYTES, 0), 'trailing data'],
   ])('%s', (_, bytes, fault) => expect(() => decodeAnchorHead(bytes)).toThrow(fault))
 })
 

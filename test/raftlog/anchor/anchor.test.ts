@@ -65,8 +65,8 @@ describe('an older copy of the disk', () => {
       anchored: { sequence: 1n, index: 4n, term: 1n },
       found: { sequence: 1n, index: 2n, term: 1n },
     })
-    expect(refusal.message).toContain('anchored is entry 4')
-    expect(refusal.message).toContain('found is entry 2')
+    expect(refusal.message).toContain('the anchor has entry 4')
+    expect(refusal.message).toContain('the disk has entry 2')
     expect(refusal.message).toContain('beginning epoch 2')
   })
 

@@ -58,6 +58,6 @@ describe('a log does not open with a segment', () => {
     const { disk, name, bytes } = await emptyLog()
     disk.erase(name)
     disk.put(name.replace(/\d(?=\D*$)/, '7'), bytes)
-    await expect(openOn(disk)).rejects.toThrow('a name that is not its own')
+    await expect(openOn(disk)).rejects.toThrow('does not match its header')
   })
 })

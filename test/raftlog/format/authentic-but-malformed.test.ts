@@ -44,11 +44,11 @@ describe('a segment whose frames are authentic', () => {
   it.each([
     ['a length field of three bytes', [second({ body: new Uint8Array(3) })], 'fewer entries than it says'],
     ['an entry that lacks one byte', [second({ body: Uint8Array.of(0, 0, 0, 2, 1) })], 'longer than itself'],
-    ['a byte after the last entry', [second({ body: new Uint8Array(5) })], 'goes on after its last entry'],
+    ['a byte after the last entry', [second({ body: new Uint8Array(5) })], 'trailing data after its last entry'],
     ['a hard state that lacks one byte', [state(STATE.subarray(0, -1))], 'holds no hard state'],
     ['an entry after the end marker', [end(), second()], 'after the end of its segment'],
-    ['an end marker that counts an entry', [end({ count: 1 })], 'ends the segment with a body'],
-    ['an end marker with a body', [end({ body: new Uint8Array(1) })], 'ends the segment with a body'],
+    ['an end marker that counts an entry', [end({ count: 1 })], 'end of the segment, but has a body'],
+    ['an end marker with a body', [end({ body: new Uint8Array(1) })], 'end of the segment, but has a body'],
     ['a frame without entries or a hard state', [emptyEntries(0)], 'impossible number of entries'],
     ['one entry too many in a frame', [emptyEntries(MAX_FRAME_ENTRIES + 1)], 'impossible number of entries'],
     ['a skipped index', [second({ index: 3n })], 'does not follow the one before'],
@@ -103,13 +103,15 @@ describe('a log whose headers are authentic', () => {
     ['begins at the next index, but states another term for the entry before', 3n, 2n],
   ])('is refused if a segment %s', async (_, index, term) => {
     const { disk } = await twoSegments(index, term)
-    await expect(openOn(disk)).rejects.toMatchObject(refusal('RECORD_NOT_AUTHENTIC', 'does not go on where'))
+    await expect(openOn(disk)).rejects.toMatchObject(refusal('RECORD_NOT_AUTHENTIC', 'does not continue the previous'))
   })
 
   it('is refused if segment 1 is chained to an earlier segment', async () => {
     const { disk, write } = await craftedLog()
     await write({ previous: new Uint8Array(16).fill(1) }, [frame()])
-    await expect(openOn(disk)).rejects.toMatchObject(refusal('RECORD_NOT_AUTHENTIC', 'names one before it'))
+    await expect(openOn(disk)).rejects.toMatchObject(
+      refusal('RECORD_NOT_AUTHENTIC', 'refers to a missing earlier segment'),
+    )
   })
 
   it('is refused if a segment other than the last one ends inside a frame', async () => {

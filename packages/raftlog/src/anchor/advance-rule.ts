@@ -38,7 +38,8 @@ export function checkOwner(stored: AnchorHead, log: { readonly clusterId: string
 
 function checkFollows(head: AnchorHead, after: AnchorHead | null): void {
   if (after === null) return
-  if (head.clusterId !== after.clusterId || head.logId !== after.logId) throw new RangeError('heads are of two logs')
+  if (head.clusterId !== after.clusterId || head.logId !== after.logId)
+    throw new RangeError('the anchor heads belong to different logs')
   if (head.count <= after.count) throw new RangeError('the count of a head must go up')
   if (head.epoch !== after.epoch && head.epoch !== after.epoch + 1) {
     throw new RangeError('the epoch of a head must stay or go up by one')

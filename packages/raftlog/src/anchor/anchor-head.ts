@@ -42,7 +42,7 @@ const MAX_EPOCH = 0xffffffff
 export const MAX_HEAD_BYTES: number = FIXED_BYTES + MAX_ANCHORED_RINGS * RING_DIGEST_BYTES + 2 * (1 + MAX_ID_LENGTH)
 
 const malformed = (what: string): RaftLogError =>
-  new RaftLogError('ANCHOR_MALFORMED', `anchored head ${what}; give an anchor that holds one`)
+  new RaftLogError('ANCHOR_MALFORMED', `the head in the rollback anchor ${what}; give the anchor of this log`)
 
 const isProper = (head: AnchorHead): boolean =>
   isLogId(head.clusterId) &&
@@ -68,7 +68,7 @@ const isProper = (head: AnchorHead): boolean =>
  * @throws RangeError if a field is out of range.
  */
 export function encodeAnchorHead(head: AnchorHead): Uint8Array<ArrayBuffer> {
-  if (!isProper(head)) throw new RangeError('a field of the head lies outside its bounds')
+  if (!isProper(head)) throw new RangeError('a field of the head is out of range')
   const { epoch, count, sequence, offset, index, term, tag, rings, clusterId, logId } = head
   const places = [count, sequence, BigInt(offset), index, term].map(u64)
   const ids = [clusterId, logId].map(shortText)
@@ -82,9 +82,9 @@ export function encodeAnchorHead(head: AnchorHead): Uint8Array<ArrayBuffer> {
  *   version.
  */
 export function decodeAnchorHead(bytes: Uint8Array): AnchorHead {
-  if (bytes.length > MAX_HEAD_BYTES) throw malformed(`has ${bytes.length} bytes, more than any`)
+  if (bytes.length > MAX_HEAD_BYTES) throw malformed(`has ${bytes.length} bytes, which exceeds the limit`)
   const cursor = byteCursor(bytes, () => malformed('ends too early'))
-  if (cursor.u32() !== MARK) throw malformed('does not begin with its mark')
+  if (cursor.u32() !== MARK) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
   if (version !== VERSION) {
     throw new RaftLogError('RECORD_UNSUPPORTED_VERSION', `head has version ${version}; use a release that knows it`)
@@ -97,9 +97,9 @@ export function decodeAnchorHead(bytes: Uint8Array): AnchorHead {
   if (held < 1 || held > MAX_ANCHORED_RINGS) throw malformed('names an impossible number of key rings')
   const rings = Array.from({ length: held }, () => cursor.bytes(RING_DIGEST_BYTES))
   const ids = { clusterId: cursor.text(), logId: cursor.text() }
-  if (cursor.remaining() !== 0) throw malformed('goes on after its end')
+  if (cursor.remaining() !== 0) throw malformed('has trailing data')
   const head: AnchorHead = { ...ids, epoch, ...counts, ...position, tag, rings }
-  if (!isProper(head)) throw malformed('holds a value that it may not hold')
+  if (!isProper(head)) throw malformed('has an invalid field')
   return head
 }
 

@@ -79,7 +79,7 @@ export function frameWalk(file: ProvenFile, limit: number, suite: CipherSuite): 
 /** Creates the error for a truncated or unauthentic frame that a crash cannot explain. */
 export const brokenFrame = (place: RecordPlace, incomplete: boolean): RaftLogError =>
   incomplete
-    ? new RaftLogError('RECORD_TRUNCATED', 'the frame ends before its length; restore the log from a backup', { place })
+    ? new RaftLogError('RECORD_TRUNCATED', 'the frame is truncated; restore the log from a backup', { place })
     : new RaftLogError('RECORD_NOT_AUTHENTIC', 'the frame is not authentic; restore the log from a backup', {
         place,
       })

@@ -72,7 +72,7 @@ export function checkPlace(
 ): void {
   const isSnapshot = kind === FILE_KIND.snapshot
   if (isSnapshot === (named.kind === 'snapshot') && (isSnapshot ? index : sequence) === named.number) return
-  const message = 'file stands under a name that is not its own; restore the directory'
+  const message = 'the name of a log file does not match its header; restore the directory'
   throw new RaftLogError('RECORD_NOT_AUTHENTIC', message, { place: { file, offset: 0 } })
 }
 

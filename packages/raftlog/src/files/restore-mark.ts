@@ -11,7 +11,7 @@ export const RESTORE_MARK_NAME = 'RESTORING'
  */
 export function checkRestored(names: readonly string[]): void {
   if (names.includes(RESTORE_MARK_NAME)) {
-    throw new RaftLogError('RESTORE_UNFINISHED', 'the directory holds half of a restored log; restore the backup again')
+    throw new RaftLogError('RESTORE_UNFINISHED', 'the directory holds an incomplete restore; restore the backup again')
   }
 }
 

@@ -60,7 +60,7 @@ export function decodeBody(
     if (state === null) throw malformed('holds no hard state', place)
     return { entries, state }
   }
-  if (at !== body.length) throw malformed('goes on after its last entry', place)
+  if (at !== body.length) throw malformed('has trailing data after its last entry', place)
   return { entries, state: null }
 }
 
@@ -71,9 +71,9 @@ export function segmentWalk(file: ProvenFile, limit: number, suite: CipherSuite)
   let ended = false
 
   const count = (head: FrameHead, body: Uint8Array | null, place: RecordPlace): void => {
-    if (ended) throw malformed('stands after the end of its segment', place)
+    if (ended) throw malformed('comes after the end of its segment', place)
     if (head.type === FRAME_TYPE.end) {
-      if (head.count !== 0 || body?.length !== 0) throw malformed('ends the segment with a body', place)
+      if (head.count !== 0 || body?.length !== 0) throw malformed('marks the end of the segment, but has a body', place)
       ended = true
       return
     }

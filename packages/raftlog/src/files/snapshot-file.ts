@@ -92,7 +92,7 @@ export async function readSnapshot(log: LogContext, index: bigint): Promise<Snap
       if (!fits || head.index !== index || head.term !== file.header.term || total > MAX_SNAPSHOT_BYTES) {
         throw new RaftLogError(
           'RECORD_MALFORMED',
-          'the snapshot chunk does not fit in its place; restore the log from a backup',
+          'the snapshot chunk is out of sequence; restore the log from a backup',
           { place },
         )
       }
@@ -101,7 +101,7 @@ export async function readSnapshot(log: LogContext, index: bigint): Promise<Snap
     if (walk.offset() !== sizeBytes) {
       throw new RaftLogError(
         'RECORD_MALFORMED',
-        'the snapshot goes on after its last chunk; restore the log from a backup',
+        'the snapshot has trailing data after its last chunk; restore the log from a backup',
         {
           place: walk.place(),
         },

@@ -181,7 +181,7 @@ export function decodeHeader(bytes: Uint8Array, file: string, suite: CipherSuite
     () =>
       new RaftLogError('RECORD_TRUNCATED', 'the file header ends too early; restore the file from a backup', { place }),
   )
-  if (cursor.u32() !== MAGIC) throw malformed('does not begin with its mark')
+  if (cursor.u32() !== MAGIC) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
   if (version < 1 || version > FORMAT_VERSION) {
     throw new RaftLogError(
@@ -205,7 +205,7 @@ export function decodeHeader(bytes: Uint8Array, file: string, suite: CipherSuite
   const over = version % 2 === 1 ? null : cursor.u32()
   const readId = (): string => {
     const text = Array.from(cursor.bytes(cursor.u8()), (byte) => String.fromCharCode(byte)).join('')
-    if (!ID.test(text)) throw malformed('holds an id in characters it may not use')
+    if (!ID.test(text)) throw malformed('has an id with invalid characters')
     return text
   }
   const ids = { clusterId: readId(), logId: readId() }

@@ -150,7 +150,7 @@ export async function openLogKeys({
 
   /** Prepares `dek` as the next data key. The result owns `dek`, and its `wipe` overwrites that array. */
   const follow = async (dek: Uint8Array<ArrayBuffer>, nextWrapper: KeyWrapper): Promise<NextKey> => {
-    if (owner === null) throw new TypeError('keys that are only read are never replaced')
+    if (owner === null) throw new TypeError('keys that were opened read-only cannot be replaced')
     const id = formatHex(dekId(dek, suite))
     const wrapped = await wrapAndTest(dek, owner, { wrapper: nextWrapper, suite })
     return {
@@ -196,7 +196,7 @@ export async function openLogKeys({
       if (kept === undefined || kept === null) {
         throw new RaftLogError(
           'RECORD_UNKNOWN_KEY',
-          'the file is sealed under a data key that is not kept; restore the keys',
+          'the file is encrypted with a data key that the key ring lacks; restore the keys',
         )
       }
       const { dek } = await unwrapKey(ring, kept, wrapper, suite, owner)

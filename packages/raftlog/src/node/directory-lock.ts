@@ -103,7 +103,7 @@ async function readSmall(path: string): Promise<string> {
   try {
     const found = await handle.stat()
     if (!found.isFile() || found.size > MAX_HOLDER_BYTES) {
-      throw new RaftLogError('DIRECTORY_UNSAFE', 'name of the lock is taken by something else; remove it')
+      throw new RaftLogError('DIRECTORY_UNSAFE', 'LOCK in the log directory is not a lock file; remove it')
     }
     return await handle.readFile('utf8')
   } finally {

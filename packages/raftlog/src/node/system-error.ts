@@ -11,8 +11,8 @@ const MEANINGS: readonly (readonly [codes: readonly string[], code: RaftLogError
     'DIRECTORY_UNWRITABLE',
     'the file or directory does not exist (CODE); correct the path, or make the directory above it',
   ],
-  [['EISDIR'], 'DIRECTORY_UNSAFE', 'a directory stands in the place of a file; name the file'],
-  [['ELOOP'], 'DIRECTORY_UNSAFE', 'a link stands in the place of a file; put the file itself there'],
+  [['EISDIR'], 'DIRECTORY_UNSAFE', 'the path is a directory; name the file'],
+  [['ELOOP'], 'DIRECTORY_UNSAFE', 'the path is a symbolic link; put the file itself there'],
 ]
 
 /** Returns the code of a system error, such as `ENOENT`, or `unknown`. */

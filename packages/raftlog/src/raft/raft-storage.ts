@@ -126,8 +126,7 @@ export async function createWatchedRaftStorage(
       const { index } = own
       await inTurn(async () => {
         const term = storage.termAt(index)
-        if (term === null)
-          throw new RangeError(`snapshot index must lie between ${base.index} and ${storage.lastIndex}`)
+        if (term === null) throw new RangeError(`snapshot index must be between ${base.index} and ${storage.lastIndex}`)
         await log.saveSnapshot(toLog({ ...own, term }))
         snapshot = { ...own, term }
       })

@@ -161,7 +161,10 @@ describe('a log with several key wrappers', () => {
       }
       await expect(openOn(disk)).rejects.toThrowCode('KEYS_LOCKED')
       await expect(openOn(disk, { wrapper: passphrase('one') })).rejects.toThrow(
-        expect.objectContaining({ code: 'KEYS_WRONG', message: expect.stringContaining('several keepers') as unknown }),
+        expect.objectContaining({
+          code: 'KEYS_WRONG',
+          message: expect.stringContaining('several key wrappers') as unknown,
+        }),
       )
       await expect(openOn(disk, { wrapper: anyOf([passphrase('two')]) })).rejects.toThrowCode('KEYS_WRONG')
       await plugIn.close()

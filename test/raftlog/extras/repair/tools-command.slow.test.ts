@@ -218,7 +218,7 @@ describe('leastwise-log verify', () => {
       expect(err).toMatch(/KEYS_MALFORMED: .*not a key ring; give the right/)
     }
     const { out } = await run(['inspect', at('log'), '--keys', at('other')])
-    expect(out).toContain('key ring: does not read, KEYS_MALFORMED')
+    expect(out).toContain('key ring: cannot be read, KEYS_MALFORMED')
     symlinkSync(at('keys'), at('link'))
     expect((await run(['verify', at('log'), '--keys', at('link')])).code).toBe(0)
     const files = {

@@ -39,15 +39,15 @@ const KIND = { read: 1, advance: 2 } as const
 const ANSWERS = ['kept', 'conflict', 'full'] as const
 
 const malformed = (what: string): RaftLogError =>
-  new RaftLogError('ANCHOR_MALFORMED', `the anchor message ${what}; let both sides speak one version`)
+  new RaftLogError('ANCHOR_MALFORMED', `the anchor message ${what}; run the same release on both sides`)
 
 type Cursor = ReturnType<typeof byteCursor>
 
 /** The fields that both messages begin with: mark(4) ‖ version(1) ‖ kind(1) ‖ nonce(16). */
 function begin(bytes: Uint8Array, mark: number): { cursor: Cursor; kind: number; nonce: Uint8Array<ArrayBuffer> } {
-  if (bytes.length > MAX_ANCHOR_MESSAGE_BYTES) throw malformed(`has ${bytes.length} bytes, more than any`)
+  if (bytes.length > MAX_ANCHOR_MESSAGE_BYTES) throw malformed(`has ${bytes.length} bytes, which exceeds the limit`)
   const cursor = byteCursor(bytes, () => malformed('ends too early'))
-  if (cursor.u32() !== mark) throw malformed('does not begin with its mark')
+  if (cursor.u32() !== mark) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
   if (version !== VERSION) {
     throw new RaftLogError('RECORD_UNSUPPORTED_VERSION', `message has version ${version}; use a release that knows it`)
@@ -99,13 +99,13 @@ export function encodeAnchorRequest(request: AnchorRequest): Uint8Array<ArrayBuf
 export function decodeAnchorRequest(bytes: Uint8Array): AnchorRequest {
   const { cursor, kind, nonce } = begin(bytes, REQUEST_MARK)
   const finished = <T extends AnchorRequest>(request: T): T => {
-    if (cursor.remaining() !== 0) throw malformed('goes on after its end')
+    if (cursor.remaining() !== 0) throw malformed('has trailing data')
     return request
   }
   if (kind === KIND.read) {
     const readId = (): string => {
       const id = cursor.text()
-      if (!isLogId(id)) throw malformed('holds an id in characters it may not use')
+      if (!isLogId(id)) throw malformed('has an id with invalid characters')
       return id
     }
     return finished({ kind: 'read', nonce, clusterId: readId(), logId: readId() })
@@ -140,6 +140,6 @@ export function decodeAnchorAnswer(bytes: Uint8Array): AnchorAnswer {
   const kind = ANSWERS[number - 1]
   if (kind === undefined) throw malformed('is of no known kind')
   const stored = readHead(cursor)
-  if (cursor.remaining() !== 0) throw malformed('goes on after its end')
+  if (cursor.remaining() !== 0) throw malformed('has trailing data')
   return { kind, nonce, stored }
 }

@@ -68,7 +68,10 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
     return suite.hkdf(secret, new Uint8Array(0), concatBytes([INFO, suite.sha256(counted)]), VOUCH_BYTES)
   }
   const malformed = (what: string): RaftLogError =>
-    new RaftLogError('ANCHOR_MALFORMED', `head beside the counter ${what}; give the file that belongs to the counter`)
+    new RaftLogError(
+      'ANCHOR_MALFORMED',
+      `the head file of the counter anchor ${what}; give the file that belongs to the counter`,
+    )
 
   /** Reads and authenticates the file. Its format is count(8) ‖ head ‖ MAC(32). */
   const load = async (): Promise<{ readonly count: bigint; readonly head: AnchorHead } | null> => {
@@ -78,7 +81,7 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
     if (end <= COUNT_BYTES || bytes.length > COUNT_BYTES + MAX_HEAD_BYTES + VOUCH_BYTES)
       throw malformed('has a wrong length')
     const counted = bytes.subarray(0, end)
-    if (!equalBytes(vouch(counted), bytes.subarray(end))) throw malformed('is not vouched for')
+    if (!equalBytes(vouch(counted), bytes.subarray(end))) throw malformed('fails authentication')
     const count = new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0)
     return { count, head: decodeAnchorHead(counted.subarray(COUNT_BYTES)) }
   }
@@ -96,8 +99,11 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
       return { at: at + 1n, head: stored.head }
     }
     const what =
-      stored.count < at ? 'older than the counter, so it was put back' : 'ahead of the counter, which was replaced'
-    throw new RaftLogError('ROLLED_BACK', `head beside the counter is ${what}; bring the newest copy of the disk`)
+      stored.count < at ? 'older than the counter, so it was rolled back' : 'ahead of the counter, which was replaced'
+    throw new RaftLogError(
+      'ROLLED_BACK',
+      `the head file of the counter anchor is ${what}; restore the newest copy of the disk`,
+    )
   }
 
   return {

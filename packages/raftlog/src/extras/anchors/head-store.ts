@@ -57,7 +57,10 @@ export function headStore({ heads = [], keep }: HeadStoreParts = {}): HeadStore 
       const { nonce } = request
       const key = keyOf(request.kind === 'read' ? request : request.head)
       if (key !== keyOf(caller)) {
-        throw new RaftLogError('LOG_FOREIGN', 'head is that of another log; ask for the own one')
+        throw new RaftLogError(
+          'LOG_FOREIGN',
+          'the anchor head belongs to another log; request only the head of your own log',
+        )
       }
       return await inOrder(async () => {
         const stored = kept.get(key) ?? null
@@ -81,9 +84,13 @@ function mayAdvance(stored: AnchorHead | null, head: AnchorHead, after: AnchorHe
     if (error instanceof RaftLogError && error.code === 'ANCHOR_CONFLICT') return false
     // `head` is not a valid successor of `after`. A correct client never sends such a request.
     if (error instanceof RangeError) {
-      throw new RaftLogError('ANCHOR_MALFORMED', 'heads do not follow each other; let both sides speak one version', {
-        cause: error,
-      })
+      throw new RaftLogError(
+        'ANCHOR_MALFORMED',
+        'the anchor heads are out of sequence; run the same release on both sides',
+        {
+          cause: error,
+        },
+      )
     }
     throw error
   }

@@ -36,13 +36,20 @@ export function remoteAnchor({ clusterId, logId, random, exchange }: RemoteAncho
       bytes = await exchange(encodeAnchorRequest(request), options)
     } catch (error) {
       options.signal?.throwIfAborted()
-      throw new RaftLogError('ANCHOR_UNREACHABLE', 'the peer that keeps the head cannot be reached; bring it back', {
-        cause: error,
-      })
+      throw new RaftLogError(
+        'ANCHOR_UNREACHABLE',
+        'the peer that stores the rollback anchor cannot be reached; check that it runs',
+        {
+          cause: error,
+        },
+      )
     }
     const answer = decodeAnchorAnswer(bytes)
     if (!equalBytes(answer.nonce, request.nonce)) {
-      throw new RaftLogError('ANCHOR_MALFORMED', 'answer belongs to another request; bring each answer to its request')
+      throw new RaftLogError(
+        'ANCHOR_MALFORMED',
+        'the response of the anchor belongs to another request; match each response to its request',
+      )
     }
     if (answer.stored !== null) checkOwner(answer.stored, { clusterId, logId })
     return answer
@@ -55,7 +62,10 @@ export function remoteAnchor({ clusterId, logId, random, exchange }: RemoteAncho
       checkOwner(head, { clusterId, logId })
       const { kind, stored } = await ask({ kind: 'advance', nonce: nonce(), head, after }, options)
       if (kind === 'full') {
-        throw new RaftLogError('ANCHOR_UNREACHABLE', 'the peer keeps as many heads as it may; choose another peer')
+        throw new RaftLogError(
+          'ANCHOR_UNREACHABLE',
+          'the peer has reached its limit of anchor heads; choose another peer',
+        )
       }
       if (kind === 'conflict' || !isSameHead(stored, head)) {
         throw new RaftLogError(

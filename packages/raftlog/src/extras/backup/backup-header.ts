@@ -71,7 +71,7 @@ const isProper = ({ last, snapshot, madeAt, ...header }: BackupHeader): boolean 
  */
 export function encodeBackupHeader(header: BackupHeader, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   if (header.version !== BACKUP_VERSION || !isProper(header))
-    throw new RangeError('a field of the header lies outside its bounds')
+    throw new RangeError('a field of the header is out of range')
   const { last, snapshot, wrappedKey } = header
   const places = [last.index, last.term, snapshot?.index ?? 0n, snapshot?.term ?? 0n]
   const numbers = [BigInt(header.madeAt), ...places].map(u64)
@@ -92,7 +92,7 @@ export function headerLength(start: Uint8Array): number {
     start,
     () => new RaftLogError('BACKUP_TRUNCATED', 'the backup ends in its header; use another backup'),
   )
-  if (cursor.u32() !== MARK) throw malformed('does not begin with its mark')
+  if (cursor.u32() !== MARK) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
   if (version !== BACKUP_VERSION) {
     throw new RaftLogError(
@@ -134,6 +134,6 @@ export function decodeBackupHeader(bytes: Uint8Array, suite: CipherSuite): Backu
     ...ids,
     wrappedKey,
   }
-  if (!isProper(header)) throw malformed('holds a value that it may not hold')
+  if (!isProper(header)) throw malformed('has an invalid field')
   return header
 }

@@ -34,7 +34,7 @@ export function backupOrder({ last, snapshot }: BackupHeader): BackupOrder {
   let index = (snapshot?.index ?? 0n) + 1n
 
   const check = (fits: boolean): void => {
-    if (!fits) throw malformed('holds a part that does not fit in its place')
+    if (!fits) throw malformed('has a part that is out of sequence')
   }
   return {
     next: ({ type, count, index: at, bodyBytes }) => {

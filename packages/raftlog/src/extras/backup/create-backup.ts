@@ -63,8 +63,7 @@ function checkOptions({ clusterId, logId, wrapper, now, upTo, companions = [] }:
   checkWrapper(wrapper)
   if (!isLogId(clusterId)) throw new RangeError('cluster id must be 1 to 64 visible ASCII characters')
   if (!isLogId(logId)) throw new RangeError('log id must be 1 to 64 visible ASCII characters')
-  if (isClear(wrapper.id))
-    throw new TypeError('a backup must have a lock; the clear wrapper would leave it open to any reader')
+  if (isClear(wrapper.id)) throw new TypeError('a backup must be encrypted; give a key wrapper other than clearWrapper')
   if (companions.length > MAX_COMPANIONS) throw new RangeError(`companions must be at most ${MAX_COMPANIONS}`)
   if (new Set(companions.map(({ name }) => name)).size !== companions.length) {
     throw new RangeError('names of companions must differ')
@@ -182,7 +181,7 @@ export async function* createBackup(
   const index = options.upTo ?? log.lastIndex
   const from = (snapshot?.index ?? 0n) + 1n
   if (index > log.lastIndex || index < from - 1n) {
-    throw new RangeError(`upTo must lie between ${String(from - 1n)} and ${String(log.lastIndex)}`)
+    throw new RangeError(`upTo must be between ${String(from - 1n)} and ${String(log.lastIndex)}`)
   }
   const about = encodeAbout({ state: stateUpTo(log.state, index), ring })
   const batches = log.batches({ from, to: index, ...(signal === undefined ? {} : { signal }) })

@@ -165,7 +165,7 @@ export async function restoreBackup(
     }
     const { header } = first.value
     if (header.clusterId !== clusterId) {
-      throw new RaftLogError('LOG_FOREIGN', 'the backup belongs to another cluster; give the id of its own')
+      throw new RaftLogError('LOG_FOREIGN', 'the backup belongs to another cluster; give the cluster id of the backup')
     }
     await files.enter({ create: true })
     const unlock = await files.lock()

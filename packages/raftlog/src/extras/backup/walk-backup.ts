@@ -75,7 +75,7 @@ function decodeEntries(head: PartHead, body: Uint8Array<ArrayBuffer>): readonly 
     entries.push({ index: head.index + BigInt(nth), term: view.getBigUint64(at), data: body.subarray(from, until) })
     at = until
   }
-  if (at !== body.length) throw malformed('holds a part that goes on after its last entry')
+  if (at !== body.length) throw malformed('has a part with trailing data after its last entry')
   return entries
 }
 
@@ -83,12 +83,12 @@ function decodePart(head: PartHead, body: Uint8Array<ArrayBuffer>): BackupStep |
   switch (head.type) {
     case PART.about: {
       const about = decodeAbout(body)
-      if (about === null) throw malformed('does not describe itself')
+      if (about === null) throw malformed('has no valid metadata')
       return { kind: 'about', about }
     }
     case PART.companion: {
       const companion = decodeCompanion(body)
-      if (companion === null) throw malformed('holds a companion that is not in its form')
+      if (companion === null) throw malformed('has a malformed companion file')
       return { kind: 'companion', companion }
     }
     case PART.snapshot:
@@ -110,7 +110,7 @@ function termOrder({ snapshot, last }: BackupHeader): {
     next: (entries) => {
       for (const entry of entries) {
         if (entry.term < term || entry.term < 1n || entry.term > last.term)
-          throw malformed('holds terms that do not fit')
+          throw malformed('has inconsistent Raft terms')
         term = entry.term
       }
     },
@@ -148,7 +148,7 @@ export async function* walkBackup(
       signal?.throwIfAborted()
       const headBytes = await feed.take(PART_HEAD_BYTES)
       const head = decodePartHead(headBytes, suite)
-      if (head === null) throw malformed('holds a part without an intact head')
+      if (head === null) throw malformed('has a part with a damaged header')
       order.next(head)
       const part = concatBytes([headBytes, await feed.take(head.bodyBytes + TAG_BYTES)])
       digest.add(part)
@@ -166,7 +166,7 @@ export async function* walkBackup(
     if (!equalBytes(await feed.take(TRAILER_BYTES), encodeTrailer(digest.value()))) {
       throw notAuthentic('does not match its digest')
     }
-    if (!(await feed.isAtEnd())) throw malformed('goes on after its end')
+    if (!(await feed.isAtEnd())) throw malformed('has trailing data')
     yield { kind: 'end', digest: digest.value() }
   } finally {
     await feed.close()

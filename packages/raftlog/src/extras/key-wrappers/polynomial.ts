@@ -17,7 +17,7 @@ export function splitBytes(
   { k, n, random }: { readonly k: number; readonly n: number; readonly random: RandomSource },
 ): readonly Point[] {
   const drawn = random.bytes((k - 1) * secret.length)
-  if (drawn.length !== (k - 1) * secret.length) throw new RangeError('random source gave another number of bytes')
+  if (drawn.length !== (k - 1) * secret.length) throw new RangeError('random source gave a wrong number of bytes')
   const points = Array.from({ length: n }, (_, at): Point => {
     const x = at + 1
     const y = new Uint8Array(secret.length)

@@ -89,7 +89,7 @@ export function parseShare(text: string, nth: number): Share {
     throw new RaftLogError('SHARE_UNSUPPORTED_VERSION', `share ${nth} is not of version 1; use a later release`, blame)
   }
   const parts = SHAPE.exec(text)
-  if (parts === null) throw malformed('does not have its parts')
+  if (parts === null) throw malformed('has missing or malformed fields')
   const [, k = '', n = '', index = '', setId = '', value = '', check = ''] = parts
   if (check !== checkOf(text.slice(0, -CHECK_DIGITS - 1))) {
     throw new RaftLogError('SHARE_DAMAGED', `share ${nth} has a wrong character; compare it with its original`, blame)

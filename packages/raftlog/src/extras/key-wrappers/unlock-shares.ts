@@ -160,11 +160,11 @@ function combine(shares: readonly Share[]): Uint8Array<ArrayBuffer> {
       return fits ? [] : [at + 1]
     })
     if (wrong.length === 0) return valueAt(0)
-    throw new RaftLogError('SHARES_WRONG', `not what was made: share ${wrong.join(', ')}; leave it out`, {
+    throw new RaftLogError('SHARES_WRONG', `forged or damaged: share ${wrong.join(', ')}; leave it out`, {
       shares: wrong,
     })
   }
-  throw new RaftLogError('SHARES_WRONG', 'one share or more is not what was made; add a good share to find out which')
+  throw new RaftLogError('SHARES_WRONG', 'at least one share is forged or damaged; add a good share to find out which')
 }
 
 /** Whether `valueAt` evaluates the original polynomials of the split. It compares their hash with the set id. */
@@ -192,7 +192,7 @@ function oneSet(shares: readonly Share[]): ShareLabel {
   const seen = new Set<number>()
   const repeated = shares.flatMap(({ label: { index } }, at) => (seen.size === seen.add(index).size ? [at + 1] : []))
   if (repeated.length > 0) {
-    throw new RaftLogError('SHARES_REPEATED', `given before: share ${repeated.join(', ')}; give each share once`, {
+    throw new RaftLogError('SHARES_REPEATED', `duplicate: share ${repeated.join(', ')}; give each share once`, {
       shares: repeated,
     })
   }

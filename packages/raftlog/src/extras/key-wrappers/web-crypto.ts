@@ -39,7 +39,7 @@ const NAME = /^[a-z0-9-]{1,63}$/
 const PROBE_BYTES = 32
 
 const unreachable = (error: unknown): RaftLogError =>
-  new RaftLogError('KEEPER_UNREACHABLE', 'key holder did not do its work; see that the token is there and open', {
+  new RaftLogError('KEEPER_UNREACHABLE', 'the key provider failed; check that its HSM token is present and open', {
     cause: error,
   })
 
@@ -78,7 +78,7 @@ export function createWebCryptoWrapper<Key>(
       if (sealed.length !== own.length + TAG_BYTES || !equalBytes(again, own)) {
         throw new RaftLogError(
           'KEEPER_ANSWER_INVALID',
-          'key holder does not give back what it wrapped; see that its key is an aes key for gcm',
+          'the key provider cannot unwrap what it wrapped; check that its key is an AES-GCM key',
         )
       }
       return encodeTokenWrapping({ head, iv, sealed })

@@ -119,7 +119,10 @@ async function repair(parts: RepairParts, log: LogContext): Promise<RepairReport
   const survey = await surveyForRepair(log, { lost, signal })
   const plan = planRepair(survey)
   if (plan.log === null && plan.salvage.length === 0) {
-    throw new RaftLogError('LOG_MISSING', 'nothing in the directory can be proven under these keys; restore a backup')
+    throw new RaftLogError(
+      'LOG_MISSING',
+      'nothing in the directory can be authenticated with these keys; restore a backup',
+    )
   }
 
   const salvaged: Salvaged[] = []

@@ -34,7 +34,7 @@ async function* entriesOf(
 }
 
 const changed = (): RaftLogError =>
-  new RaftLogError('LOG_FAILED', 'log changed while it was repaired; see that nothing else uses it, and repeat')
+  new RaftLogError('LOG_FAILED', 'log changed while it was repaired; check that nothing else uses it, and repeat')
 
 async function readWhole(log: LogContext, snapshot: NamedHeader, signal: AbortSignal | undefined): Promise<Snapshot> {
   const chunks: Uint8Array[] = []

@@ -69,7 +69,7 @@ export async function lockForReading(
     if (!(error instanceof RaftLogError && error.code === 'DIRECTORY_UNWRITABLE')) throw error
     throw new RaftLogError(
       'DIRECTORY_UNWRITABLE',
-      'log cannot be locked, since its directory cannot be written; if nothing else uses the log, do without (--no-lock)',
+      'log cannot be locked, since its directory cannot be written; if nothing else uses the log, skip the lock (--no-lock)',
       { cause: error },
     )
   }
@@ -81,7 +81,7 @@ export const logFileNames = (names: readonly string[]): readonly string[] =>
 
 const sealedStore = ({ load }: Pick<KeyStore, 'load'>): KeyStore => ({
   load,
-  save: () => Promise.reject(new TypeError('a tool changes no key ring')),
+  save: () => Promise.reject(new TypeError('a read-only tool cannot change the key ring')),
 })
 
 /**

@@ -176,8 +176,8 @@ const readOnlyFiles = (
   lock: files.lock,
   list: files.list,
   open: files.open,
-  create: () => Promise.reject(new TypeError('a tool creates no file here')),
-  rename: () => Promise.reject(new TypeError('a tool renames no file here')),
+  create: () => Promise.reject(new TypeError('a read-only tool cannot create a file')),
+  rename: () => Promise.reject(new TypeError('a read-only tool cannot rename a file')),
   truncate: (file) => {
     onChange({ kind: 'truncate', file })
     return nothing()

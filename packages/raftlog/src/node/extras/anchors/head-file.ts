@@ -20,7 +20,10 @@ export function headFile(path: string, maxBytes: number = MAX_FILE_BYTES): HeadF
     load: async () =>
       await readSmallFile(path, (found) => {
         if (!found.isFile() || found.size > maxBytes) {
-          throw new RaftLogError('ANCHOR_MALFORMED', 'the anchor is not a file of its size; give the right path')
+          throw new RaftLogError(
+            'ANCHOR_MALFORMED',
+            'the anchor is not a regular file of the expected size; give the right path',
+          )
         }
         if (hasModeBits(found, OTHERS_WRITE)) {
           throw new RaftLogError('DIRECTORY_UNSAFE', 'the anchor can be written by other users; set its mode to 0600')

@@ -41,7 +41,7 @@ const run = promisify(execFile)
  */
 export function tpmCounter({ handle, tcti, programs = '/usr/bin' }: TpmCounterOptions): MonotonicCounter {
   if (!Number.isInteger(handle) || handle < FIRST_HANDLE || handle > LAST_HANDLE) {
-    throw new RangeError('handle must lie between 0x01000000 and 0x01ffffff')
+    throw new RangeError('handle must be between 0x01000000 and 0x01ffffff')
   }
   const index = `0x${handle.toString(16)}`
   const call = async (program: string, args: readonly string[], options: AnchorOptions = {}): Promise<Uint8Array> => {
@@ -57,9 +57,13 @@ export function tpmCounter({ handle, tcti, programs = '/usr/bin' }: TpmCounterOp
       return stdout
     } catch (error) {
       signal?.throwIfAborted()
-      throw new RaftLogError('ANCHOR_UNREACHABLE', 'counter of the TPM cannot be used; define it, and count it once', {
-        cause: error,
-      })
+      throw new RaftLogError(
+        'ANCHOR_UNREACHABLE',
+        'counter of the TPM cannot be used; define it, and increment it once',
+        {
+          cause: error,
+        },
+      )
     }
   }
   return {

@@ -105,7 +105,7 @@ export function ageWrapper(options: AgeWrapperOptions): KeyWrapper {
       const safe = recipients.filter((recipient) => POST_QUANTUM.test(recipient)).length
       if (safe > 0 && safe < recipients.length) {
         throw refused(
-          'classic recipients beside post-quantum ones undo what those are for; give one kind, or make two backups',
+          'mixing classic and post-quantum recipients removes the post-quantum protection; give one kind, or make two backups',
         )
       }
       const encrypter = new (await age()).Encrypter()

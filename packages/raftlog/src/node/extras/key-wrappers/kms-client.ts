@@ -34,10 +34,12 @@ const BASE_URL = 'http://localhost'
 const STATUS = /^(?:0|[1-9]\d?)$/
 
 const unreachable = (what: string, cause?: unknown): RaftLogError =>
-  new RaftLogError('KEEPER_UNREACHABLE', `key service ${what}; see that it runs and listens at this socket`, { cause })
+  new RaftLogError('KEEPER_UNREACHABLE', `key service ${what}; check that it runs and listens at this socket`, {
+    cause,
+  })
 
 const invalid = (what: string, cause?: unknown): RaftLogError =>
-  new RaftLogError('KEEPER_ANSWER_INVALID', `key service ${what}; see what listens at this socket`, { cause })
+  new RaftLogError('KEEPER_ANSWER_INVALID', `key service ${what}; check what listens at this socket`, { cause })
 
 function connectionError(error: unknown): RaftLogError {
   if (error instanceof RaftLogError) return error

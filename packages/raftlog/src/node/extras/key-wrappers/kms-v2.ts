@@ -57,7 +57,7 @@ const UNAVAILABLE = 14
 function failure(method: string, status: number): RaftLogError {
   const said = `key service answered ${method} with status ${status}`
   if (status === DEADLINE_EXCEEDED || status === UNAVAILABLE) {
-    return new RaftLogError('KEEPER_UNREACHABLE', `${said}; see that what stands behind it can be reached`)
+    return new RaftLogError('KEEPER_UNREACHABLE', `${said}; check that its KMS backend can be reached`)
   }
   if (status === UNIMPLEMENTED) {
     return new RaftLogError('KEEPER_ANSWER_INVALID', `${said}; use a plug-in for version 2 of the API`)
@@ -71,7 +71,7 @@ function messageOf<Message>(method: string, answer: KmsAnswer<Message>): Message
 }
 
 const invalid = (what: string): RaftLogError =>
-  new RaftLogError('KEEPER_ANSWER_INVALID', `key service ${what}; see that it is a plug-in for version 2 of the API`)
+  new RaftLogError('KEEPER_ANSWER_INVALID', `key service ${what}; check that it is a plug-in for version 2 of the API`)
 
 const statusOf = async (call: KmsCall) => messageOf('Status', await call(async (kms) => await kms.status({})))
 
@@ -139,7 +139,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
       .map(([key, value]) => ({ key, value: new Uint8Array(value) }))
       .sort((a, b) => (a.key < b.key ? -1 : 1))
     const sealed = { ciphertext: new Uint8Array(answer.ciphertext), keyId: answer.keyId, annotations }
-    if (!isKmsCiphertext(sealed)) throw invalid('answered Encrypt with something else')
+    if (!isKmsCiphertext(sealed)) throw invalid('returned a malformed Encrypt response')
     const again = await decrypt(call, sealed)
     const same = again !== null && equalBytes(again, seed)
     again?.fill(0)
@@ -159,7 +159,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
         if (!fitsWrapping(sealed, key.length)) {
           throw new RaftLogError(
             'KEEPER_WRAPPING_TOO_LARGE',
-            'annotations of the key service do not fit; let it annotate less',
+            'annotations of the key service are too large; configure fewer annotations',
           )
         }
         return sealWithSeed(key, { sealed, seed, nonce: random.bytes(BOX_NONCE_BYTES) })

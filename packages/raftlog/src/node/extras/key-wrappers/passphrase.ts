@@ -71,7 +71,7 @@ async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uin
     scrypt(secret, salt, KEY_BYTES, limits, (error, key) => {
       if (error === null) resolve(key)
       else {
-        const message = `passphrase could not be stretched; have ${(128 * r * N) / 2 ** 20} MiB of memory free`
+        const message = `scrypt could not derive a key from the passphrase; have ${(128 * r * N) / 2 ** 20} MiB of memory free`
         reject(new RaftLogError('KEEPER_UNREACHABLE', message, { cause: error }))
       }
     })

@@ -47,7 +47,7 @@ export function formatInspected(seen: Inspected): string {
     case 'tail':
       return `  ${seen.offset}: ${seen.sizeBytes} bytes ${TAILS[seen.holds]}`
     case 'damage':
-      if (seen.file === null) return `key ring: does not read, ${seen.code}; see that this is its file`
+      if (seen.file === null) return `key ring: cannot be read, ${seen.code}; check that this is its file`
       return `  ${seen.offset}: DAMAGED, ${seen.sizeBytes} bytes, ${seen.code}`
   }
 }
@@ -61,7 +61,7 @@ const TAILS: Readonly<Record<Extract<Inspected, { readonly type: 'tail' }>['hold
 const KIND: Readonly<Record<Finding['kind'], string>> = {
   damage: 'damaged',
   torn: 'unfinished frame at the end; opening the log cuts it off',
-  leftover: 'does not count any more; opening the log removes it',
+  leftover: 'is obsolete; opening the log removes it',
   foreign: 'is not a file of the log',
 }
 
@@ -92,7 +92,7 @@ export function formatRepair(report: RepairReport): readonly string[] {
     ...dropped.map(formatFinding),
     ...further(report.unlisted),
     log === null
-      ? 'no log: nothing stands on a beginning'
+      ? 'no log: it has no intact beginning, such as a first segment or a snapshot'
       : `log: indices ${log.firstIndex} to ${log.lastIndex}${log.snapshotAt === null ? '' : `, snapshot at ${log.snapshotAt.index}`}`,
     ...salvaged.map(({ file, firstIndex, lastIndex }) => `salvaged: indices ${firstIndex} to ${lastIndex} in ${file}`),
     ...lost.map(({ from, to }) => `lost: indices from ${from} ${to === null ? 'on, if there were any' : `to ${to}`}`),

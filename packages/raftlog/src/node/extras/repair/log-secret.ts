@@ -23,7 +23,7 @@ async function readSecret(path: string, input: () => Promise<Uint8Array>): Promi
   if (path === '-') return decode(await input())
   return await guarded(async () => {
     const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch((error: unknown) => {
-      throw isAbsent(error) ? wrong('file of the secret is not there; give its path') : error
+      throw isAbsent(error) ? wrong('the file with the unlock key or passphrase does not exist; give its path') : error
     })
     try {
       const found = await handle.stat()
@@ -50,7 +50,7 @@ function decode(bytes: Uint8Array): string {
     const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
     return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(/\r?\n$/, '')
   } catch {
-    throw wrong('secret is no text; give the right file')
+    throw wrong('secret is not text; give the right file')
   }
 }
 
@@ -71,7 +71,7 @@ function unlockKey(text: string): Uint8Array<ArrayBuffer> {
   if (digits === undefined || others.length > 0)
     throw wrong('unlock key is damaged or has lines after it; give a file that holds it alone')
   const bytes = new Uint8Array(Buffer.from(digits, 'base64'))
-  if (bytes.length !== UNLOCK_KEY_BYTES) throw wrong('unlock key is not one; give the right file')
+  if (bytes.length !== UNLOCK_KEY_BYTES) throw wrong('unlock key is malformed; give the right file')
   return bytes
 }
 
