@@ -16,4 +16,4 @@ export const isBlankValue = (value: string | Uint8Array): boolean =>
 export const BLANK_VALUE_TEXT = 'the value is blank'
 
 export const describeBlankValue = (name?: string): string =>
-  `${BLANK_VALUE_TEXT}${name === undefined ? '' : ` for ${name}`}: it has only spaces or line breaks; see whether a variable is not set`
+  `${BLANK_VALUE_TEXT}${name === undefined ? '' : ` for ${name}`}: it has only spaces or line breaks; check whether a variable is not set`

@@ -54,5 +54,5 @@ function describeFault(text: string): string {
   if (!text.startsWith('SWMTKN-')) return 'it does not start with SWMTKN-'
   const whole = text.startsWith('SWMTKN-2-') ? MAX_JOIN_TOKEN_CHARS : MAX_JOIN_TOKEN_CHARS - 2
   if (text.length !== whole) return `it has ${text.length} characters instead of ${whole}`
-  return 'its parts are not separated by hyphens or hold something else than 0-9 and a-z'
+  return 'its parts are not separated by hyphens or hold characters other than 0-9 and a-z'
 }

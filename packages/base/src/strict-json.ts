@@ -84,7 +84,7 @@ export function parseStrictJson<Num>(text: string, rules: JsonRules<Num>): Stric
     }
     while (text[at] !== '"') {
       const escaped = match(ESCAPE)
-      if (escaped === '') throw refuse('a text does not end, or has an unknown escape')
+      if (escaped === '') throw refuse('a string is unterminated, or has an unknown escape')
       if (escaped !== '\\"' && escaped !== '\\\\') loose += 1
       match(PLAIN)
     }
@@ -108,7 +108,7 @@ export function parseStrictJson<Num>(text: string, rules: JsonRules<Num>): Stric
     do {
       expect('"')
       const name = readString()
-      if (fields.has(name)) throw refuse('a member stands twice')
+      if (fields.has(name)) throw refuse('a member appears twice')
       if (rules.isInOrder?.(previous, name) === false) loose += 1
       previous = name
       expect(':')
@@ -133,6 +133,6 @@ export function parseStrictJson<Num>(text: string, rules: JsonRules<Num>): Stric
 
   const value = readValue(0)
   skipSpace()
-  if (at < text.length) throw refuse('something follows it')
+  if (at < text.length) throw refuse('it has trailing data')
   return value
 }

@@ -32,7 +32,7 @@ function chooseBundle(last: IdentityBundle | null, sent: IdentityBundle | null):
 function limitSilence({ clock, closed }: IdentityLine, answeredAt: () => number) {
   const joined = joinSignals(closed)
   const end = (): void => {
-    joined.abort(new DOMException('the time is over', 'TimeoutError'))
+    joined.abort(new DOMException('the operation timed out', 'TimeoutError'))
   }
   const wait = async (): Promise<void> => {
     for (let leftMs = ANSWER_TIMEOUT_MS; leftMs > 0; ) {

@@ -9,7 +9,7 @@ export function createDeadline(signal: AbortSignal | undefined, ms: number, cloc
   const joined = joinSignals(signal)
   const timer = new AbortController()
   clock.sleep(ms, { signal: timer.signal }).then(
-    () => joined.abort(new DOMException('the time is over', 'TimeoutError')),
+    () => joined.abort(new DOMException('the operation timed out', 'TimeoutError')),
     () => undefined,
   )
   return {

@@ -42,7 +42,7 @@ export function createCallQueue(clock: Clock, answeredAt: () => number | null): 
       const turn: Turn = { signal: givenUp.signal, mayHaveWritten: false }
       const giveUp = (limitMs: number): void => {
         const message = `the store has failed (no answer in ${limitMs / 1000} seconds); check the store, and try again`
-        const cause = new DOMException('the time is over', 'TimeoutError')
+        const cause = new DOMException('the operation timed out', 'TimeoutError')
         const outcome = turn.mayHaveWritten ? {} : ({ notApplied: true } as const)
         givenUp.abort(new EtcdLogError('ETCD_UNREACHABLE', message, { cause, ...outcome }))
       }
