@@ -204,7 +204,7 @@ describePeer('cfssl', needs('cfssl'), () => {
     await expect(badKey).rejects.toMatchObject({ code: 'EXTERNAL_CA_REFUSED', retryable: false })
     const plain = issue(authority([at(authed, 'sign')]))
     await expect(plain).rejects.toMatchObject({ code: 'EXTERNAL_CA_REFUSED', retryable: false })
-    await expect(plain).rejects.toThrow(/http status 404/)
+    await expect(plain).rejects.toThrow(/HTTP status 404/)
   })
 
   it('turns down who shows no certificate of the cluster', async () => {

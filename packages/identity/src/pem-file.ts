@@ -114,9 +114,8 @@ function problemOf(kind: PemFileKind, letters: string, blocks: readonly Block[],
   if (letters.trim() === '') return 'is empty; name another one'
   if (letters.includes(`${BOUNDARY}BEGIN `)) return DAMAGED
   if (PATH.test(letters)) return 'is a path; give the content of that file'
-  if (PEM_IN_BASE64.test(letters)) return 'is in base64 once more; decode it with base64 -d'
-  if (tag === INTEGER && version === PKCS12_VERSION)
-    return 'is in the form of PKCS #12; take what is needed out of it with openssl pkcs12'
+  if (PEM_IN_BASE64.test(letters)) return 'has an extra layer of base64; decode it with base64 -d'
+  if (tag === INTEGER && version === PKCS12_VERSION) return 'is a PKCS #12 file; convert it to PEM with openssl pkcs12'
   return `holds no ${kind} in PEM or DER; name the file that does`
 }
 

@@ -117,7 +117,7 @@ describe('importAuthority refuses', () => {
 
   it.each<[string, Parameters<typeof forgedCa>[], string]>([
     ['three certificates', [...below({}), [3]], 'not 3 certificates'],
-    ['a root with the key of another one', [[2]], 'does not belong to the imported certificate'],
+    ['a root with the key of another one', [[2]], 'does not belong to the CA certificate'],
     ['an intermediate alone', [[1, {}, 2]], 'comes without its root'],
     ['a root that another key has signed', [[1, { signer: keyOf(5) }]], 'trust bundle'],
     ['a root that may not sign', [[1, MAY_NOT_SIGN]], 'openssl'],
