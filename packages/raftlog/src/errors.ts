@@ -8,11 +8,10 @@ export const RAFT_LOG_ERROR_CODES = [
   'LOG_MISSING',
   // The directory already holds a log. Remedy: Open the log, or choose another directory.
   'LOG_EXISTS',
-  // Another process has the log open. Cause: Two managers use one directory, perhaps in two containers. Remedy: Stop
+  // Another process has the log open. Cause: Two processes use one directory, perhaps in two containers. Remedy: Stop
   // the other one. If the message names a container that has ended, remove the file `LOCK`. A journal can wait with
-  // `waitForDirectoryMs`.
-  // An envelope changes its keys in turn: await each change, and repeat a failed `rotate(key)`. If another envelope has
-  // changed them, open it again.
+  // `waitForDirectoryMs`. An envelope changes its keys in turn: await each change, and repeat a failed `rotate(key)`.
+  // If another envelope has changed them, open it again.
   'LOG_BUSY',
   // The log has stopped, because a write failed. Remedy: Check the disk, then open the log again.
   'LOG_FAILED',
@@ -44,8 +43,8 @@ export const RAFT_LOG_ERROR_CODES = [
   'RECORD_UNKNOWN_KEY',
   // The keys of the log are locked, and no unlock key was given. Remedy: Give the unlock key.
   'KEYS_LOCKED',
-  // The unlock key does not open the keys of the log. Cause: It is an older unlock key, or that of another manager.
-  // Remedy: Use the unlock key that was printed last.
+  // The unlock key does not open the keys of the log. Cause: It is an older unlock key, or that of another log. Remedy:
+  // Use the unlock key that was set last.
   'KEYS_WRONG',
   // The keys of the log are damaged. Remedy: Restore them from a backup.
   'KEYS_MALFORMED',
@@ -93,10 +92,12 @@ export const RAFT_LOG_ERROR_CODES = [
   'SHARES_WRONG',
   // The log is older than the position that its rollback anchor stores, or differs from it. The error's field
   // `rollback` has both positions. Cause: An old copy of the disk was restored. Remedy: Use the newest copy. To accept
-  // the old one, start the manager with `--accept-rolled-back-log`. In a program, use `acceptRolledBackLog`.
+  // the old one, set the symbol `acceptRolledBackLog` in `anchoring` to the epoch in the message. The ready-made
+  // manager has `--accept-rolled-back-log`.
   'ROLLED_BACK',
-  // The rollback anchor has no record of this log. Cause: The anchor is new, or was erased. Remedy: Start the manager
-  // with `--accept-rolled-back-log 1`. In a program, use `acceptRolledBackLog` with epoch 1.
+  // The rollback anchor has no record of this log. Cause: The anchor is new, or was erased. Remedy: Give the anchor of
+  // this log. To trust the disk instead, set the symbol `acceptRolledBackLog` in `anchoring` to 1. The ready-made
+  // manager has `--accept-rolled-back-log 1`.
   'ANCHOR_EMPTY',
   // Another process has updated the rollback anchor. Cause: Two processes use two copies of one log. Remedy: Stop one
   // of them.

@@ -6,13 +6,15 @@ export const SECRETS_ERROR_CODES = [
   // Remedy: Choose another name.
   'SECRET_NAME_INVALID',
   // The value is empty, or has more than 511,999 bytes. Cause: The input was empty, or is a whole archive. Remedy:
-  // Encrypt large data and store it elsewhere, with only its key as the secret. An import skips empty values with
-  // `skipEmpty`.
+  // Check that the input is set. Encrypt large data and store it elsewhere, with only its key as the secret. An import
+  // of the ready-made manager skips empty values with `skipEmpty`.
   'SECRET_VALUE_SIZE',
   // There are too many labels, or one is too long or not plain text. Cause: There are more than 64, or one has control
   // characters. Remedy: Shorten them.
   'SECRET_LABELS_INVALID',
-  // A secret with this name or id exists already. Names are compared without regard to case. Remedy: Update the secret.
+  // A secret with this name or id exists already. Names are compared without regard to case. Cause: `secrets.put` got
+  // another spelling or other zones. Or the secret was created twice. Remedy: Update the secret under its stored name.
+  // With `openSecrets`, change its zones with `secrets.setZones`.
   'SECRET_EXISTS',
   // No secret has this id, or this node does not have its value. Cause: The secret was removed, or has not reached the
   // node yet. Or a source has no such path, field, file or mount, or the newest version in Vault was deleted. Remedy:
@@ -29,12 +31,12 @@ export const SECRETS_ERROR_CODES = [
   // The secret is being rotated, so two of its values are valid. Remedy: Finish the rotation, or retire the value that
   // you no longer need.
   'SECRET_ROTATING',
-  // Tasks use the secret, or it is granted to nodes. The error's field `taskIds` lists the tasks. Remedy: End these
-  // tasks, and revoke the secret's grants.
+  // Tasks use the secret, or it is granted to nodes. The error's field `taskIds` lists the tasks. Remedy: Release these
+  // tasks, with the blocks by `secrets.release`. With the ready-made manager, end them and revoke the secret's grants.
   'SECRET_IN_USE',
   // The task or the node may not read this secret. Cause: The secret is missing in the list of the task, is not granted
   // to the node, or does not exist. Or the token for Vault has ended, or its policy forbids the path. Remedy: Add it to
-  // the task, or run `secret grant`.
+  // the grant of the task. With the ready-made manager, `secret grant` gives it to a node.
   'SECRET_NOT_GRANTED',
   // The value was erased from the memory of this process. Cause: A `Secret` was used after it was disposed. Remedy:
   // Read it again from its source.
@@ -45,7 +47,8 @@ export const SECRETS_ERROR_CODES = [
   // A secret of the task is restricted to other services. Remedy: Give the task a service that the secret allows.
   'SECRET_WRONG_SERVICE',
   // A secret of the task is restricted to nodes in other zones. Or `secrets.read` was asked for a secret without zones.
-  // Remedy: Run the task in a zone that the secret allows. To add zones, remove the secret and put it again.
+  // Remedy: Run the task in a zone that the secret allows. To change its zones, call `secrets.setZones`. With the
+  // ready-made manager, remove the secret and create it again.
   'SECRET_WRONG_ZONE',
   // The id of a secret, task or node is not a safe file name. Remedy: Use the id that the cluster gave.
   'ID_INVALID',
@@ -71,8 +74,9 @@ export const SECRETS_ERROR_CODES = [
   // An earlier message of the assignment stream is missing. Remedy: Open the stream again. It begins with a complete
   // set.
   'ASSIGNMENT_GAP',
-  // A message of the assignment stream is invalid. Cause: The sender is not a compatible manager. Remedy: Do not accept
-  // this manager.
+  // A message of the assignment stream is invalid. Cause: Your transport has changed it, or the sender is not
+  // compatible. Remedy: Let `ask` return the text of `secrets.assignments` unchanged. With the pure calls, send sets
+  // with `encodeAssignmentSet`.
   'ASSIGNMENT_INVALID',
   // The data is not an encoded event of the catalogue of secrets. Cause: The event was stored with `JSON.stringify`, or
   // the data is cut off. Remedy: Store events with `encodeCatalogueEvent`.
@@ -108,11 +112,11 @@ export const SECRETS_ERROR_CODES = [
   'UNLOCK_KEY_MALFORMED',
   // The unlock key has a version other than 1. Cause: A later release created the key. Remedy: Use that release.
   'UNLOCK_KEY_UNSUPPORTED_VERSION',
-  // The key file or the state is locked, and no unlock key was given. Remedy: Give the unlock key. For signing keys,
-  // give `--passphrase-file`.
+  // The key file or the state is locked, and no unlock key was given. Remedy: Give the option `unlockKey`. For the
+  // signing keys of the command line, give `--passphrase-file`.
   'KEY_FILE_LOCKED',
   // The unlock key does not open the key file or the state. Cause: It is an older unlock key, or the file was replaced.
-  // Remedy: Use the unlock key that was set last. For signing keys, check `--passphrase-file`.
+  // Remedy: Use the unlock key that was set last. For the signing keys of the command line, check `--passphrase-file`.
   'KEY_FILE_WRONG_KEY',
   // Other users have access to the state file. Cause: It was restored with another mode. Remedy: Run `chmod 600` on it.
   'KEY_FILE_UNSAFE',

@@ -8,10 +8,11 @@ export const TOKEN_ERROR_CODES = [
   // machine.
   'TOKEN_UNSUPPORTED_VERSION',
   // The cluster has no token with this secret or id. Cause: The token belongs to another cluster, or it became invalid
-  // long ago and was removed. Remedy: Create a new token. `token ls` shows the ids.
+  // long ago and was removed. Remedy: Create a new token. `tokens.list()` shows the ids, as does the command `token
+  // ls`.
   'TOKEN_UNKNOWN',
-  // The join token has expired. Cause: Its lifetime is over, or `token rotate` has replaced it. Remedy: Create a new
-  // token.
+  // The join token has expired. Cause: Its lifetime is over, or a rotation of the tokens has replaced it. Remedy:
+  // Create a new token.
   'TOKEN_EXPIRED',
   // The join token has no uses left. Remedy: Create a new token. Check that all nodes that joined are yours.
   'TOKEN_EXHAUSTED',
@@ -37,11 +38,11 @@ export const TOKEN_ERROR_CODES = [
   'LIFETIME_OUT_OF_RANGE',
   // A token's number of uses is not between 1 and 1,000,000. Remedy: Choose a number in this range, or leave it out.
   'USES_OUT_OF_RANGE',
-  // The key file or the state is locked, and no unlock key was given. Remedy: Give the unlock key. For signing keys,
-  // give `--passphrase-file`.
+  // The key file or the state is locked, and no unlock key was given. Remedy: Give the option `unlockKey`. For the
+  // signing keys of the command line, give `--passphrase-file`.
   'KEY_FILE_LOCKED',
   // The unlock key does not open the key file or the state. Cause: It is an older unlock key, or the file was replaced.
-  // Remedy: Use the unlock key that was set last. For signing keys, check `--passphrase-file`.
+  // Remedy: Use the unlock key that was set last. For the signing keys of the command line, check `--passphrase-file`.
   'KEY_FILE_WRONG_KEY',
   // Other users have access to the state file. Cause: It was restored with another mode. Remedy: Run `chmod 600` on it.
   'KEY_FILE_UNSAFE',
