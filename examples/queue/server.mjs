@@ -16,7 +16,7 @@ const shared = { directory: 'server', unlockKey: UNLOCK_KEY }
 const ca = await openCa(shared)
 const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
 const secrets = await openSecrets({ ...shared, ca })
-const me = await openIdentity({ ...shared, ca })
+const me = await openIdentity({ directory: 'server', unlockKey: UNLOCK_KEY, ca }) // Each server needs its own key.
 const queue = new Queue('jobs', { connection: { url: REDIS_URL } })
 
 // Only members reach this listener. `secrets.read` also refuses a worker outside the secret's zone.

@@ -24,7 +24,7 @@ async function openCluster({ directory, unlockKey, host = '127.0.0.1', port = 0,
     ca = await openCa({ ...shared, ...options })
     tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
     secrets = await openSecrets({ ...shared, ca })
-    me = await openIdentity({ ...shared, ca })
+    me = await openIdentity({ directory, unlockKey, ca })
     server = me.serveHttps({ tokens, secrets })
     await once(server.listen(port, host), 'listening')
   } catch (error) {
