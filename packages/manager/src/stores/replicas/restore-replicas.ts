@@ -36,9 +36,12 @@ const connectTo = ({ log, unlockKey }: RestoreDestination): KeyValueStore =>
 const clusterExistsError = (): ClusterError =>
   new ClusterError('CLUSTER_EXISTS', 'there is a cluster in this database already; use an empty database')
 
-async function checkDatabaseHasNoCluster(client: KeyValueStore, signal: AbortSignal): Promise<void> {
-  if (hasClusterClaim(await readClusterClaim(client, signal))) throw clusterExistsError()
-}
+/** An empty database is no remedy here. It would get a second manager, which lacks the later evictions. */
+const movedAlreadyError = (): ClusterError =>
+  new ClusterError(
+    'CLUSTER_EXISTS',
+    'this directory has moved already, and there is a cluster in this database; open the manager on the database of that move',
+  )
 
 /** Reads the state and the identity of a stopped manager. */
 async function readStoppedManager(
@@ -94,7 +97,7 @@ export async function restoreIntoDatabase(
   destination: RestoreDestination,
 ): Promise<ClusterToMoveIntoDatabase> {
   await using client = connectTo(destination)
-  await checkDatabaseHasNoCluster(client, destination.signal)
+  if (hasClusterClaim(await readClusterClaim(client, destination.signal))) throw clusterExistsError()
   const directory = mkdtempSync(join(tmpdir(), 'leastwise-'))
   try {
     await unpack(directory)
@@ -117,24 +120,26 @@ export async function moveIntoDatabase(
   if (!hasClusterState(directory))
     throw new ClusterError('USAGE', 'the directory holds no manager; name the one that should move, or give a backup')
   await using client = connectTo(destination)
-  await checkDatabaseHasNoCluster(client, destination.signal)
   const { state, log, movedLog } = managerStatePathsOf(directory)
+  const wasMoved = existsSync(movedLog)
+  const occupiedError = wasMoved ? movedAlreadyError : clusterExistsError
+  if (hasClusterClaim(await readClusterClaim(client, destination.signal))) throw occupiedError()
   const rename = (from: string, to: string): void => {
     renameSync(from, to)
     syncDirectory(state)
   }
-  const wasMoved = existsSync(movedLog)
   if (wasMoved) rename(movedLog, log)
   const cluster = await readStoppedManager(directory, destination).catch((error: unknown) => {
     if (wasMoved) rename(log, movedLog)
     throw error
   })
   rename(log, movedLog)
+  // A refusal would also stop the repetition of a move that was killed.
   if (wasMoved)
     emitWarning(
-      `${directory} was moved before; if a manager has run on that database, this copy lacks its changes, so remove its removed nodes again`,
+      `${directory} was moved before, and lacks all changes since then; if a manager has run on that database, stop it for good, and repeat its evictions here`,
     )
   if (await storeClusterInDatabase(client, cluster, destination)) return cluster
   if (!wasMoved) rename(movedLog, log)
-  throw clusterExistsError()
+  throw occupiedError()
 }
