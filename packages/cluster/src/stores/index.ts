@@ -1,5 +1,6 @@
 export {
   type MongoHandle,
+  type MoveBlocksOptions,
   memoryStore,
   mongoStore,
   mysqlStore,
@@ -14,4 +15,4 @@ export {
   sqliteStore,
   storeTables,
 } from '@leastwise/base/node'
-export { moveBlocks } from './move-blocks.ts'
+export { moveBlocks } from '@leastwise/contract/move-blocks'

@@ -18,7 +18,7 @@ export function expectCluster(options: Pick<CaOptions, 'clusterId'>): ExpectedCl
       if (expected !== undefined)
         throw new IdentityError(
           'CLUSTER_MISSING',
-          `${place} is empty or holds no CA, and the option clusterId expects the cluster ${expected}; check the path and its volume, or the database and its prefix, or restore a backup`,
+          `${place} is empty or holds no CA, and the option clusterId expects the cluster ${expected}; check the path and its volume, or the database and its prefix, or restore a backup, or bring the CA here with moveBlocks`,
         )
     },
     checkStored: (place, stored) => {

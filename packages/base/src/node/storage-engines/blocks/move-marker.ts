@@ -1,12 +1,13 @@
 // Table (marker of a move):
-// - target | `leastwise-NAME 4 reserved ID` and LF, as the whole file or as record 0. `ID` is random
-// - source | `leastwise-NAME 4 moved ID.PROOF` and LF, before the file's content or as the last record
-// - `PROOF` | random for each source. In a store, `ID.PROOF` becomes the `id` of the state that has arrived
+// - target | `leastwise-NAME 4 reserved ID` and LF, as the whole file or as the only record. `ID` is a random UUID
+// - source | `leastwise-NAME 4 moved ID.PROOF` and LF, before the file's unchanged content or as the last record
+// - `PROOF` | a random UUID for each source. In a store, `ID.PROOF` becomes the `id` of the state that has arrived
 // - version | With `4`, release 0.10 reports a later version, and advises no restore
 
-const MARKER = /^leastwise-[a-z]+ 4 (moved|reserved) ([0-9a-f.-]{36,73})\n/
+const MARKER = /^leastwise-(ca|secrets|tokens) 4 (?:reserved ([0-9a-f-]{36})\n$|moved ([0-9a-f-]{36}\.[0-9a-f-]{36})\n)/
 const MAX_MARKER_BYTES = 128
 
+/** A line that closes one side of a move. It is not authenticated. */
 export interface MoveMarker {
   readonly kind: 'moved' | 'reserved'
   readonly id: string
@@ -20,7 +21,10 @@ export const MARKER_PROBLEMS = {
 export const encodeMarker = (name: string, { kind, id }: MoveMarker): Buffer =>
   Buffer.from(`leastwise-${name} 4 ${kind} ${id}\n`)
 
-export function markerIn(bytes: Uint8Array): MoveMarker | null {
-  const found = MARKER.exec(Buffer.from(bytes.subarray(0, MAX_MARKER_BYTES)).toString('latin1'))
-  return found && ({ kind: found[1], id: found[2] } as MoveMarker)
+/** Returns the marker of a file or a record. Nothing may follow `reserved`, because a move replaces that file. */
+export function markerIn(name: string, bytes: Uint8Array): MoveMarker | null {
+  const head = Buffer.from(bytes.subarray(0, MAX_MARKER_BYTES)).toString('latin1')
+  const [, found, reservedId, movedId = ''] = MARKER.exec(head) ?? []
+  if (found !== name) return null
+  return reservedId === undefined ? { kind: 'moved', id: movedId } : { kind: 'reserved', id: reservedId }
 }

@@ -1,0 +1,33 @@
+import { type ErrorClass, errorCodeOf } from '../../../coded-errors.ts'
+import type { BlockErrorClass } from '../blocks/open-block.ts'
+
+const PROBLEMS = {
+  CLUSTER_EXISTS: 'exists in the target, or has moved from there; give an empty directory or store',
+  CLUSTER_MISSING: 'is missing in the source; check the option from, or list your blocks in the option blocks',
+  STATE_MOVED: 'has moved already; open the target of that move with clusterId, or see the option targetIsLost',
+  STATE_TOO_LARGE: 'has too many events for one snapshot; open it, call lock to compact it, and repeat the move',
+} as const
+
+export type MoveErrorClass = BlockErrorClass & ErrorClass<keyof typeof PROBLEMS>
+
+export const moveError = (Refusal: MoveErrorClass, code: keyof typeof PROBLEMS, name: string): Error =>
+  new Refusal(code, `moveBlocks: "${name}" ${PROBLEMS[code]}`)
+
+const FINISH_OR_UNDO =
+  'the move is unfinished, so correct this and repeat the call, or undo it with the option targetIsLost'
+
+/**
+ * Names the side in an error of a storage. Both sides may be stores, whose errors look the same.
+ *
+ * @param isHalfway - Whether the source is closed, and the target is not open yet. The usual remedy, such as a
+ * restore, is then the wrong one.
+ */
+export function withSideName(Refusal: MoveErrorClass, error: unknown, side: string, isHalfway: boolean): unknown {
+  if (!(error instanceof Refusal)) return error
+  const code = String(errorCodeOf(error))
+  // Undoing the move needs the key too.
+  const keepsRemedy = !isHalfway || code.startsWith('KEY_FILE_')
+  const text = keepsRemedy ? error.message : `${error.message.replace(/; [^;]*$/, '')}; ${FINISH_OR_UNDO}`
+  const cause = 'cause' in error ? { cause: error.cause } : {}
+  return new (Refusal as ErrorClass<string>)(code, `moveBlocks: in the ${side}, ${text}`, cause)
+}

@@ -1,0 +1,60 @@
+import { openBlock } from '../blocks/open-block.ts'
+import { type MoveErrorClass, moveError, withSideName } from './move-errors.ts'
+import { blocksToMove, type MovableBlock, type MoveBlocksOptions } from './move-options.ts'
+import { type Move, moveAll, reopenAll } from './move-steps.ts'
+import type { Side } from './side.ts'
+import { sideInDirectory } from './side-in-directory.ts'
+import { sideInStore } from './side-in-store.ts'
+
+const failingWith = (side: Side, fail: (error: unknown) => never): Side => ({
+  ...side,
+  read: async () => await side.read().catch(fail),
+  mark: async (marker) => await side.mark(marker).catch(fail),
+  fill: async (events, id) => await side.fill(events, id).catch(fail),
+  finish: async () => await side.finish?.().catch(fail),
+})
+
+const isHalfway = ({ source, target }: Move): boolean =>
+  source.status().kind === 'moved' && target.status().kind === 'reserved'
+
+/** Implements `moveBlocks`. It opens both sides of each block, and holds all their directories until the end. */
+export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClass): Promise<void> {
+  const names = blocksToMove(options)
+  const { from, to, unlockKey } = options
+  const moves: Move[] = []
+  let wasHalfway = false
+
+  // The calls nest, so that a failure removes the directories that they have created and left empty.
+  const withSide = async (
+    name: MovableBlock,
+    label: 'source' | 'target',
+    storage: MoveBlocksOptions['from'],
+    use: (side: Side) => Promise<void>,
+  ): Promise<void> =>
+    await openBlock(name, { ...storage, unlockKey }, Refusal, async (block) => {
+      const fail = (error: unknown): never => {
+        throw withSideName(Refusal, error, label, wasHalfway || moves.some(isHalfway))
+      }
+      const side = await (block.store === null ? sideInDirectory(block) : sideInStore(block, block.store)).catch(fail)
+      const fill: Side['fill'] = async (events, id) => {
+        // After the last fill, the markers no longer show that the target has yet to be read back.
+        wasHalfway = moves.some(isHalfway)
+        await side.fill(events, id)
+      }
+      await use(failingWith({ ...side, fill }, fail))
+      await block.methods(block.settled).close()
+    })
+  const openNext = async (): Promise<void> => {
+    const name = names[moves.length]
+    if (name === undefined) return await (to === undefined ? reopenAll(moves) : moveAll(moves))
+    await withSide(name, 'source', from, async (source) => {
+      if (source.status().kind === 'empty') throw moveError(Refusal, 'CLUSTER_MISSING', name)
+      const goOn = async (target: Side): Promise<void> => {
+        moves.push({ name, source, target, Refusal })
+        await openNext()
+      }
+      await (to === undefined ? goOn(source) : withSide(name, 'target', to, goOn))
+    })
+  }
+  await openNext()
+}

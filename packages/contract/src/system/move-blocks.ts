@@ -1,0 +1,30 @@
+// Gives the move of `base` the errors of `identity`. Both load on demand, so `leastwise/stores` stays small.
+
+import type { MoveBlocksOptions } from '@leastwise/base/node'
+
+/**
+ * Moves the CA, the join tokens and the secrets into an empty directory or store. The source keeps its encrypted data,
+ * but no longer opens. After a failure or a kill, repeat the call. An identity and a journal stay where they are.
+ *
+ * @throws IdentityError `CLUSTER_EXISTS` if the target is not empty, `CLUSTER_MISSING` if the source is, and
+ * `STATE_MOVED` if it has moved already. Also `ALREADY_RUNNING`, `DISK_FULL`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`,
+ * `STATE_FILE_DAMAGED`, `STATE_TOO_LARGE`, `STORE_FAILED`.
+ * @throws TypeError for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { generateUnlockKey, openCa } from 'leastwise/identity/node'
+ * import { moveBlocks } from 'leastwise/stores'
+ *
+ * const [from, to, unlockKey] = [{ directory: 'old' }, { directory: 'new' }, generateUnlockKey()]
+ * await (await openCa({ ...from, unlockKey })).close()
+ *
+ * await moveBlocks({ from, to, unlockKey, blocks: ['ca'] }) // This host has no tokens and no secrets.
+ * await assert.rejects(openCa({ ...from, unlockKey }), { code: 'STATE_MOVED' })
+ * ```
+ */
+export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
+  const { runMove } = await import('@leastwise/base/node/move')
+  const { IdentityError } = await import('@leastwise/identity/internal')
+  await runMove(options, IdentityError)
+}
