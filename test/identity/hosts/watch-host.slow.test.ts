@@ -104,6 +104,15 @@ describe('identity.watchHostCertificate', () => {
     await expect(watchPairs(own)).rejects.toThrow('needs url or ca')
   })
 
+  it('names the release that a server without the route needs', async () => {
+    const { me, restart } = await openWorker()
+    const url = await serve(me, (_incoming, response) => {
+      response.writeHead(403)
+      return JSON.stringify({ code: 'ROUTE_UNKNOWN' })
+    })
+    await expect(watchPairs(await restart({ url }))).rejects.toThrow('release 0.11 or newer')
+  })
+
   it('refuses an answer for another key, and one that is not valid now', async () => {
     const { ca, me, restart } = await openWorker()
     const ahead = closedAtEnd(
