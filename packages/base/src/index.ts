@@ -1,5 +1,6 @@
 export {
   checkArray,
+  checkAwaited,
   checkBigint,
   checkBytes,
   checkComparableTime,
@@ -15,6 +16,7 @@ export {
   checkString,
   checkStringOrNumber,
   checkWholeNumber,
+  isYes,
   type Now,
   OPTION_TYPES,
   type OptionTable,
@@ -80,7 +82,14 @@ export { createSerialQueue, type SerialQueue } from './serial-queue.ts'
 export { readStoredTime } from './stored-time.ts'
 export { type JsonRules, type JsonSpan, parseStrictJson, type StrictJson } from './strict-json.ts'
 export { type CredentialKind, decodeText, findCredential, pemSpellings } from './typed-text.ts'
-export { checkAuthorizerResult, PEER_LIMITS, warnOfIgnored, warnUnchecked } from './unchecked.ts'
+export {
+  checkAuthorizerResult,
+  PEER_CHECKS,
+  PEER_LIMITS,
+  warnOfExtraArgument,
+  warnOfIgnored,
+  warnUnchecked,
+} from './unchecked.ts'
 export { decodeUnlockKey, encodeUnlockKey } from './unlock-key-text.ts'
 export { USER_AGENT_HEADER } from './user-agent.ts'
 export { describeWrongText } from './wrong-text.ts'

@@ -1,6 +1,9 @@
-/** Reads a time that a host's database may have turned into text or a `Date`. An unreadable time is 0, and so past. */
-export function readStoredTime(time: number | null | undefined): number | null {
+/**
+ * Reads a time that a host's database may have turned into text, a `bigint` or a `Date`. An absent time is `null`. An
+ * unreadable time is 0, and so it has passed.
+ */
+export function readStoredTime(time: bigint | Date | number | string | null | undefined): number | null {
   if (time === undefined || time === null) return null
-  const ms = Number.isNaN(Number(time)) ? Date.parse(String(time)) : Number(time)
-  return Number.isNaN(ms) ? 0 : ms
+  const ms = Number(time)
+  return Number.isNaN(ms) ? Date.parse(String(time)) || 0 : ms
 }

@@ -8,7 +8,9 @@ interface Runtime {
 }
 
 const CODE = 'LEASTWISE_UNCHECKED'
-const warned = new Set<string>()
+
+/** The messages that this process has already given. */
+export const warned: Set<string> = new Set()
 
 /** Warns once for each message. So a message must not contain a value. */
 export function warnUnchecked(message: string): void {
@@ -26,6 +28,18 @@ export function warnUnchecked(message: string): void {
 /** The options with which other calls limit their peers. */
 export const PEER_LIMITS: readonly string[] = ['role', 'roles', 'zone', 'zones', 'nodeId']
 
+/** The limits, and the options with which other calls take a check. Bundlers would keep a list with a spread. */
+export const PEER_CHECKS: readonly string[] = [
+  'role',
+  'roles',
+  'zone',
+  'zones',
+  'nodeId',
+  'authorize',
+  'admit',
+  'evictions',
+]
+
 /** Warns of each of these fields that is defined in `options`. */
 export function warnOfIgnored(call: string, options: unknown, names: readonly string[], remedy: string): void {
   for (const name of names)
@@ -33,8 +47,19 @@ export function warnOfIgnored(call: string, options: unknown, names: readonly st
       warnUnchecked(`${call} ignores ${name}; ${remedy}`)
 }
 
+/**
+ * Warns of an argument that the call does not take, if it looks like a role, a zone or a check. A callback of `map`
+ * gets an index and a list, which cause no warning.
+ */
+export function warnOfExtraArgument(call: string, argument: unknown, remedy: string): void {
+  if (typeof argument === 'string' || typeof argument === 'function')
+    warnUnchecked(`${call} ignores its last argument; ${remedy}`)
+  else if (argument !== undefined) warnOfIgnored(call, argument, PEER_CHECKS, remedy)
+}
+
 /** Takes the result of an authorizer, which refuses by throwing. A returned error is thrown. */
 export function checkAuthorizerResult(result: unknown): void {
+  if (result === undefined) return
   if (isError(result)) throw result
   const type = isPromise(result) ? 'promise' : typeof result
   if (type === 'boolean' || type === 'function' || type === 'promise')

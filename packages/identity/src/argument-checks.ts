@@ -1,6 +1,6 @@
 // These checks validate arguments such as ids and roles, for callers in plain JavaScript. Each throws a `TypeError`.
 
-import { checkOneOf, describeWrongText, isPromise, tagOf, toBytes, wrongArgument } from '@leastwise/base'
+import { checkOneOf, describeWrongText, tagOf, toBytes, wrongArgument } from '@leastwise/base'
 import { isClusterId, isNodeId, type Role } from './membership/node-identity.ts'
 import { isSpiffeId, isTrustDomain } from './spiffe/spiffe-id.ts'
 import { isZone } from './zone.ts'
@@ -67,11 +67,4 @@ export function checkCommand<Command extends { readonly type: string }>(
  */
 export function checkRootKey(privateKey: unknown): void {
   if (privateKey !== null && privateKey !== undefined) toBytes('privateKey', privateKey)
-}
-
-/** Reads the answer of a host's function that must be synchronous. A promise would otherwise pass for an answer. */
-export function isYes(name: string, answer: unknown): boolean {
-  if (!isPromise(answer)) return Boolean(answer)
-  answer.catch(() => undefined)
-  throw new TypeError(`${name} returned a promise; give a synchronous one`)
 }

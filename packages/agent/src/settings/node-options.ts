@@ -1,3 +1,4 @@
+import { warnUnchecked } from '@leastwise/base'
 import type { dangerouslyWriteSecretsToDisk } from '@leastwise/base/node'
 import { type NodeEvent, validateOptions } from '@leastwise/contract'
 import { parseOrigins, type RuleJoinOptions, validateRuleJoinOptions } from '@leastwise/peer'
@@ -197,6 +198,8 @@ export function validateNodeOptions(call: OpenCall, options: AnyNodeOptions): An
   // An unset variable must not turn a reader into a node that believes its managers.
   if (Object.hasOwn(options, 'readerKey') && options.readerKey === undefined)
     throw new TypeError(`${call}: readerKey is undefined; give the key, or leave the option out`)
+  if (Object.hasOwn(options, 'trust') && (trust ?? options.readerKey) === undefined)
+    warnUnchecked(`${call}: trust is undefined, so the node runs unsigned work; give it, or omit it`)
   if (options.unsealedSecrets !== undefined && options.readerKey === undefined)
     throw new TypeError(`${call}: unsealedSecrets needs the option readerKey`)
   if (join !== undefined) validateRuleJoinOptions(call, join)

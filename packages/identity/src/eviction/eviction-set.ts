@@ -1,6 +1,13 @@
 import { checkComparableTime } from '@leastwise/base'
 import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../buckets.ts'
-import { type Eviction, type EvictionSubject, placeOf, placeOfNode, placeOfSerial } from './eviction.ts'
+import {
+  type Eviction,
+  type EvictionSubject,
+  normalizeSerial,
+  placeOf,
+  placeOfNode,
+  placeOfSerial,
+} from './eviction.ts'
 import type { Placed } from './place.ts'
 
 /**
@@ -24,6 +31,8 @@ export const emptyEvictionSet: EvictionSet = { size: 0, buckets: emptyBuckets() 
 
 const WORDS = 3
 const HOUR_MS = 3_600_000
+/** The largest value of a word. An infinite expiry would otherwise be stored as 0. */
+const LAST_HOUR = 0xffff_ffff
 
 /** Returns the time at which an eviction expires in an {@link EvictionSet}: its `until`, rounded up to a full hour. */
 export const lastInstantOf = ({ until }: Pick<Eviction, 'until'>): number => Math.ceil(until / HOUR_MS) * HOUR_MS
@@ -31,7 +40,7 @@ export const lastInstantOf = ({ until }: Pick<Eviction, 'until'>): number => Mat
 /** JSON turns a bucket into an object without a length, which would evict nobody. */
 function lengthOf({ length }: Words): number {
   if (typeof length === 'number') return length
-  throw new TypeError('the eviction set is damaged, as by JSON; store the result of encodeEvictionView')
+  throw new TypeError('the eviction set is damaged, for example by JSON; store the result of encodeEvictionView')
 }
 
 interface Key {
@@ -76,9 +85,15 @@ export const isNodeEvicted = (set: EvictionSet, nodeId: string, now: number): bo
 /**
  * Whether the certificate with this serial number is evicted at the time `now`, regardless of its issuer. The serial
  * numbers of a cluster are 159 random bits. If an external CA uses sequential serial numbers, evict by node instead.
+ *
+ * @param serial - In hex. Upper case, colons and leading zeros make no difference.
  */
-export const isSerialEvicted = (set: EvictionSet, serial: string, now: number): boolean =>
-  isHit(set, placeOfSerial(serial), now)
+export function isSerialEvicted(set: EvictionSet, serial: string, now: number): boolean {
+  // A set that release 0.10 has stored holds each serial number as the host has spelled it.
+  if (isHit(set, placeOfSerial(serial), now)) return true
+  const normalized = normalizeSerial(serial)
+  return normalized !== serial && isHit(set, placeOfSerial(normalized), now)
+}
 
 /**
  * Returns `node` if the peer's node is evicted, `certificate` if only its certificate is evicted, and otherwise `null`.
@@ -141,7 +156,7 @@ export function withEvictions(set: EvictionSet, evictions: Iterable<Eviction>): 
   for (const eviction of evictions) {
     checkComparableTime('until', eviction.until)
     const { bucket, high, low } = placeOf(eviction)
-    const key: Key = { high, low, untilHour: Math.ceil(eviction.until / HOUR_MS) }
+    const key: Key = { high, low, untilHour: Math.min(Math.ceil(eviction.until / HOUR_MS), LAST_HOUR) }
     const others = keys.get(bucket)
     if (others === undefined) keys.set(bucket, [key])
     else others.push(key)

@@ -1,5 +1,4 @@
-import { checkComparableTime, checkOneOf, wrongArgument } from '@leastwise/base'
-import { optional } from '../argument-checks.ts'
+import { checkComparableTime, checkOneOf, readStoredTime, warnUnchecked, wrongArgument } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 import { managerOfIntermediate } from '../intermediate/intermediate-manager.ts'
@@ -81,7 +80,10 @@ export function checkFollows(view: EvictionView, list: ListHead): void {
   }
 }
 
-const checkStalePolicy = optional((name, value) => checkOneOf(name, value, ['refuse', 'pass']))
+function checkStalePolicy(whenStale: unknown): void {
+  if (whenStale !== undefined) checkOneOf('whenStale', whenStale, ['refuse', 'pass'])
+  else warnUnchecked("whenStale is missing, so peers pass however old the eviction list is; give 'refuse' or 'pass'")
+}
 
 /** Options of {@link notEvicted}. */
 export interface NotEvictedOptions {
@@ -104,7 +106,7 @@ export interface NotEvictedOptions {
  *   `whenStale` is `refuse`.
  */
 export function notEvicted({ readView, now, whenStale }: NotEvictedOptions): (peer: EvictionSubject) => void {
-  checkStalePolicy('whenStale', whenStale)
+  checkStalePolicy(whenStale)
   return (peer) => {
     const view = readView()
     const at = now()
@@ -118,7 +120,7 @@ export function notEvicted({ readView, now, whenStale }: NotEvictedOptions): (pe
           : "the peer's certificate was revoked; it must renew",
       )
     }
-    if (whenStale === 'refuse' && at > view.validUntil) {
+    if (whenStale === 'refuse' && at > (readStoredTime(view.validUntil) ?? 0)) {
       throw new IdentityError(
         'EVICTIONS_STALE',
         'no eviction list has come for too long, so evicted peers cannot be recognized; fetch one from a manager',

@@ -1,5 +1,4 @@
-import { equalBytes } from '@leastwise/base'
-import { isYes } from '../argument-checks.ts'
+import { equalBytes, isYes } from '@leastwise/base'
 import { type Certificate, couldSign } from '../certificate/certificate.ts'
 import { isFitIntermediate, isFitRoot, isSelfIssued, type PathRules } from '../certificate/issuer-rules.ts'
 import { IdentityError } from '../errors.ts'

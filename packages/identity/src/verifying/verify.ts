@@ -1,4 +1,4 @@
-import { type Now, PEER_LIMITS, readNow, warnOfIgnored } from '@leastwise/base'
+import { type Now, PEER_CHECKS, readNow, warnOfIgnored } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { NODE_RULES } from '../certificate/issuer-rules.ts'
 import type { Validity } from '../certificate/validity.ts'
@@ -126,9 +126,13 @@ export function verifyPeerSync(chain: readonly Certificate[], options: SyncVerif
   return conclude(prepared, firstSignedSync(prepared.paths, options.verifier), options, options.now)
 }
 
+/** Warns of options that look as if they limit the peer. A verification only says who the peer is. */
+export function warnOfPeerChecks(options: object): void {
+  warnOfIgnored('verifyPeer or peerOf', options, PEER_CHECKS, 'omit it, and check the result')
+}
+
 function prepare(chain: readonly Certificate[], options: VerifyPeerOptions, now: number): PreparedPath<NodeSubject> {
-  const limits = [...PEER_LIMITS, 'authorize', 'evictions']
-  warnOfIgnored('verifyPeer or peerOf', options, limits, 'omit it, and check the result')
+  warnOfPeerChecks(options)
   const { roots, isRevokedIssuer } = options
   const rules = isRevokedIssuer === undefined ? NODE_RULES : { ...NODE_RULES, isRevokedIssuer }
   return preparePath(chain, roots, now, rules, ({ subject }) => parseNodeSubject(subject))

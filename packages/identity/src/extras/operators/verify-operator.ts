@@ -1,3 +1,4 @@
+import { PEER_CHECKS, warnOfIgnored } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { CLIENT_AUTH } from '../../certificate/extensions.ts'
 import type { Validity } from '../../certificate/validity.ts'
@@ -26,6 +27,7 @@ export type VerifyOperatorOptions = Pick<SyncVerifyPeerOptions, 'roots' | 'now' 
  *   operator's, `PEER_WRONG_CLUSTER`.
  */
 export function verifyOperator(chain: readonly Certificate[], options: VerifyOperatorOptions): OperatorIdentity {
+  warnOfIgnored('verifyOperator', options, PEER_CHECKS, 'omit it, and check the result')
   const { roots, now, clusterId, verifier, digest } = options
   const { leaf } = verifyPathSync(chain, {
     roots,

@@ -1,5 +1,4 @@
-import { equalBytes } from '@leastwise/base'
-import { isYes } from '../../argument-checks.ts'
+import { equalBytes, isYes } from '@leastwise/base'
 import { type Certificate, couldSign } from '../../certificate/certificate.ts'
 import { maySign } from '../../certificate/issuer-rules.ts'
 import { isWithin } from '../../certificate/validity.ts'

@@ -1,5 +1,4 @@
-import { equalBytes } from '@leastwise/base'
-import { isYes } from '../../argument-checks.ts'
+import { equalBytes, isYes } from '@leastwise/base'
 import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'

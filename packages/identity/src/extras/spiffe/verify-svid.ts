@@ -1,3 +1,4 @@
+import { PEER_CHECKS, warnOfIgnored } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { CLIENT_AUTH, SERVER_AUTH } from '../../certificate/extensions.ts'
 import type { PathRules } from '../../certificate/issuer-rules.ts'
@@ -79,7 +80,10 @@ interface Prepared {
 // identifiers.
 const RULES: PathRules = { purposes: [SERVER_AUTH, CLIENT_AUTH], keyIdentifiers: 'optional' }
 
-function prepare(chain: readonly Certificate[], { domains, now, isRevokedIssuer }: VerifySvidOptions): Prepared {
+function prepare(chain: readonly Certificate[], options: VerifySvidOptions): Prepared {
+  const ignored = [...PEER_CHECKS, 'spiffeId', 'trustDomain']
+  warnOfIgnored('verifySvid or svidOf', options, ignored, 'omit it, and check the result')
+  const { domains, now, isRevokedIssuer } = options
   const [first] = chain
   if (first === undefined)
     throw new IdentityError('PEER_CHAIN_INVALID', 'peer presents no certificate; present the chain that was issued')

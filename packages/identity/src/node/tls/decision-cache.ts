@@ -58,7 +58,8 @@ export function createDecisionCache<Decision>(options: DecisionCacheOptions<Deci
       // The old entry is deleted first, so that it cannot be used again if `decide` throws.
       if (found !== undefined) kept.delete(key)
       const decision = decide()
-      const leftMs = expiresAt === undefined ? ttlMs : Math.min(ttlMs, expiresAt(decision) - now)
+      // `Math.min` also converts a `ttlMs` that is text, which `+` would append to the time.
+      const leftMs = Math.min(ttlMs, expiresAt === undefined ? Infinity : expiresAt(decision) - now)
       if (leftMs > 0) kept.set(key, { epoch, decision, from: now, to: now + leftMs })
       return decision
     },

@@ -122,7 +122,12 @@ export function managerCheck(
   { trustBundle, certificateChain }: { readonly trustBundle: string; readonly certificateChain: string | null },
   trust: ManagerTrust = {},
 ): (name: string, certificate: PeerCertificate) => Error | undefined {
-  warnOfIgnored('the trust of a TLS client', trust, PEER_LIMITS, 'omit it, and check the server in authorize')
+  warnOfIgnored(
+    'the trust of a TLS client',
+    trust,
+    [...PEER_LIMITS, 'admit'],
+    'omit it, and check the server in authorize',
+  )
   const { clusterId, evictions, authorize } = trust
   let rules: Omit<ManagerRules, 'now'> | null = null
   return (wanted, certificate) => {

@@ -1,4 +1,5 @@
 import type { TLSSocket } from 'node:tls'
+import { PEER_LIMITS, warnOfExtraArgument, warnOfIgnored } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import { evictionHitting } from '../../eviction/eviction-set.ts'
@@ -76,6 +77,7 @@ interface Guest {
 export function createPeerGate(
   options: Omit<PeerGateOptions, 'evictions'> & { readonly evictions: GateEvictions },
 ): PeerGate {
+  warnOfIgnored('createPeerGate', options, [...PEER_LIMITS, 'admit'], 'omit it, and check the peer in authorize')
   return createGate(options)
 }
 
@@ -92,6 +94,7 @@ export function createGate(options: GateRules): PeerGate {
   const isRevokedIssuer = listedIssuers(from)
   const isWelcome = notEvicted({ ...from, whenStale })
   const judged: PeerGate['peerOf'] = (socket, given) => {
+    warnOfExtraArgument('gate.peerOf', given, 'omit it, and check the result')
     // As a callback of `map` or `forEach`, this function gets an index or the socket in place of the roots.
     const trust = typeof given === 'object' && 'roots' in given ? given : { roots: roots() }
     const proven = peerOf(socket, {

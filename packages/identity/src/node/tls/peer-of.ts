@@ -1,5 +1,5 @@
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
-import { equalBytes, type Now, readNow } from '@leastwise/base'
+import { equalBytes, type Now, readNow, warnOfExtraArgument } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type Certificate, ownCertificate, parseCertificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
@@ -10,7 +10,7 @@ import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../../verifying/chain.ts'
 import { names } from '../../verifying/path.ts'
 import { MAX_TRUST_BUNDLE_ROOTS } from '../../verifying/trust-bundle.ts'
-import { type PeerIdentity, type VerifyPeerOptions, verifyPeerSync } from '../../verifying/verify.ts'
+import { type PeerIdentity, type VerifyPeerOptions, verifyPeerSync, warnOfPeerChecks } from '../../verifying/verify.ts'
 import { systemVerifier } from '../keys/signer.ts'
 import { clockAt, endWithCertificate } from './end-with-certificate.ts'
 import { shownBy } from './shown-by.ts'
@@ -207,7 +207,10 @@ export function peerOf(socket: TLSSocket, trust: PeerTrust): PeerIdentity | null
 export function peerOf(
   socket: TLSSocket,
   options: Omit<PeerTrust, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
+  extra?: unknown,
 ): PeerIdentity | null {
+  warnOfPeerChecks(options)
+  warnOfExtraArgument('peerOf', extra, 'omit it, and check the result')
   const trust = options as PeerTrust
   const { roots, clusterId, trustDomain, isRevokedIssuer } = trust
   const now = readNow(options)

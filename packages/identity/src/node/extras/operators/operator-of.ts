@@ -1,4 +1,5 @@
 import type { TLSSocket, TlsOptions } from 'node:tls'
+import { PEER_CHECKS, warnOfIgnored } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type OperatorIdentity, verifyOperator } from '../../../extras/operators/verify-operator.ts'
 import { systemVerifier } from '../../keys/signer.ts'
@@ -30,7 +31,9 @@ export const operatorServerOptions = (identity: TlsIdentity): TlsOptions => ({
  *   `PEER_CHAIN_INVALID` without a certificate, `PEER_UNTRUSTED` if only TLS refuses the chain, `PEER_DISCONNECTED` if
  *   the connection has closed. Destroy the socket after an error.
  */
-export function operatorOf(socket: TLSSocket, { roots, clusterId, now }: OperatorTrust): OperatorIdentity {
+export function operatorOf(socket: TLSSocket, trust: OperatorTrust): OperatorIdentity {
+  warnOfIgnored('operatorOf', trust, PEER_CHECKS, 'omit it, and check the result')
+  const { roots, clusterId, now } = trust
   const certificate = certificateOf(socket)
   const chain = certificate === null ? [] : presentedChain(certificate)
   const operator = verifyOperator(chain, { roots, clusterId, now, verifier: systemVerifier, digest: systemDigest })

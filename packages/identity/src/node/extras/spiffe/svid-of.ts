@@ -75,7 +75,7 @@ export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { read
 /** @hidden Programs derive types from this narrower signature. */
 export function svidOf(socket: TLSSocket, trust: SvidTrust): SvidIdentity | null
 export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { readonly now: Now }): SvidIdentity | null {
-  const { isRevokedIssuer, evictions } = trust
+  const { isRevokedIssuer, evictions, ...options } = trust
   const now = readNow(trust)
   const from = { readView: () => heldView(evictions), now: () => now }
   const isListed = listedIssuers(from)
@@ -83,7 +83,7 @@ export function svidOf(socket: TLSSocket, trust: Omit<SvidTrust, 'now'> & { read
   if (presented === null) return null
   const chain: readonly Certificate[] = presentedChain(presented, trust.knownIssuers)
   const identity = verifySvidSync(chain, {
-    ...trust,
+    ...options,
     now,
     verifier: trust.verifier ?? systemVerifier,
     digest: trust.digest ?? systemDigest,
