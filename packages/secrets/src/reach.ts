@@ -1,4 +1,4 @@
-import { checkArray, checkString } from '@leastwise/base'
+import { checkArray, checkAwaited, checkString, isBytes } from '@leastwise/base'
 import { SecretsError } from './errors.ts'
 import { MAX_REACH } from './limits.ts'
 
@@ -51,6 +51,7 @@ function checkNames(names: readonly string[] | undefined): readonly string[] | u
  * @throws {@link SecretsError} `SECRET_REACH_INVALID` if a name is invalid, or a list is empty or too long.
  */
 export function checkReach(reach: Reach): Reach {
+  checkAwaited('the reach', reach)
   const [zones, services] = [checkNames(reach.zones), checkNames(reach.services)]
   return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
 }
@@ -82,9 +83,9 @@ export const reachOf = ({ zones, services }: Reach): Reach => ({
   ...(services === undefined ? {} : { services }),
 })
 
-/** A host's database may return a list as text, in which `includes` would find a part of a name. */
-const namesOf = (names: Reach['zones'] | string): Reach['zones'] =>
-  typeof names === 'string' ? (names.match(/[\w-]+/g) ?? []) : names
+/** A host's database may return a list as text or as a `Buffer`, in which `includes` would find a part of a name. */
+const namesOf = (names: Reach['zones'] | string | Uint8Array): Reach['zones'] =>
+  typeof names === 'string' || isBytes(names) ? (String(names).match(/[\w-]+/g) ?? []) : names
 
 /**
  * Checks that the zone and service of a task are among those to which a secret is restricted.
@@ -92,6 +93,7 @@ const namesOf = (names: Reach['zones'] | string): Reach['zones'] =>
  * @throws {@link SecretsError} `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` otherwise.
  */
 export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
+  checkAwaited('the reach', reach)
   const [zones, services] = [namesOf(reach.zones), namesOf(reach.services)]
   if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
     throw new SecretsError(

@@ -15,7 +15,15 @@ import type {
   TokenMinted,
   TokenTerms,
 } from './registry-messages.ts'
-import { answers, inOrder, type StoredToken, stateOf, type TokenRegistry, tokenByHash } from './registry-state.ts'
+import {
+  answers,
+  endOf,
+  inOrder,
+  type StoredToken,
+  stateOf,
+  type TokenRegistry,
+  tokenByHash,
+} from './registry-state.ts'
 
 const HASH_SHAPE = /^[0-9a-f]{64}$/
 
@@ -138,7 +146,7 @@ function letEnd(
 function revokeAll(registry: TokenRegistry, role: StoredToken['role'], now: number): readonly TokenEvent[] {
   const left = ofRole(registry, role).filter(({ revokedAt }) => revokedAt === null)
   if (left.length === 0) return []
-  const at = left.reduce((earliest, { expiresAt }) => Math.min(earliest, (expiresAt ?? Infinity) - 1), now)
+  const at = left.reduce((earliest, token) => Math.min(earliest, endOf(token) - 1), now)
   return [{ type: 'tokens-retired', role, at, endsAt: null }]
 }
 

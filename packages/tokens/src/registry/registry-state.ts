@@ -73,14 +73,20 @@ export interface Redemption {
   readonly role: Role
 }
 
+/** Returns the time at which a token expires. A snapshot bypasses `evolve`, so it may hold that time as text. */
+export const endOf = ({ expiresAt }: StoredToken): number => readStoredTime(expiresAt) ?? Infinity
+
+/** Reads a limit of uses from a host's database. Some stores drop `null`. An unreadable limit allows no use. */
+export const readMaxUses = (maxUses: unknown): number | null =>
+  maxUses === undefined || maxUses === null ? null : Number(maxUses) || 0
+
 // Revocation is checked first, and without the time. A manager whose clock is behind must not accept a revoked token.
 export function stateOf(token: StoredToken, now: number): TokenState {
   // `now` is checked, because with a missing time an expired token would count as live.
   checkComparableTime('now', now)
   if (token.revokedAt !== null) return 'revoked'
-  // `evolve` converts each time, but a snapshot of release 0.10 may still have text.
-  if ((readStoredTime(token.expiresAt) ?? Infinity) <= now) return 'expired'
-  if (token.maxUses !== null && token.uses >= token.maxUses) return 'exhausted'
+  if (endOf(token) <= now) return 'expired'
+  if (token.uses >= (readMaxUses(token.maxUses) ?? Infinity)) return 'exhausted'
   return 'live'
 }
 
