@@ -1,3 +1,4 @@
+import { checkAwaited, tagOf, warnUnchecked } from '@leastwise/base'
 import { type ExactFields, type Setting, settingsOf } from './exact-fields.ts'
 import { excessOf, type Permissions } from './permissions.ts'
 import type { Statement } from './statement.ts'
@@ -18,6 +19,14 @@ const isReloadSignal = ({ subject, value }: Setting): boolean => subject === 'se
 const allowsReload = (statement: Statement | undefined): boolean =>
   (statement?.exact ?? statement?.handler ?? statement?.image) === undefined
 
+/** A promise or a `Map` has no fields, so a task would seem to request nothing. */
+function checkRequest(wants: unknown, fields: unknown): void {
+  checkAwaited('task.wants', wants)
+  checkAwaited('task.fields', fields)
+  if (wants === undefined || tagOf(wants) === 'Map')
+    warnUnchecked('admit: task.wants is no plain object, so no resource is checked; give {} if the task requests none')
+}
+
 /**
  * Compares a task with the statements of its signers. Each statement must allow the task.
  *
@@ -28,6 +37,7 @@ export function compareTask(
   statements: readonly Statement[],
   limit: Permissions | undefined,
 ): Departures {
+  checkRequest(wants, fields)
   const settings = settingsOf(fields)
   const values = new Map(settings.map(({ subject, value }) => [subject, value]))
   const [different, excess] = [new Set<string>(), new Set<string>()]

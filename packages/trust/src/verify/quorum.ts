@@ -1,3 +1,4 @@
+import { isYes } from '@leastwise/base'
 import type { Metadata, Signers } from '../metadata.ts'
 
 /** Counts the distinct keys with a valid signature, up to the threshold. A key with several ids counts once. */
@@ -6,7 +7,12 @@ export function countSigners({ signed, signatures }: Metadata, { keys, threshold
   for (const { keyId, bytes } of signatures) {
     if (counted.size >= threshold) break
     const key = keys.get(keyId)
-    if (key !== undefined && !counted.has(key.fingerprint) && key.verify(signed, bytes)) counted.add(key.fingerprint)
+    if (
+      key !== undefined &&
+      !counted.has(key.fingerprint) &&
+      isYes("a key's function verify", key.verify(signed, bytes))
+    )
+      counted.add(key.fingerprint)
   }
   return counted.size
 }

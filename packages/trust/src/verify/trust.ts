@@ -7,6 +7,7 @@ import { formatCause } from '../failure-cause.ts'
 import { CLOCK_TOLERANCE_MS, MAX_ROOT_BYTES, MAX_ROOT_STEPS, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Dialect, FileFacts } from '../metadata.ts'
 import type { KeyReader, MetadataSource, TrustMemory } from '../ports.ts'
+import { readClock } from '../read-clock.ts'
 import type { Repository } from './repository.ts'
 import { decodeSeen, encodeSeen, type Seen } from './seen.ts'
 import { type VerifiedFiles, verifyFiles } from './verify-files.ts'
@@ -211,7 +212,7 @@ function trustOver(begun: Known, repository: Repository | null, parts: OpenedPar
     }
   }
   const refresh = async (): Promise<Repository> => {
-    const now = parts.now()
+    const now = readClock(parts)
     if (!(now >= known.time - CLOCK_TOLERANCE_MS))
       throw new TrustError('CLOCK_SET_BACK', 'the clock shows less than at the last refresh; set it right')
     const { repository: verified, files } = await verify(now)

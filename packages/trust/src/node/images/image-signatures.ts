@@ -4,6 +4,7 @@ import { isPem, type Rule } from '../../admit/policy.ts'
 import { namesRegistry, possibleImageRules } from '../../admit/rules.ts'
 import { TrustError } from '../../errors.ts'
 import { formatCause } from '../../failure-cause.ts'
+import { readClock } from '../../read-clock.ts'
 import type { Repository } from '../../verify/repository.ts'
 import { httpSourceThrough } from '../sources.ts'
 import { formatCertificateRemedy, isCertificateError, sendWithDockerCertificates } from './docker-certificates.ts'
@@ -84,7 +85,7 @@ export async function imageSignatures(
   const reference = requireImage(image)
   const rules = repository === null ? [] : possibleImageRules(repository, reference)
   if (!rules.some(({ signers }) => signers.some(isPem))) return null
-  const keys = keysOf(rules, now())
+  const keys = keysOf(rules, readClock({ now }))
   const { name } = reference
   const host = name.slice(0, name.indexOf('/'))
   using deadline = searchDeadline(search)
