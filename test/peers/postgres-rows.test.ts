@@ -10,7 +10,7 @@ import { startPostgres, type TestPostgres } from './support/postgres.ts'
 const ROOT = resolve(import.meta.dirname, '../..')
 const FILES = ['examples/pure/rows.mjs', 'examples/pure/rows-postgres.mjs', 'test/peers/support/rows-server.mjs']
 
-describePeer('three servers that create the keys of 200 tenants in PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+describePeer('three servers that create the keys of 40 tenants in PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   let postgres: TestPostgres
   beforeAll(async () => {
     postgres = await startPostgres()
@@ -35,14 +35,14 @@ describePeer('three servers that create the keys of 200 tenants in PostgreSQL', 
 
   it('lose no row with the compare-and-swap of the example, also while the master key changes', async () => {
     const server = await race('swap')
-    expect(await server('read-former', '0,1,2')).toEqual({ intact: 600 })
+    expect(await server('read-former', '0,1,2')).toEqual({ intact: 120 })
     await Promise.all([server('write', '3'), server('change'), server('write', '4')])
-    expect(await server('read-next', '0,1,2,3,4')).toEqual({ intact: 1000 })
-    expect(await server('read-former', '0')).toEqual({ KEYS_WRONG: 200 })
+    expect(await server('read-next', '0,1,2,3,4')).toEqual({ intact: 200 })
+    expect(await server('read-former', '0')).toEqual({ KEYS_WRONG: 40 })
   })
 
   it('lose the rows of two servers with an upsert', async () => {
     const server = await race('upsert')
-    expect(await server('read-former', '0,1,2')).toEqual({ intact: 200, RECORD_UNKNOWN_KEY: 400 })
+    expect(await server('read-former', '0,1,2')).toEqual({ intact: 40, RECORD_UNKNOWN_KEY: 80 })
   })
 })

@@ -106,6 +106,48 @@ async function joinWorker(url: string, token: string) {
   }
 }
 
+/** Changes the unlock key, and tries all former keys. `servers` are the lines that start the servers. */
+async function changeUnlockKey({ run }: Project, servers: readonly string[], formerKeys: string[]): Promise<void> {
+  formerKeys.push(await run(`cat "\${UNLOCK_KEY_FILE:-unlock-key}"`))
+  const further = servers.length > 1 ? /`(SERVER=second FORMER.*?)`/.exec(README)![1]! : ''
+  const output = await run(`${step(README, 'Change the unlock key')}\n${further}\necho "$FORMER"`)
+  const files = (await run(`ls ${dirname(output.split('\n').at(-1)!)}/former-key*`)).split('\n')
+  const [check, shown] = step(README, 'Change the unlock key', 1).slice(2, -1).split('\n') as [string, string]
+  const kept = []
+  for (const FORMER of files) {
+    await expect(run(check, { FORMER })).rejects.toThrow(shown)
+    kept.push(await run(`cat ${FORMER}`))
+  }
+  expect(kept.sort()).toEqual(formerKeys.toSorted())
+}
+
+/** Replaces the root, while the worker of the README runs, and another one is off. */
+async function replaceRoot({ follow, operator, run, url }: Project): Promise<void> {
+  const runStep = async (at: number): Promise<string> => await run(step(PAGE, 'A leaked root key', at))
+  const { token } = await operator<{ token: string }>('invite pay 2')
+  const absent = await openIdentity({ store: memoryStore(), url, token })
+  const { cert, key } = absent.tls()
+  await absent.close()
+  // A worker fetches the eviction list at its start, so a restart saves the wait for its next poll.
+  const startWorker = async () => (await follow(step(README, 'Run a task').split('\n')[1]!))[0]!
+  await runStep(0)
+  await expect(openIdentity({ store: memoryStore(), url, token })).rejects.toThrowCode('TOKEN_REVOKED')
+  let stopWorker = await startWorker()
+  await expect.poll(async () => await runStep(1), PATIENT).toBe(absent.nodeId)
+  expect(await runStep(2)).toBe('false')
+  await stopWorker()
+  await run(step(PAGE, 'A stolen machine'), { NODE: absent.nodeId })
+  await expect.poll(async () => await runStep(2), PATIENT).toBe('true')
+  await expect(runStep(3), 'the worker still trusts both roots').rejects.toHaveProperty(
+    'stdout',
+    expect.stringContaining('differ'),
+  )
+  stopWorker = await startWorker()
+  await expect.poll(async () => await runStep(3), PATIENT).toBe('')
+  await stopWorker()
+  expect((await send(`${url}${V1}secrets`, { ...ANONYMOUS, cert, key }))[0]).toBe(403)
+}
+
 const PEERS = needs('initdb', 'pgbouncer', 'psql', 'haproxy', 'jq', 'curl', 'setpriv')
 const EVICTED = [403, expect.stringContaining('_EVICTED') as string]
 
@@ -129,7 +171,30 @@ describePeer('the production example of the blocks', PEERS, () => {
     expect(await run('node recipes.mjs')).toBe('the recipes work')
   })
 
-  it('follows the runbooks for a theft, a leak and a restore, on PostgreSQL behind HAProxy', SLOW, async () => {
+  it.each(['a directory', 'PostgreSQL'])('changes its unlock key and its root twice, on %s', SLOW, async (storage) => {
+    const postgres = storage === 'PostgreSQL' ? await startPostgres() : null
+    if (postgres !== null) onTestFinished(postgres.close)
+    const project = await openProject(
+      postgres === null
+        ? { UNLOCK_KEY_FILE: join(tempDir(), 'key') }
+        : { DATABASE_URL: (await postgres.createDatabase()).url },
+    )
+    const setup =
+      postgres === null ? step(README, 'One server on a directory') : step(README, 'Two servers on PostgreSQL', 1)
+    const starts = setup.split('\n').slice(1)
+    const formerKeys: string[] = []
+    let stops = await project.follow(setup)
+    await runTask(project)
+    while (formerKeys.length < 2) {
+      for (const stop of stops) await stop()
+      await changeUnlockKey(project, starts, formerKeys)
+      stops = await project.follow(starts.join('\n'))
+      await replaceRoot(project)
+    }
+    expect(await project.operator('secrets')).toMatchObject([{ name: 'card' }])
+  })
+
+  it('follows the runbooks for a theft, a leak and a restore twice, on PostgreSQL behind HAProxy', SLOW, async () => {
     const postgres = await startPostgres()
     onTestFinished(postgres.close)
     const project = await openProject({ DATABASE_URL: (await postgres.createDatabase()).url })
@@ -151,19 +216,26 @@ describePeer('the production example of the blocks', PEERS, () => {
 
     expect(await run(step(PAGE, 'A stolen machine'), { NODE: stolen.nodeId })).toMatch(/\}\ncard$/)
     expect(await stolen.ended).toBe('evicted')
-    write('new-value', 'second-key-5555')
+    expect(await run(step(PAGE, 'A stolen machine'), { NODE: stolen.nodeId })).toMatch(/\}\ncard$/)
     const [put, receipts] = step(PAGE, 'A stolen machine', 1).split('\n') as [string, string]
-    await run(put)
-    const version = await run(`jq 'select(.operation == "secret/update") | .targets[0].version' log/*.jsonl`)
-    const receipt = `["${honest.nodeId}",[{"name":"card","version":${version}}]]`
-    await expect.poll(async () => await run(receipts), PATIENT).toContain(receipt)
-    expect(honest.values()).toEqual(['second-key-5555'])
+    for (const value of ['interim-key-3333', 'second-key-5555']) {
+      write('new-value', value)
+      await run(put)
+      const version = await run(
+        `jq -s 'map(select(.operation == "secret/update").targets[0].version) | max' log/*.jsonl`,
+      )
+      const receipt = `["${honest.nodeId}",[{"name":"card","version":${version}}]]`
+      await expect.poll(async () => await run(receipts), PATIENT).toContain(receipt)
+      expect(honest.values()).toEqual([value])
+    }
 
     const intruder = await join()
     const idsOf = async (at: number) =>
       new Set((await run(step(PAGE, 'A leaked token', at), { TOKEN_ID: leaked.id })).match(/\w{25}/g))
-    expect(await idsOf(0)).toEqual(new Set([honest, stolen, demoted, intruder].map(({ nodeId }) => nodeId)))
-    expect(await idsOf(1)).toEqual(new Set([honest, demoted, intruder].map(({ nodeId }) => nodeId)))
+    for (let round = 0; round < 2; round += 1) {
+      expect(await idsOf(0)).toEqual(new Set([honest, stolen, demoted, intruder].map(({ nodeId }) => nodeId)))
+      expect(await idsOf(1)).toEqual(new Set([honest, demoted, intruder].map(({ nodeId }) => nodeId)))
+    }
     await operator(`role ${demoted.nodeId} worker`)
     // The second server takes over, and the operator's program opens the store beside it.
     expect(await stopFirst!()).toBe(0)
@@ -176,7 +248,19 @@ describePeer('the production example of the blocks', PEERS, () => {
     await run(restore)
     expect(await run('node operator.mjs nodes'), 'the start repeats the eviction').not.toContain(stolen.nodeId)
     expect(await run(repair)).toBe('evicted nodes: 3; all join tokens are revoked')
-    expect(JSON.parse(await run(step(PAGE, 'A restore', 2)))).toMatchObject(['secret/update', { name: 'card' }])
+    // The second restore follows a change of the unlock key.
+    await changeUnlockKey(project, lines.slice(1, 3), [])
+    await run(restore)
+    const FORMER_UNLOCK_KEY_FILE = await run('ls former-key*')
+    expect(await run(repair, { FORMER_UNLOCK_KEY_FILE })).toBe('evicted nodes: 3; all join tokens are revoked')
+    await expect(run('node operator.mjs nodes', { UNLOCK_KEY_FILE: FORMER_UNLOCK_KEY_FILE })).rejects.toThrow(
+      'WRONG_KEY',
+    )
+    const lost = (await run(step(PAGE, 'A restore', 2))).split('\n').map((line): unknown => JSON.parse(line))
+    expect(lost).toMatchObject([
+      ['secret/update', { name: 'card' }],
+      ['secret/update', { name: 'card' }],
+    ])
     await run(put)
     await follow(lines.slice(1, 3).join('\n'))
     write('root.pem', honest.identity.trustBundle)

@@ -67,6 +67,19 @@ describe('the production example', () => {
     expect([status, stderr]).toEqual([1, expect.stringContaining('not in epoch milliseconds')])
   })
 
+  it('repeats each whole eviction of a torn or edited file, and only once', () => {
+    const { cwd, node, init } = copyExample()
+    const [a, b] = ['a'.repeat(25), 'b'.repeat(25)]
+    mkdirSync(join(cwd, 'log'))
+    writeFileSync(join(cwd, 'log/first.evicted'), `\uFEFF${a}\r\nccc\n ${b} \n${a}\nddd`)
+    init()
+    init()
+    const removals = node('events.mjs', 'log/first.jsonl')
+      .stdout.split('\n')
+      .filter((line) => line.includes('node-removed'))
+    expect(removals).toEqual([expect.stringContaining(a), expect.stringContaining(b)])
+  })
+
   it('logs a warning without a code', () => {
     const { node } = copyExample({
       'unlock-key': '',

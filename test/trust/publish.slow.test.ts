@@ -13,6 +13,7 @@ import {
   systemTrust,
 } from '../../packages/trust/src/node/index.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { VersionedKey } from '../support/versioned-key.ts'
 
 const HOUR = 3_600_000
 const NODE = { zone: null }
@@ -169,6 +170,17 @@ describe('an operator', () => {
     await writeFile(path, before)
     await publisher.renew()
     expect(await readFile(path)).toEqual(after)
+  })
+
+  it('keeps no signature from a newer version of a key in a KMS', async () => {
+    const signer = new VersionedKey()
+    const pem = `-----BEGIN PUBLIC KEY-----\n${Buffer.from(signer.publicKey).toString('base64')}\n-----END PUBLIC KEY-----\n`
+    const publisher = await createPublisher(options(tempDir(), { signers: [signer] }))
+    await publisher.rotate('targets', { keys: [pem] })
+    signer.rotate()
+    await expect(publisher.sign({ greet: { command: ['/bin/true'] } })).rejects.toThrowCode('AUTHORITY_KEY_MISMATCH')
+    signer.pinFirst()
+    expect(await publisher.sign({ greet: { command: ['/bin/true'] } })).toBeNull()
   })
 
   it('signs with a key that lies elsewhere', async () => {

@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import { defaultCrypto } from '@leastwise/identity/x509'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 describe('defaultCrypto', () => {
   it('has the curves of @peculiar/webcrypto, which Node lacks', async () => {
@@ -28,6 +28,20 @@ describe('defaultCrypto', () => {
     const iv = new Uint8Array(16).fill(7)
     const sameKey = await crypto.subtle.importKey('raw', iv, 'AES-GCM', false, ['decrypt'])
     expect(new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv }, sameKey, box))).toEqual(iv)
+  })
+
+  it("uses the runtime's Web Crypto if @peculiar/webcrypto loads but cannot sign", async () => {
+    const { Crypto } = await import('@peculiar/webcrypto')
+    const broken = vi.spyOn(Object.getPrototypeOf(new Crypto().subtle) as typeof crypto.subtle, 'sign')
+    broken.mockRejectedValue(new Error('the schema is unknown'))
+    onTestFinished(() => broken.mockRestore())
+    // The query gives a copy of the module that has not chosen its provider yet.
+    const copy = '../../../packages/identity/src/x509/provider.ts?unloaded'
+    const { subtle } = ((await import(copy)) as { readonly defaultCrypto: typeof defaultCrypto }).defaultCrypto
+    const [algorithm, data] = [{ name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }, new Uint8Array(1)]
+    const keys = await subtle.generateKey(algorithm, false, ['sign', 'verify'])
+    const signature = await subtle.sign(algorithm, keys.privateKey, data)
+    expect(await crypto.subtle.verify(algorithm, keys.publicKey, signature, data)).toBe(true)
   })
 
   it('takes a key inside an algorithm', async () => {

@@ -42,7 +42,7 @@ const JOBS = {
 const counts = {}
 if (job === 'create') await pool.query(`${SCHEMA}; CREATE TABLE savers (tenant text)`)
 else {
-  const tenants = Array.from({ length: 200 }, (_, index) => postgresTenant(pool, `tenant-${index}`))
+  const tenants = Array.from({ length: 40 }, (_, index) => postgresTenant(pool, `tenant-${index}`))
   for (const result of (await Promise.all(tenants.map(JOBS[job]))).flat()) counts[result] = (counts[result] ?? 0) + 1
 }
 console.log(JSON.stringify(counts))

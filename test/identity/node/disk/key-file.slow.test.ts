@@ -173,6 +173,14 @@ describe('update', () => {
     expect(await file.load(clearWrapper)).toEqual(content)
   })
 
+  it('keeps its key if the next wrapper cannot unwrap its own result', async () => {
+    const { file } = await fresh()
+    await file.save(content, unlockKey)
+    const encryptOnly = { ...otherKey, unwrap: () => null }
+    await expect(file.update((each) => each, unlockKey, encryptOnly)).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
+    expect(await file.load(unlockKey)).toEqual(content)
+  })
+
   it('changes nothing if it fails, and does not block the next call', async () => {
     const { file } = await fresh()
     await file.save(content, clearWrapper)
