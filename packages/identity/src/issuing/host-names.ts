@@ -6,7 +6,7 @@ import { isDnsName } from '../certificate/certified-names.ts'
 
 export type HostName =
   | { readonly kind: 'dns'; readonly value: string }
-  | { readonly kind: 'ip'; readonly value: Uint8Array }
+  | { readonly kind: 'ip'; readonly value: Uint8Array<ArrayBuffer> }
 
 /** So many names of the greatest length still fit into a certificate that our parser reads. */
 // Limit (Certificates): names in a host certificate | $ | `TypeError`
