@@ -58,9 +58,9 @@ describe('issueHostCertificate', () => {
     ['api.internal:443', 'has a port'],
     ['swarm-manager.', 'ends with a dot'],
     ['swarm-wor\u212Aer', 'Punycode'],
-    ['010.0.0.1', 'is no IP address'],
-    ['my_db', 'is no DNS name'],
-    ['swarm-ca\0.a', 'is no DNS name'],
+    ['010.0.0.1', 'is not an IP address'],
+    ['my_db', 'is not a DNS name'],
+    ['swarm-ca\0.a', 'is not a DNS name'],
     [undefined, 'item 2'],
     ...['swarm-manager', 'Swarm-CA', 'swarm-worker', 'a.swarm-node', nodeId, `${nodeId}.pay.${clusterId}`].map(
       (name) => [name, 'could name a role or a node'],

@@ -26,10 +26,10 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^[^:]+:\d+$/u, 'has a port; remove it'],
   [/\.$/u, 'ends with a dot; remove it'],
   [/\P{ASCII}/u, 'is not ASCII; convert it to Punycode'],
-  [/^[\d.]+$|:/u, 'is no IP address; write it like 10.0.0.1 or fd00::1'],
+  [/^[\d.]+$|:/u, 'is not an IP address; write it like 10.0.0.1 or fd00::1'],
 ]
 const OTHER_MISTAKE =
-  'is no DNS name; use up to 253 characters, in labels of up to 63 letters, digits and inner hyphens'
+  'is not a DNS name; use up to 253 characters, in labels of up to 63 letters, digits and inner hyphens'
 
 function malformedHost(text: string, at: number): TypeError {
   // A URL may have a password.

@@ -16,7 +16,7 @@ export const keyMismatch = (signer: Signer, certificate: VerificationKey): Ident
     ? invalidSignature(certificate.keyType)
     : new IdentityError(
         'AUTHORITY_KEY_MISMATCH',
-        'the private key does not belong to the CA certificate; use the pair that was made together',
+        'the private key does not belong to the CA certificate; use the matching key and certificate',
       )
 
 /** Verifies each signature before it is used, because a KMS may begin to sign with a newer version of the key. */
