@@ -87,6 +87,16 @@ export function checkNumber(name: string, value: unknown): asserts value is numb
   if (!Number.isFinite(value)) throw wrongArgument(name, 'a finite number', value)
 }
 
+/**
+ * Returns a limit or a time as a number, also if it comes from a variable or a database as text or a `bigint`. Throws a
+ * `TypeError` for anything that would become `NaN`, and for `null` and an empty string, which would become 0.
+ */
+export function toNumber(name: string, value: unknown): number {
+  const number = Number(value)
+  if (Number.isNaN(number) || value === null || value === '') throw wrongArgument(name, 'a number', value)
+  return number
+}
+
 /** Throws a `TypeError` unless the argument is a safe integer that is zero or more. */
 export function checkWholeNumber(name: string, value: unknown): asserts value is number {
   if (!isWholeNumber(value)) throw wrongArgument(name, 'a whole number', value)

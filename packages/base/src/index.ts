@@ -22,6 +22,7 @@ export {
   type OptionTable,
   readNow,
   toBytes,
+  toNumber,
   type ValueCheck,
   wrongArgument,
 } from './argument-checks.ts'

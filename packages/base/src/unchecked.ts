@@ -10,7 +10,7 @@ interface Runtime {
 const CODE = 'LEASTWISE_UNCHECKED'
 
 /** The messages that this process has already given. */
-export const warned: Set<string> = new Set()
+export const warned: Set<string> = new Set<string>()
 
 /** Warns once for each message. So a message must not contain a value. */
 export function warnUnchecked(message: string): void {

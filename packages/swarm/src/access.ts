@@ -210,3 +210,13 @@ export function requireCaller(context: HandlerContext): PeerIdentity {
     throw new SwarmError('CALLER_ANONYMOUS', 'this call needs a client certificate, join the cluster first')
   return caller
 }
+
+/** Whether the host's authorizer accepts the peer. */
+export const isAuthorized = (authorize: Authorizer, peer: PeerIdentity): boolean => {
+  try {
+    checkAuthorizerResult(authorize(peer))
+    return true
+  } catch {
+    return false
+  }
+}

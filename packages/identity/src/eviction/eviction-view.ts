@@ -1,4 +1,11 @@
-import { checkComparableTime, checkOneOf, readStoredTime, warnUnchecked, wrongArgument } from '@leastwise/base'
+import {
+  checkComparableTime,
+  checkOneOf,
+  readStoredTime,
+  toNumber,
+  warnUnchecked,
+  wrongArgument,
+} from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
 import { managerOfIntermediate } from '../intermediate/intermediate-manager.ts'
@@ -66,7 +73,7 @@ export const grown = (view: EvictionView, { sequence, validUntil }: ListHead, se
  * Throws if a list is older than the view, or leaves a gap after it. The errors are those of {@link withEvictionList}.
  */
 export function checkFollows(view: EvictionView, list: ListHead): void {
-  if (list.sequence < view.sequence) {
+  if (list.sequence < toNumber('the sequence of the view', view.sequence)) {
     throw new IdentityError(
       'EVICTION_LIST_ROLLED_BACK',
       `eviction list has the sequence number ${list.sequence}, but ${view.sequence} was already received; ask a manager for its current one`,

@@ -1,4 +1,4 @@
-import { checkComparableTime } from '@leastwise/base'
+import { checkComparableTime, toNumber } from '@leastwise/base'
 import { EVICTION_MARGIN_MS } from '../membership/membership.ts'
 import type { MembershipEvent } from '../membership/membership-events.ts'
 import { type Membership, nodeOf } from '../membership/membership-state.ts'
@@ -45,7 +45,7 @@ export function evictionsFrom(before: Membership, event: MembershipEvent, now: n
       const { nodeId, until } = event
       const { certificates = [], removeAfterMs } = nodeOf(before, nodeId) ?? {}
       const reason = removeAfterMs === undefined ? 'privilege-withdrawn' : 'cessation-of-operation'
-      const end = Math.max(secondsUp(until), at + SECOND_MS)
+      const end = Math.max(secondsUp(toNumber('until', until)), at + SECOND_MS)
       return [
         { kind: 'node', nodeId, reason, at, until: end },
         // The entry of the node outlasts all its certificates, so no other entry needs to last longer.

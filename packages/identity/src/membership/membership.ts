@@ -225,6 +225,7 @@ function evolve(state: Membership, event: MembershipEvent): Membership {
     }
     case 'node-evicted': {
       const { nodeId, reason, at, until } = event
+      checkString('nodeId', nodeId)
       return {
         nodes: withoutEntry(state.nodes, nodeId),
         evictions: withEntry(state.evictions, nodeId, { nodeId, reason, at, until }),

@@ -13,6 +13,8 @@ import type { PeerIdentity } from './verify.ts'
 /**
  * Checks whether a verified peer is allowed, and throws a coded error to refuse it. Call it for each request, and again
  * for open streams when the membership changes.
+ *
+ * It must be synchronous. Returning `false` or a promise admits the peer, with the warning `LEASTWISE_UNCHECKED`.
  */
 export type Authorizer = (peer: PeerIdentity) => void
 

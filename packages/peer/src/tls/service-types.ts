@@ -96,7 +96,7 @@ export interface ServiceTls {
    * const server = createServer(manager.tls.serverOptions(), (request, response) => {
    *   response.end(`hello ${manager.tls.peerOf(request)?.nodeId}`)
    * })
-   * manager.tls.serve(server, { admit: (peer) => peer?.role === 'worker' })
+   * manager.tls.serve(server, { admit: (peer) => peer !== null && peer.role === 'worker' })
    * await once(server.listen(0, '127.0.0.1'), 'listening')
    *
    * const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`

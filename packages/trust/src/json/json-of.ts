@@ -1,3 +1,4 @@
+import { checkAwaited } from '@leastwise/base'
 import type { Json, JsonObject } from './json.ts'
 
 /**
@@ -14,6 +15,7 @@ export function jsonOf(value: unknown): Json {
   if (Array.isArray(value)) return value.map(jsonOf)
   if (value instanceof Map) return value as JsonObject
   if (typeof value !== 'object') throw new TypeError('metadata holds texts, exact integers, lists and objects')
+  checkAwaited('a member of metadata', value)
   const members = Object.entries(value).filter(([, member]) => member !== undefined)
   return new Map(members.map(([name, member]) => [name, jsonOf(member)]))
 }

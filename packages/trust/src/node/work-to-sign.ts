@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { warnUnchecked } from '@leastwise/base'
 import { parseZone } from '@leastwise/identity/internal'
 import { EXACT_FIELD_NAMES, type ExactFields, readExactFields } from '../admit/exact-fields.ts'
 import { taggedName } from '../admit/image-reference.ts'
@@ -142,6 +143,8 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
   const { command = [], handler, image, files = {}, may = {}, zone, openOutput, ...fields } = work
   const exact = readExactFields(toJson(fields))
   if (zone !== undefined) parseZone(zone)
+  if (Object.values<unknown>({ ...files }).includes(undefined))
+    warnUnchecked("publisher.sign: a file's digest is undefined, so any content passes; give its SHA-256, or omit it")
   const outer = exact.sealed === undefined && zone !== undefined ? { [ZONE_MEMBER]: zone } : {}
   const kind = image === undefined ? (handler === undefined ? 'program' : 'function') : 'image'
   // Undefined members are left out. So work without the newer fields stays readable for older nodes.

@@ -1,4 +1,4 @@
-import { formatHex } from '@leastwise/base'
+import { formatHex, toNumber } from '@leastwise/base'
 import type { Digest } from '@leastwise/identity/internal'
 import { notaryDialect } from '../dialect/notary.ts'
 import { tufDialect } from '../dialect/tuf.ts'
@@ -7,7 +7,6 @@ import { formatCause } from '../failure-cause.ts'
 import { CLOCK_TOLERANCE_MS, MAX_ROOT_BYTES, MAX_ROOT_STEPS, MAX_TIMESTAMP_BYTES } from '../limits.ts'
 import type { Dialect, FileFacts } from '../metadata.ts'
 import type { KeyReader, MetadataSource, TrustMemory } from '../ports.ts'
-import { readClock } from '../read-clock.ts'
 import type { Repository } from './repository.ts'
 import { decodeSeen, encodeSeen, type Seen } from './seen.ts'
 import { type VerifiedFiles, verifyFiles } from './verify-files.ts'
@@ -212,10 +211,10 @@ function trustOver(begun: Known, repository: Repository | null, parts: OpenedPar
     }
   }
   const refresh = async (): Promise<Repository> => {
-    const now = readClock(parts)
+    const now = parts.now()
     if (!(now >= known.time - CLOCK_TOLERANCE_MS))
       throw new TrustError('CLOCK_SET_BACK', 'the clock shows less than at the last refresh; set it right')
-    const { repository: verified, files } = await verify(now)
+    const { repository: verified, files } = await verify(toNumber('the result of now()', now))
     const next = { ...known, time: Math.max(now, known.time), files }
     // The instant alone is not worth a write each time.
     if (files !== known.files || next.time > known.time + CLOCK_TOLERANCE_MS) await save(next)

@@ -1,6 +1,6 @@
 import { constants } from 'node:crypto'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions, type TlsOptions } from 'node:tls'
-import { checkString } from '@leastwise/base'
+import { checkString, warnUnchecked } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import { readKey } from '../keys/given-key.ts'
 import { type CertificatesInput, pemForTls, type TlsIdentityInput } from './given-identity.ts'
@@ -91,7 +91,7 @@ export function secureContextOptions({
     honorCipherOrder: true,
     key,
     cert: pemForTls(certificateChain),
-    ca: pemForTls(trustBundle),
+    ca: rootsForTls(trustBundle),
   }
   try {
     createSecureContext(options)
@@ -228,7 +228,7 @@ export function anonymousContextOptions(
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const ca = pemForTls(trustBundle)
+  const ca = rootsForTls(trustBundle)
   checkString('trustBundle', ca)
   const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, trust)
   return { ...PROTOCOLS, ca, ...clientChecks(servername, protocols), checkServerIdentity }
@@ -257,3 +257,10 @@ export const clientChecks = (
   rejectUnauthorized: true,
   ALPNProtocols: [...protocols],
 })
+
+/** Node falls back to its bundled roots if it gets none, such as from an unset variable. */
+function rootsForTls(trustBundle: CertificatesInput): string {
+  const pem = pemForTls(trustBundle)
+  if (!pem) warnUnchecked('the trust bundle is empty or missing, so TLS trusts the public CAs; give your roots')
+  return pem
+}

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { toNumber } from '@leastwise/base'
 import { unavailable } from '../system-error.ts'
 
 /** A range of `count` numbers, starting at `first`, that tasks get as their user id and group id. */
@@ -30,7 +31,8 @@ const DRAWN_RANGE: UserRange = { first: 2_000_300_000, count: 147_000_000 }
  * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` if all numbers of the range are taken.
  */
 export function allocateTaskUser(taken: ReadonlySet<number>, range: UserRange = TASK_USER_RANGE): number {
-  for (let id = range.first; id < range.first + range.count; id += 1) if (!taken.has(id)) return id
+  const [first, count] = [toNumber('range.first', range.first), toNumber('range.count', range.count)]
+  for (let id = first; id < first + count; id += 1) if (!taken.has(id)) return id
   throw unavailable('every uid for tasks is in use; end some tasks or widen the range')
 }
 

@@ -1,8 +1,8 @@
 import { constants, type IncomingHttpHeaders } from 'node:http2'
 import type { TLSSocket } from 'node:tls'
-import { checkAuthorizerResult } from '@leastwise/base'
-import type { Authorizer, PeerIdentity } from '@leastwise/identity/internal'
+import type { PeerIdentity } from '@leastwise/identity/internal'
 import { findTunnelOfSocket, systemClock } from '@leastwise/identity/node/internal'
+import { isAuthorized } from '../../access.ts'
 import { formatManagerAddress } from '../../client/address.ts'
 import { SwarmError } from '../../errors.ts'
 import type { CallStream } from '../http2/call-stream.ts'
@@ -77,15 +77,6 @@ export interface ConnectedPeers extends Pick<ConnectionSlots, 'sockets' | 'take'
   readonly sessions: () => readonly ServedSession[]
   readonly use: () => ConnectionUse
   readonly connections: () => Iterable<Http2Connection>
-}
-
-const isAuthorized = (authorize: Authorizer, peer: PeerIdentity): boolean => {
-  try {
-    checkAuthorizerResult(authorize(peer))
-    return true
-  } catch {
-    return false
-  }
 }
 
 function createLimitReporter({ onRefused }: SwarmServerOptions): OnLimitReached {

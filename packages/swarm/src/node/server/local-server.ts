@@ -7,9 +7,9 @@ import {
   type UniversalServerRequest,
 } from '@connectrpc/connect/protocol'
 import { createTransport } from '@connectrpc/connect/protocol-connect'
-import { checkAuthorizerResult, joinSignals } from '@leastwise/base'
+import { joinSignals } from '@leastwise/base'
 import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity/internal'
-import { callerKey, localAddressContextKey } from '../../access.ts'
+import { callerKey, isAuthorized, localAddressContextKey } from '../../access.ts'
 import { createServiceClients, type LinkTrust, type ManagerLink } from '../client/manager-link.ts'
 import type { SwarmServer } from './server.ts'
 import type { ServedSession, SwarmServerOptions } from './server-options.ts'
@@ -54,14 +54,6 @@ export function createLocalSwarmServer(
   const served = new Set<LocalSession>()
   let isClosed = false
 
-  const isAuthorized = (peer: PeerIdentity | null): boolean => {
-    try {
-      if (peer !== null) checkAuthorizerResult(authorize(peer))
-      return true
-    } catch {
-      return false
-    }
-  }
   const openSession = (trust: LinkTrust, end: () => void): LocalSession => {
     if (isClosed) throw connectionEndedError()
     const connection = createFakeTlsSocket(trust, end)
@@ -123,7 +115,7 @@ export function createLocalSwarmServer(
       }
     },
     recheck: () => {
-      const cut = [...served].filter(({ peer }) => !isAuthorized(peer))
+      const cut = [...served].filter(({ peer }) => peer !== null && !isAuthorized(authorize, peer))
       for (const { end } of cut) end()
       return cut.flatMap(({ peer }) => peer ?? [])
     },

@@ -1,10 +1,10 @@
+import { toNumber } from '@leastwise/base'
 import type { ImageSignatures } from '../../admit/admit.ts'
 import { type ImageReference } from '../../admit/image-reference.ts'
 import { isPem, type Rule } from '../../admit/policy.ts'
 import { namesRegistry, possibleImageRules } from '../../admit/rules.ts'
 import { TrustError } from '../../errors.ts'
 import { formatCause } from '../../failure-cause.ts'
-import { readClock } from '../../read-clock.ts'
 import type { Repository } from '../../verify/repository.ts'
 import { httpSourceThrough } from '../sources.ts'
 import { formatCertificateRemedy, isCertificateError, sendWithDockerCertificates } from './docker-certificates.ts'
@@ -85,7 +85,7 @@ export async function imageSignatures(
   const reference = requireImage(image)
   const rules = repository === null ? [] : possibleImageRules(repository, reference)
   if (!rules.some(({ signers }) => signers.some(isPem))) return null
-  const keys = keysOf(rules, readClock({ now }))
+  const keys = keysOf(rules, toNumber('the result of now()', now()))
   const { name } = reference
   const host = name.slice(0, name.indexOf('/'))
   using deadline = searchDeadline(search)
