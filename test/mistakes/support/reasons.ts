@@ -1,0 +1,25 @@
+// Why a mistake may still be accepted. `docs/reference/mistakes.md` tells users about each of these.
+
+export const REASONS = {
+  warns: 'A correct program may look the same, so the call warns with LEASTWISE_UNCHECKED.',
+  optional: 'The field is optional, and its absence has a documented meaning.',
+  misspelt: 'A pure call ignores unknown fields, so that a host can spread its ports. TypeScript finds the mistake.',
+  droppedNull: 'Null means no limit, and some stores drop a null.',
+  seconds: 'A time in seconds is a valid time in milliseconds, in January 1970.',
+  otherValue: 'The wrong value is valid too, and means something else.',
+  unseen: "The mistake is in the host's own condition, which the library cannot see.",
+} as const
+
+/** The accepted mistakes of a decision. A key is a field with its mistakes, such as `zone: omitted, undefined`. */
+export type Accepted = Readonly<Record<string, keyof typeof REASONS>>
+
+/** An optional field of a pure call. `more` has further spellings of its absence. */
+export const optional = (field: string, ...more: readonly string[]): Accepted => ({
+  [`${field}: ${['omitted', 'undefined', ...more].join(', ')}`]: 'optional',
+  [`${field}: misspelt`]: 'misspelt',
+})
+
+export const IN_SECONDS: Accepted = { 'now: seconds': 'seconds' }
+
+/** An authorizer that returns its refusal. */
+export const returned = (field: string): Accepted => ({ [`${field}: returns false, returns a function`]: 'warns' })
