@@ -8,7 +8,7 @@ import {
 } from '@connectrpc/connect/protocol'
 import { createTransport } from '@connectrpc/connect/protocol-connect'
 import { joinSignals } from '@leastwise/base'
-import { type PeerIdentity, parseCertificateChain } from '@leastwise/identity/internal'
+import { parseCertificateChain } from '@leastwise/identity/internal'
 import { callerKey, isAuthorized, localAddressContextKey } from '../../access.ts'
 import { createServiceClients, type LinkTrust, type ManagerLink } from '../client/manager-link.ts'
 import type { SwarmServer } from './server.ts'
