@@ -19,7 +19,7 @@ const PATIENCE = { timeout: 60_000, interval: 500 }
 const [building = '', running = ''] = readPage('manager/operations/docker.md').split('## Start the manager')
 
 describePeer(
-  'the image of a manager',
+  'the images of a manager and of a worker',
   needs('root', 'unshare', 'ip', 'dockerd', 'busybox', 'jq') ?? lacksPackage(),
   () => {
     let work: string
@@ -74,6 +74,11 @@ describePeer(
         await run('docker rm --force manager')
       },
     )
+
+    it('a worker of the SDK gets its secret in a container without privileges, and stops in order', LIMIT, async () => {
+      await shell.follow(readPage('blocks/containers.md'))
+      expect(await shell.run('docker stop worker && docker wait worker')).toBe('worker\n0')
+    })
 
     describePeer('on Kubernetes', needs('kube-apiserver', 'kubectl', 'etcd', 'initdb', 'psql', 'openssl'), () => {
       it(
