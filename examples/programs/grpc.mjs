@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { openManager } from 'leastwise'
 import { openAgent } from 'leastwise/agent'
+import { parseZone } from 'leastwise/identity'
 
 const [, , directory = 'data'] = process.argv
 const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
@@ -28,7 +29,8 @@ const service = new grpc.Server()
 service.addService(Stock.service, {
   count: (call, done) => done(null, `12 ${call.request} left, ${stock.tls.peerOf(call)?.zone}`),
 })
-const server = stock.tls.serveGrpc(grpc, service, { admit: (peer) => peer !== null && peer.zone === 'shop' })
+const callerZone = parseZone('shop')
+const server = stock.tls.serveGrpc(grpc, service, { admit: (peer) => peer !== null && peer.zone === callerZone })
 server.listen(0, '127.0.0.1')
 await once(server, 'listening')
 

@@ -4,6 +4,7 @@ import { createServer, get } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { openManager, openNode } from 'leastwise'
+import { parseZone } from 'leastwise/identity'
 
 const [, , directory = 'data'] = process.argv
 const manager = await openManager({ directory: join(directory, 'manager'), listen: '127.0.0.1:0' })
@@ -16,7 +17,8 @@ const [stock, shop, blog] = await Promise.all(['stock', 'shop', 'blog'].map(join
 const server = createServer(stock.tls.serverOptions(), (request, response) => {
   response.end(`12 left, ${stock.tls.peerOf(request).zone}`)
 })
-stock.tls.serve(server, { admit: (peer) => peer !== null && peer.zone === 'shop' })
+const callerZone = parseZone('shop')
+stock.tls.serve(server, { admit: (peer) => peer !== null && peer.zone === callerZone })
 server.listen(0, '127.0.0.1')
 await once(server, 'listening')
 

@@ -1,6 +1,7 @@
 // One replica of a web application. Start as many as you like behind one proxy.
 import express from 'express'
 import { openManager } from 'leastwise'
+import { parseZone } from 'leastwise/identity'
 import { postgresStore } from 'leastwise/stores'
 import pg from 'pg'
 
@@ -16,11 +17,12 @@ const manager = await openManager({
   directory: SOCKET_DIRECTORY, // optional: it holds only the socket for the command `leastwise`
 })
 
+const zone = parseZone('agents')
 const app = express()
 // This replaces the check of a shared token.
 app.use('/api', async (request, response, next) => {
   response.locals.peer = await manager.http.peerOf(request)
-  if (response.locals.peer && response.locals.peer.zone === 'agents') next()
+  if (response.locals.peer !== null && response.locals.peer.zone === zone) next()
   else response.sendStatus(401)
 })
 app.get('/api/jobs', (_request, response) => {

@@ -1,0 +1,27 @@
+import { allOf } from '@leastwise/identity/parts'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { warned, warnUnchecked } from '../../packages/base/src/unchecked.ts'
+import { collectWarnings } from '../support/warnings.ts'
+import { worker } from './support/cluster.ts'
+
+beforeEach(() => warned.clear())
+
+it('a predicate in place of an authorizer warns at its first success, and only once', () => {
+  const warnings = collectWarnings('LEASTWISE_UNCHECKED')
+  const authorize = allOf((peer) => peer.zone === 'web')
+  authorize(worker.peer)
+  authorize(worker.peer)
+  expect(warnings()).toEqual([expect.stringContaining('throw synchronously to refuse')])
+})
+
+it('LEASTWISE_UNCHECKED goes to the console in a runtime without process', () => {
+  const print = vi.spyOn(console, 'warn').mockReturnValue()
+  onTestFinished(() => print.mockRestore())
+  vi.stubGlobal('process', undefined)
+  try {
+    warnUnchecked('a check is missing')
+  } finally {
+    vi.unstubAllGlobals()
+  }
+  expect(print.mock.calls).toEqual([['LEASTWISE_UNCHECKED: a check is missing']])
+})
