@@ -35,7 +35,7 @@ async function isAnswered(listener: Server, channelTo: (target: string) => grpc.
 for (const [field, bad] of OTHER_SERVERS) {
   decision(`identity.grpcChannel calls no server with another ${field}`, {
     bad,
-    good: { role: 'worker', zone: 'web', nodeId: member.nodeId } as object,
+    good: { role: 'worker', zone: 'web', nodeId: member.nodeId },
     run: async (wanted) =>
       await isAnswered(member.serveGrpc(grpc, createService()), (target) =>
         server.grpcChannel(grpc, { ...wanted, target }),
@@ -46,7 +46,7 @@ for (const [field, bad] of OTHER_SERVERS) {
 
   decision(`tls.grpcChannel calls no server with another ${field}`, {
     bad,
-    good: { role: 'worker', zone: 'web', nodeId: web.id } as object,
+    good: { role: 'worker', zone: 'web', nodeId: web.id },
     run: async (wanted) => {
       const listener = web.tls.serveGrpc(grpc, createService(), { admit: () => true })
       return await isAnswered(listener, (target) => shop.tls.grpcChannel(grpc, { ...wanted, target }))

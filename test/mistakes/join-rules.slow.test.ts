@@ -3,7 +3,6 @@ import type { NewJoinRule } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { BASE, BUILDS, clusterWith } from '../cluster/support/join-rule-rig.ts'
 import { podClaims } from '../cluster/support/jwt-issuer.ts'
-import { manager } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 
 type Cluster = Awaited<ReturnType<typeof clusterWith>>

@@ -1,7 +1,7 @@
 import { admit, admitManager, createTrust, findTarget, type PublicKey, type TrustParts } from '@leastwise/trust'
 import { forge } from '../trust/forge.ts'
 import { createSealingZone } from '../trust/sealing-support.ts'
-import { DAY_MS, now } from './support/cluster.ts'
+import { DAY_MS } from './support/cluster.ts'
 import { decision } from './support/decision.ts'
 import { IN_SECONDS, optional } from './support/reasons.ts'
 

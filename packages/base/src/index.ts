@@ -87,6 +87,7 @@ export {
   checkAuthorizerResult,
   PEER_CHECKS,
   PEER_LIMITS,
+  runAuthorizer,
   warnOfExtraArgument,
   warnOfIgnored,
   warnUnchecked,

@@ -67,3 +67,8 @@ export function checkAuthorizerResult(result: unknown): void {
       `a check of a peer returned a ${type}, which admits the peer; return nothing, and throw synchronously to refuse`,
     )
 }
+
+/** Calls a host's authorizer, and throws its refusal. */
+export function runAuthorizer<Peer>(authorize: (peer: Peer) => unknown, peer: Peer): void {
+  checkAuthorizerResult(authorize(peer))
+}

@@ -1,4 +1,4 @@
-import { checkAuthorizerResult, formatHex } from '@leastwise/base'
+import { formatHex, runAuthorizer } from '@leastwise/base'
 import { checkRole } from '../argument-checks.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
@@ -30,7 +30,7 @@ export type LeafAuthorizer = (peer: PeerIdentity, leaf: Certificate) => void
 export function allOf(...authorizers: readonly Authorizer[]): Authorizer {
   if (authorizers.length === 0) throw new RangeError('allOf needs at least one authorizer')
   return (peer) => {
-    for (const authorize of authorizers) checkAuthorizerResult(authorize(peer))
+    for (const authorize of authorizers) runAuthorizer(authorize, peer)
   }
 }
 
