@@ -63,7 +63,7 @@ describe('issueHostCertificate', () => {
     ['swarm-ca\0.a', 'is not a DNS name'],
     [undefined, 'item 2'],
     ...['swarm-manager', 'Swarm-CA', 'swarm-worker', 'a.swarm-node', nodeId, `${nodeId}.pay.${clusterId}`].map(
-      (name) => [name, 'could name a role or a node'],
+      (name): [string, string] => [name, 'could name a role or a node'],
     ),
   ])('refuses the name %j, and says why', async (name, cause) => {
     const issuing = issue([HOST, name])
@@ -78,6 +78,10 @@ describe('issueHostCertificate', () => {
   it('refuses a lifetime under a second, and one that outlasts the issuer', async () => {
     for (const lifetimeMs of [999, -1, NaN]) await expect(issue([HOST], lifetimeMs)).rejects.toThrow(RangeError)
     await expect(issue([HOST], Infinity)).rejects.toThrowCode('LIFETIME_EXCEEDS_ISSUER')
+  })
+
+  it('refuses a time that is not a number, and names that option', async () => {
+    await expect(issueHostCertificate(authority, csr, grant, { ...systemPorts, now: NaN })).rejects.toThrow(/^now /)
   })
 
   it('refuses a request that its own key has not signed', async () => {

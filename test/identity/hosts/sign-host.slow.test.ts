@@ -72,9 +72,9 @@ describe('ca.signHost', () => {
 describe('a host certificate that a slow key service signs', () => {
   async function openSlowCa() {
     const [signer, beforeSigning] = [createNodeKey(), vi.fn<() => Promise<unknown>>()]
-    const sign = async (data: Uint8Array<ArrayBuffer>) => {
+    const sign = async (data: Uint8Array) => {
       await beforeSigning()
-      return await signer.sign(data)
+      return signer.sign(data)
     }
     const { pem: root } = await selfSignedRoot(signer, systemPorts)
     return { ca: await open({ root, key: { ...signer, sign }, hosts }), root, beforeSigning }
