@@ -14,6 +14,8 @@ import { describe, expect, it } from 'vitest'
 import webpack from 'webpack'
 import { listenForTest, startForwardProxy } from '../support/forward-proxy.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { describePeer, needs } from './support/needs.ts'
+import { openssl } from './support/openssl.ts'
 
 type Bundle = (entry: string, directory: string) => Promise<void>
 
@@ -85,6 +87,38 @@ describe('bundlers without configuration', () => {
 
   it('esbuild makes an ES module of a journal', async () => {
     expect((await runBundled(withEsbuild('esm'), 'bundled-journal.mjs')).printed).toBe(7)
+  })
+})
+
+const MINIFIED = { bundle: true, minify: true, format: 'esm', platform: 'node', logLevel: 'error' } as const
+
+describe('a minified bundle', () => {
+  it.each([
+    ['createNodeKey, systemVerifier', 24, 'identity'],
+    ['openIdentity', 240, 'identity'],
+    ['receiveSecrets', 106, 'secrets'],
+  ])('of %s has at most %i kB', async (names, limit, name) => {
+    const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
+    const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
+    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
+  })
+})
+
+describePeer('a bundle with code splitting', needs('openssl'), () => {
+  it('loads the reader for RSA on demand, and signs such a request', async () => {
+    const cwd = tempDir()
+    const files = ['-keyout', join(cwd, 'key'), '-out', join(cwd, 'csr')]
+    await openssl(...'req -new -newkey rsa:2048 -nodes -subj /CN=a'.split(' '), ...files)
+    const contents = `import { readFileSync } from 'node:fs'
+      import { memoryStore, openCa } from '@leastwise/identity/node'
+      const ca = await openCa({ store: memoryStore(), rsa: true })
+      console.log(await ca.sign(readFileSync('csr', 'utf8'), { role: 'worker', nodeId: 'n'.repeat(25) }))
+      await ca.close()`
+    const stdin = { contents, resolveDir: import.meta.dirname }
+    await build({ ...MINIFIED, stdin, splitting: true, outdir: cwd, outExtension: { '.js': '.mjs' } })
+    expect(readdirSync(cwd)).toContainEqual(expect.stringMatching(/^rsa-request/))
+    const { stdout } = await promisify(execFile)(process.execPath, ['stdin.mjs'], { cwd })
+    expect(stdout).toContain('BEGIN CERTIFICATE')
   })
 })
 

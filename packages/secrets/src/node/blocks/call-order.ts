@@ -1,4 +1,5 @@
-import type { Block, BlockState } from '@leastwise/base/node'
+import { type Block, type BlockState, withCallerStack } from '@leastwise/base/node'
+import { SecretsError } from '../../errors.ts'
 import type { SecretsState, StoredEvent } from './secrets-state.ts'
 
 type Stored = BlockState<SecretsState, StoredEvent>
@@ -51,6 +52,7 @@ export function orderCalls(block: Pick<Block, 'holdOpen' | 'isOpen'>, stored: St
     const call: Call = { kind, start: null }
     waiting.push(call)
     if (kind === 'rewrite') waitingRewrites += 1
+    let refusal: unknown
     const done = new Promise((resolve) => {
       const ready = (start: () => void): void => {
         call.start = start
@@ -58,13 +60,20 @@ export function orderCalls(block: Pick<Block, 'holdOpen' | 'isOpen'>, stored: St
       }
       const decided = (known: Decide): void => ready(() => resolve(write(known)))
       if (typeof decide === 'function') decided(decide)
-      else decide.then(decided, () => ready(() => resolve(decide)))
+      else
+        decide.then(decided, (error: unknown) => {
+          refusal = error
+          ready(() => resolve(decide))
+        })
     })
     // With a second handler on `done`, V8 would leave the caller out of a stack trace.
     let end = (): void => undefined
     block.holdOpen(new Promise<void>((resolve) => (end = resolve)))
     try {
       return await done
+    } catch (error) {
+      // Only this error belongs to one call. That of a failed write is shared.
+      throw error === refusal ? withCallerStack(error, SecretsError) : error
     } finally {
       end()
     }
