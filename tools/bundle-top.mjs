@@ -134,7 +134,7 @@ const MANAGER_CORE = groupOf('core', 'manager/src/api/open-manager')
 async function buildManager(dir) {
   const files = await buildWithDependencies(dir, OF_MANAGER, {
     folder: 'manager',
-    external: allPackagesBut(...BROUGHT_ALONG),
+    external: [allPackagesBut(...BROUGHT_ALONG), '@leastwise/base/disk-option'],
     plugins: [toSharedBuild],
     groups: [groupOf('first', 'cluster/src/index'), MANAGER_CORE],
   })

@@ -12,10 +12,10 @@ it('a file that re-exports all four small packages and the stores has their comm
   const cwd = tempDir()
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  const entries = [...SMALL.map((name) => `${name}/node`), 'cluster/stores']
+  const entries = [...SMALL.map((name) => `${name}/node`), 'cluster/stores', 'cluster']
   writeFileSync(join(cwd, 'all.js'), entries.map((entry) => `export * from '@leastwise/${entry}'\n`).join(''))
   const program = `import { checkStore, createManualClock, generateUnlockKey, memoryStore, openCa, postgresStore } from './all.js'
-    import { systemClock, systemDigest, systemRandom } from './all.js'
+    import { dangerouslyWriteSecretsToDisk, systemClock, systemDigest, systemRandom } from './all.js'
     await postgresStore({ query: () => [] }).read('ca', 0)
     await checkStore(memoryStore())
     const ca = await openCa({ store: memoryStore(), clock: createManualClock(), unlockKey: generateUnlockKey() })

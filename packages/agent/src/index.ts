@@ -1,4 +1,4 @@
-export { dangerouslyWriteSecretsToDisk } from '@leastwise/base/node'
+export { dangerouslyWriteSecretsToDisk } from '@leastwise/base/disk-option'
 export type { RuleJoinOptions } from '@leastwise/peer'
 export type { Agent } from './api/agent.ts'
 export type { CallerSocket } from './api/dialed/caller-socket.ts'

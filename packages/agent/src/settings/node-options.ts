@@ -1,5 +1,5 @@
 import { warnUnchecked } from '@leastwise/base'
-import type { dangerouslyWriteSecretsToDisk } from '@leastwise/base/node'
+import type { dangerouslyWriteSecretsToDisk } from '@leastwise/base/disk-option'
 import { type NodeEvent, validateOptions } from '@leastwise/contract'
 import { parseOrigins, type RuleJoinOptions, validateRuleJoinOptions } from '@leastwise/peer'
 import { describeInvalidTrustOption, type NodeTrust } from '@leastwise/peer/node-trust'

@@ -1,10 +1,10 @@
 // All public names, for hosts that keep their own state. `index.ts` has the ones to learn first.
 
+export { dangerouslyWriteSecretsToDisk } from '@leastwise/base/disk-option'
 export {
   type BlockEvent,
   checkStore,
   createManualClock,
-  dangerouslyWriteSecretsToDisk,
   generateUnlockKey,
   type ManualClock,
   memoryStore,

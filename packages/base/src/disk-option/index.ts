@@ -1,3 +1,6 @@
+// `leastwise` and `leastwise/secrets/node` both import this entry point. With a copy in each, `export *` from both would
+// lose the name.
+
 /**
  * **Danger**: writes the secrets of tasks to an ordinary disk if the system has no in-memory file system. Use it only
  * for development, for example on a Mac. A person with access to the disk can read the secrets, even after they were
