@@ -11,7 +11,7 @@ describe('openEnvelope', () => {
     ['32 bytes', MASTER_KEY],
     ['a passphrase', 'walnut harbour quiet lantern'],
   ])('names the two wrappers for a master key as %s, and hides the key', async (_, unlockKey) => {
-    const opening = setUp({ unlockKey })
+    const opening = setUp({ unlockKey: unlockKey as string })
     await expect(opening).rejects.toThrowCode('UNLOCK_KEY_MALFORMED')
     await expect(opening).rejects.toThrow(/unlockKeyWrapper.*passphraseWrapper/)
     expect(await opening.catch(String)).not.toContain(unlockKey.toString().slice(0, 6))
@@ -26,7 +26,9 @@ describe('openEnvelope', () => {
 
   it('tells the loser of a compare-and-swap of the other envelope', async () => {
     const keys = new MemoryKeys()
-    const loseToOther = async (): Promise<void> => void (await open(keys, { create: true }))
+    const loseToOther = async (): Promise<void> => {
+      await open(keys, { create: true })
+    }
     const opening = open({ load: async () => await keys.load(), save: loseToOther }, { create: true })
     await expect(opening).rejects.toThrowCode('STORE_FAILED')
     await expect(opening).rejects.toThrow('another envelope')

@@ -8,6 +8,7 @@ import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, readAll, utf8 } from '../support/log-support.ts'
 
 const [former, kms] = [wrapperFor(1), wrapperFor(2)]
+const ROTATION = { snapshot: async () => await Promise.resolve({ index: 1n, term: 1n, data: utf8('state') }) }
 const OWN_RESULT = 'cannot unwrap its own result'
 
 describe.each<[string, Partial<KeyWrapper>, string]>([
@@ -23,7 +24,7 @@ describe.each<[string, Partial<KeyWrapper>, string]>([
     const disk = crashDisk()
     const log = await createOn(disk, { wrapper: former })
     await log.append([utf8('a')])
-    await expect(log[method](wrapper)).rejects.toThrow(message)
+    await expect(log[method](wrapper, ROTATION)).rejects.toThrow(message)
     await log.append([utf8('b')])
     await log.close()
     expect(await readAll(await openOn(disk, { wrapper: former }))).toEqual(['1:1:a', '2:1:b'])
@@ -42,8 +43,8 @@ it('a log locks with anyOf, and with a derived wrapper that has forgotten its un
   const disk = crashDisk()
   const log = await createOn(disk)
   await log.append([utf8('a')])
-  await log.lock(anyOf([former, kms]))
-  await log.lock(derived)
+  await log.rewrap(anyOf([former, kms]))
+  await log.rewrap(derived)
   await log.close()
   expect(await readAll(await openOn(disk, { wrapper: kms }))).toEqual(['1:1:a'])
 })
