@@ -1,7 +1,7 @@
 // Takes screenshots of the console, for a sample fleet on a testbed. It needs the build and Debian's `chromium`. The
-// README's picture uses the font of Debian's `fonts-inter`.
+// manual's picture uses the font of Debian's `fonts-inter`.
 //
-//   npm run screenshot         write the README's picture
+//   npm run screenshot         write the manual's picture
 //   npm run screenshot -- DIR  write every view into DIR: light and dark, wide and on a phone
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { createConsole } from '@leastwise/console'
 import { chromium } from 'playwright-core'
 
 const identities = mkdtempSync(join(tmpdir(), 'leastwise-'))
-const README_PICTURE = resolve(import.meta.dirname, '../docs/manager/operations/console.webp')
+const MANUAL_PICTURE = resolve(import.meta.dirname, '../docs/manager/operations/console.webp')
 const DAY_MS = 86_400_000
 const ZONES = [
   { zone: 'web', count: 12, labels: { region: 'eu-west' }, ageInDays: 14 },
@@ -93,7 +93,7 @@ try {
     // WebP needs a third of the bytes of PNG.
     const session = await page.context().newCDPSession(page)
     const { data } = await session.send('Page.captureScreenshot', { format: 'webp', quality: 85 })
-    writeFileSync(README_PICTURE, data, 'base64')
+    writeFileSync(MANUAL_PICTURE, data, 'base64')
   } else {
     const [{ id, nodeId }] = manager.tasks.list({ state: 'failed' })
     const routes = { overview: '', node: `nodes/${nodeId}`, secret: 'secrets/db-password', service: 'services/shop' }

@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process'
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -15,6 +15,13 @@ const AS_ON_A_MAC = `import fs from 'node:fs'
   fs.statfsSync = (...given) => Object.assign(statfsSync(...given), { type: 26 })
   syncBuiltinESMExports()
   Object.defineProperty(process, 'platform', { value: 'darwin' })`
+
+function runAsOnAMac(text: string): SpawnSyncReturns<string> {
+  const program = text.replaceAll("'leastwise/", "'@leastwise/")
+  const preload = `--import=data:text/javascript,${encodeURIComponent(AS_ON_A_MAC)}`
+  const options = { cwd: import.meta.dirname, input: program, encoding: 'utf8', timeout: 60_000 } as const
+  return spawnSync(process.execPath, [preload, '--input-type=module'], options)
+}
 
 describe('the README', () => {
   it('names calls that its import paths export', async () => {
@@ -37,11 +44,16 @@ describe('the README', () => {
   })
 
   it('has a first program that fails outside Linux, and then names secrets.read', () => {
-    const program = FIRST_PROGRAM.replaceAll("'leastwise/", "'@leastwise/")
-    const preload = `--import=data:text/javascript,${encodeURIComponent(AS_ON_A_MAC)}`
-    const options = { cwd: import.meta.dirname, input: program, encoding: 'utf8', timeout: 60_000 } as const
-    const { status, stdout, stderr } = spawnSync(process.execPath, [preload, '--input-type=module'], options)
+    const { status, stdout, stderr } = runAsOnAMac(FIRST_PROGRAM)
     expect([status, stdout]).toEqual([1, ''])
     expect(stderr).toMatch(/^SecretsError.*secrets\.read/m)
+  })
+
+  it('has one line with which its first program runs on a Mac', () => {
+    const line = blocks(README).find(({ text }) => text.includes('[dangerouslyWriteSecretsToDisk]'))!.text
+    const withImport = FIRST_PROGRAM.replace('{ openSecrets,', '{ dangerouslyWriteSecretsToDisk, openSecrets,')
+    const { status, stdout, stderr } = runAsOnAMac(withImport.replace(/^.*receiveSecrets\(.*$/m, line))
+    expect([status, stdout], stderr).toEqual([0, 'bill has read 4242\nevicted\n'])
+    expect(stderr).toContain('LEASTWISE_SECRETS_ON_DISK')
   })
 })

@@ -6,7 +6,8 @@ import { matchesShown } from './shown-output.ts'
 const PATIENCE_MS = 45_000
 
 /** A reader repeats such a command until the cluster has caught up. */
-const ONLY_READS = /^(grep|docker logs|leastwise (status|events|metrics|ca issuers|\S+ (ls|inspect|logs|status|waiting)))\b/
+const ONLY_READS =
+  /^(grep|docker logs|leastwise (status|events|metrics|ca issuers|\S+ (ls|inspect|logs|status|waiting)))\b/
 
 async function writeFile(shell: PageShell, { file, text }: FileStep): Promise<void> {
   const content = Buffer.from(text).toString('base64')

@@ -77,7 +77,7 @@ describePeer('the programs of the last release, with the new tarball', lacksForm
 
   it('each program of its README runs', async () => {
     const programs = blocks(readFileSync(join(project, 'README.md'), 'utf8')).filter(
-      ({ language }) => language === 'js',
+      ({ language, flags }) => language === 'js' && flags[0] !== 'no-run',
     )
     expect(programs).not.toEqual([])
     for (const { line, text } of programs) {
