@@ -50,6 +50,17 @@ describePeer('a deploy that is rolled back', lacksFormerRelease() ?? lacksPackag
     await deployAndRollBack()
   })
 
+  it('keeps what the pure calls make of untidy input', async () => {
+    const options = { cwd: tempDir(), timeout: BUILD_LIMIT_MS }
+    const run = async (project: string, step: string): Promise<string> => {
+      const program = join(projects, project, 'pure-work.mjs')
+      copyFileSync(join(import.meta.dirname, 'support/pure-work.mjs'), program)
+      return (await promisify(execFile)(process.execPath, [program, step], options)).stdout
+    }
+    await run('next', 'write')
+    expect(await run('former', 'read')).toBe('all opened\n')
+  })
+
   describePeer('with a database', needs('initdb', 'pgbouncer'), () => {
     it('keeps all ordinary work in PostgreSQL', { timeout: 2 * BUILD_LIMIT_MS }, async () => {
       const postgres = await startPostgres()

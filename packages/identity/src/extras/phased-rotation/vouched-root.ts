@@ -1,4 +1,4 @@
-import { equalBytes, isYes } from '@leastwise/base'
+import { equalBytes, isPromise, isYes } from '@leastwise/base'
 import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
@@ -7,10 +7,18 @@ import type { RotationEvent } from '../../rotation/rotation-messages.ts'
 import type { RotationTarget } from '../../rotation/rotation-state.ts'
 
 /** Runs a signature check. Unreadable data, which no correct writer produces, counts as not signed. */
-function whenReadable(prove: () => boolean): boolean {
+function whenReadable(given: SyncSignatureVerifier, prove: (verifier: SyncSignatureVerifier) => boolean): boolean {
+  const answers: unknown[] = []
+  const verify: SyncSignatureVerifier['verify'] = (...signed) => {
+    const answer = given.verify(...signed)
+    answers.push(answer)
+    return answer
+  }
   try {
-    return prove()
+    return prove({ verify })
   } catch (error) {
+    // An asynchronous verifier is the caller's mistake, and no fault of the data.
+    if (answers.some(isPromise)) throw error
     if (error instanceof IdentityError || error instanceof TypeError) return false
     throw error
   }
@@ -53,11 +61,11 @@ export function isRootVouchedFor(
   if (event.type === 'rotation-restored') target = event.rotation?.target ?? null
   if (target === null) return true
   const { root, crossSigned } = target
-  return whenReadable(() => {
+  return whenReadable(verifier, (watched) => {
     const [issuer, next, twin] = [roots[0].certificate, root.certificate, crossSigned].map((pem) =>
       parseCertificate(pem),
     )
-    return issuer !== undefined && next !== undefined && twin !== undefined && hasSigned(issuer, next, twin, verifier)
+    return issuer !== undefined && next !== undefined && twin !== undefined && hasSigned(issuer, next, twin, watched)
   })
 }
 
@@ -72,13 +80,13 @@ export function comesFromRoots(
   trusted: readonly Certificate[],
   verifier: SyncSignatureVerifier,
 ): boolean {
-  return whenReadable(() => {
+  return whenReadable(verifier, (watched) => {
     let root = parseCertificate(roots[0].certificate)
     const isTrusted = (): boolean => trusted.some(({ der }) => equalBytes(der, root.der))
     for (const { certificate, crossSigned } of bridges) {
       if (isTrusted()) return true
       const before = parseCertificate(certificate)
-      if (!hasSigned(before, root, parseCertificate(crossSigned), verifier)) return false
+      if (!hasSigned(before, root, parseCertificate(crossSigned), watched)) return false
       root = before
     }
     return isTrusted()

@@ -1,0 +1,91 @@
+import { createNodeKey, systemPorts } from '@leastwise/identity/node'
+import * as identity from '@leastwise/identity/parts'
+import { webVerifier } from '@leastwise/identity/web'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { DAY, HOUR, issuingManager } from './support/intermediate-support.ts'
+
+const signer = createNodeKey()
+const root = await identity.selfSignedRoot(signer, systemPorts)
+const ca = await identity.openAuthority({ certificate: root, signer }, systemPorts)
+const csr = await identity.createCsr(createNodeKey())
+const clusterId = identity.parseClusterId('c'.repeat(25))
+const grant = { clusterId, nodeId: '2'.repeat(25), role: 'manager', lifetimeMs: HOUR } as const
+const leaf = await identity.issueCertificate(ca, csr, grant, systemPorts)
+const trust = { ...systemPorts, clusterId, roots: [root] }
+const forged = (der: Uint8Array): Uint8Array => der.with(-1, der.at(-1)! ^ 1)
+
+it('a forged CSR is refused also without a verifier', async () => {
+  const ports = { ...systemPorts, verifier: undefined as never }
+  await expect(identity.verifyCsr(forged(csr.der))).rejects.toMatchObject({ code: 'CSR_SIGNATURE_INVALID' })
+  await expect(identity.issueCertificate(ca, forged(csr.der), grant, ports)).rejects.toMatchObject({
+    code: 'CSR_SIGNATURE_INVALID',
+  })
+  expect((await identity.issueCertificate(ca, csr.pem, grant, ports)).publicKey).toEqual(csr.publicKey)
+})
+
+describe('an asynchronous verifier', () => {
+  const options = { ...trust, now: Date.now(), verifier: webVerifier as never }
+
+  it('does not make verifyPeerSync accept a forged manager', () => {
+    expect(() => identity.verifyPeerSync([identity.parseCertificate(forged(leaf.der))], options)).toThrow('promise')
+  })
+
+  it('is reported by the checks of a cross-signed root', async () => {
+    const stranger = await identity.selfSignedRoot(createNodeKey(), options)
+    const state = {
+      roots: [{ certificate: stranger.pem }],
+      bridges: [{ certificate: root.pem, crossSigned: stranger.pem }],
+    } as never
+    const event = { type: 'rotation-started', root: { certificate: root.pem }, crossSigned: root.pem } as never
+    expect(identity.comesFromRoots(state, [root], systemPorts.verifier)).toBe(false)
+    expect(() => identity.comesFromRoots(state, [root], options.verifier)).toThrow('promise')
+    expect(() => identity.isRootVouchedFor(state, event, options.verifier)).toThrow('promise')
+    expect(() => identity.selfIssuedBridges([leaf, stranger], options)).toThrow('promise')
+  })
+})
+
+it('isRevokedIssuer revokes with a row of a database, and may not return a promise', async () => {
+  const { cluster, intermediate, issue } = await issuingManager()
+  const chain = [await issue(), intermediate]
+  const options = { ...systemPorts, now: cluster.now, clusterId: cluster.clusterId, roots: [cluster.root] }
+  const verify = async (answer: unknown) =>
+    await identity.verifyPeer(chain, { ...options, isRevokedIssuer: () => answer as boolean })
+  expect((await verify(undefined)).role).toBe('worker')
+  await expect(verify({ id: 7 })).rejects.toMatchObject({ code: 'PEER_ISSUER_REVOKED' })
+  await expect(verify(Promise.resolve(true))).rejects.toThrow('promise')
+})
+
+describe('a function as now', () => {
+  it('lets certificates expire in a server that keeps a spread of systemPorts', async () => {
+    expect(identity.renewalDelay(leaf, trust.now, 0.9)).toBeGreaterThan(0)
+    vi.setSystemTime(Date.now() + DAY)
+    onTestFinished(() => {
+      vi.useRealTimers()
+    })
+    expect(identity.renewalDelay(leaf, trust.now, 0.9)).toBe(0)
+    await expect(identity.verifyPeer([leaf], trust)).rejects.toMatchObject({ code: 'PEER_EXPIRED' })
+    const renewed = await identity.issueCertificate(ca, csr, grant, trust)
+    expect((await identity.verifyPeer([renewed], trust)).role).toBe('manager')
+  })
+
+  it('is read once in each call', async () => {
+    const now = vi.fn(Date.now)
+    await identity.selfSignedRoot(signer, { ...trust, now })
+    await identity.verifyPeer([await identity.issueCertificate(ca, csr, grant, { ...trust, now })], { ...trust, now })
+    expect(now).toHaveBeenCalledTimes(3)
+  })
+
+  it('is refused by each part that takes only a number', async () => {
+    const [now, state] = [Date.now as never, { bridges: [{}], rotation: null, notAfter: 0 } as never]
+    for (const call of [
+      () => identity.evictionsDue(state, [], now),
+      () => identity.evictionsFrom(state, state, now),
+      () => identity.trustedTime(0, now),
+      () => identity.issuingPartsOf(state, now),
+      () => identity.isOverlong(state, { lifetimeMs: HOUR, now }),
+      () => identity.verifyPeerSync([leaf], { ...trust, now }),
+    ])
+      expect(call).toThrow(/\bnow\b/)
+    await expect(identity.verifyEvictionList(new Uint8Array(), { ...trust, now })).rejects.toThrow(/\bnow\b/)
+  })
+})

@@ -1,0 +1,25 @@
+const TEXTS: Readonly<Record<string, (text: string) => string>> = {
+  'no change': (text) => text,
+  CRLF: (text) => text.replaceAll('\n', '\r\n'),
+  CR: (text) => text.replaceAll('\n', '\r'),
+  'no final line end': (text) => text.trimEnd(),
+  'indentation and trailing spaces': (text) => text.replaceAll(/^.+$/gm, '\t  $& '),
+  'no-break spaces': (text) => text.replaceAll(/^.+$/gm, '\u00a0$&'),
+  'empty lines': (text) => `\n${text.replaceAll('\n', '\n\n')}`,
+  'spaces for line ends': (text) => text.replaceAll('\n', ' '),
+  'a BOM': (text) => `\ufeff${text}`,
+  'a comment': (text) => `# production\n${text}`,
+  'the quotes and escapes of JSON': (text) => JSON.stringify(text),
+}
+
+const wide = (text: string): Buffer => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')
+
+/** The ways in which editors, shells and variables change a text file, each with its name. */
+export const MESSY_FILES: readonly (readonly [string, (text: string) => string | Uint8Array])[] = [
+  ...Object.entries(TEXTS).map(([name, change]) => [`text with ${name}`, change] as const),
+  ...Object.entries(TEXTS).map(
+    ([name, change]) => [`bytes with ${name}`, (text: string) => Buffer.from(change(text))] as const,
+  ),
+  ['UTF-16LE', wide],
+  ['UTF-16BE', (text) => wide(text).swap16()],
+]
