@@ -9,7 +9,7 @@ const root = await identity.selfSignedRoot(signer, systemPorts)
 const ca = await identity.openAuthority({ certificate: root, signer }, systemPorts)
 const csr = await identity.createCsr(createNodeKey())
 const clusterId = identity.parseClusterId('c'.repeat(25))
-const grant = { clusterId, nodeId: '2'.repeat(25), role: 'manager', lifetimeMs: HOUR } as const
+const grant = { clusterId, nodeId: 'n'.repeat(25), role: 'manager', lifetimeMs: HOUR } as const
 const leaf = await identity.issueCertificate(ca, csr, grant, systemPorts)
 const trust = { ...systemPorts, clusterId, roots: [root] }
 const forged = (der: Uint8Array): Uint8Array => der.with(-1, der.at(-1)! ^ 1)
@@ -31,7 +31,7 @@ describe('an asynchronous verifier', () => {
   })
 
   it('is reported by the checks of a cross-signed root', async () => {
-    const stranger = await identity.selfSignedRoot(createNodeKey(), options)
+    const stranger = await identity.selfSignedRoot(createNodeKey(), systemPorts)
     const state = {
       roots: [{ certificate: stranger.pem }],
       bridges: [{ certificate: root.pem, crossSigned: stranger.pem }],
@@ -86,6 +86,8 @@ describe('a function as now', () => {
       () => identity.verifyPeerSync([leaf], { ...trust, now }),
     ])
       expect(call).toThrow(/\bnow\b/)
-    await expect(identity.verifyEvictionList(new Uint8Array(), { ...trust, now })).rejects.toThrow(/\bnow\b/)
+    await expect(
+      identity.verifyEvictionList(new Uint8Array(), { ...trust, now, view: identity.noEvictions }),
+    ).rejects.toThrow(/\bnow\b/)
   })
 })

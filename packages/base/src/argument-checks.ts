@@ -117,6 +117,12 @@ export function checkObject(name: string, value: unknown): void {
   if (!isObject(value)) throw wrongArgument(name, 'an object', value)
 }
 
+/** Throws a `TypeError` unless the argument has the member. `expected` says where a caller gets such a value. */
+export function checkShape(name: string, value: unknown, member: string | symbol, expected: string): void {
+  if ((value as Readonly<Record<string | symbol, unknown>> | undefined)?.[member] === undefined)
+    throw wrongArgument(name, expected, value)
+}
+
 /** Throws a `TypeError` if the argument is a promise. It would pass for an object whose optional limits are absent. */
 export function checkAwaited(name: string, value: unknown): void {
   if (isPromise(value)) throw new TypeError(`${name} is a promise; await it`)

@@ -13,6 +13,7 @@ export {
   checkOneOf,
   checkOption,
   checkOptions,
+  checkShape,
   checkString,
   checkStringOrNumber,
   checkWholeNumber,

@@ -1,6 +1,6 @@
 // These checks validate arguments such as ids and roles, for callers in plain JavaScript. Each throws a `TypeError`.
 
-import { checkOneOf, describeWrongText, tagOf, toBytes, wrongArgument } from '@leastwise/base'
+import { checkOneOf, checkShape, describeWrongText, tagOf, toBytes, wrongArgument } from '@leastwise/base'
 import { isClusterId, isNodeId, type Role } from './membership/node-identity.ts'
 import { isSpiffeId, isTrustDomain } from './spiffe/spiffe-id.ts'
 import { isZone } from './zone.ts'
@@ -19,14 +19,32 @@ const textCheck =
   }
 
 export const checkRole: Check = (name, value) => checkOneOf(name, value, ROLES)
-export const checkNodeId: Check = textCheck('an id of 25 characters of 0-9 and a-z', isNodeId, 25)
-export const checkClusterId: Check = textCheck('a cluster id of 25 characters of 0-9 and a-z', isClusterId, 25)
+export const checkNodeId: Check = textCheck(
+  'an id of 25 characters of 0-9 and a-z, as createId returns it',
+  isNodeId,
+  25,
+)
+export const checkClusterId: Check = textCheck(
+  'a cluster id of 25 characters of 0-9 and a-z, as createId returns it',
+  isClusterId,
+  25,
+)
 export const checkZone: Check = textCheck(
   'a zone of up to 40 characters of a-z, 0-9 and inner hyphens, a letter first',
   isZone,
 )
 export const checkSpiffeId: Check = textCheck('a SPIFFE ID, as parseSpiffeId accepts it', isSpiffeId)
 export const checkTrustDomain: Check = textCheck('a trust domain, as parseTrustDomain accepts it', isTrustDomain)
+
+export const checkSigner = (signer: unknown): void =>
+  checkShape('signer', signer, 'sign', 'a result of openSigner, createNodeKey or webCryptoSigner')
+
+/** Checks that the options of a pure call have each of these ports. */
+export function checkHasPorts(options: unknown, ...ports: readonly ('digest' | 'now' | 'random' | 'verifier')[]): void {
+  for (const port of ports)
+    if ((options as Readonly<Record<string, unknown>> | undefined)?.[port] === undefined)
+      throw new TypeError(`${port} must be in the options; give { ...systemPorts } from leastwise/identity/node`)
+}
 
 /** Returns a check that accepts `undefined`, and passes any other value to `check`. */
 export const optional =

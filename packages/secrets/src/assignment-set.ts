@@ -1,4 +1,4 @@
-import { checkArray, checkOneOf, checkStringOrNumber, checkWholeNumber } from '@leastwise/base'
+import { checkArray, checkOneOf, checkShape, checkStringOrNumber, checkWholeNumber } from '@leastwise/base'
 import type { AssignedSecret, AssignedTask, Assignments } from './assignments.ts'
 import { SecretsError } from './errors.ts'
 import { checkId, checkValueSize } from './limits.ts'
@@ -158,6 +158,7 @@ function checkChange(change: AssignmentChange<AssignedTask>): void {
  * @throws {@link SecretsError} `ASSIGNMENT_INVALID`, `ID_INVALID` or `SECRET_VALUE_SIZE` if the set is invalid.
  */
 export function checkSet(cursor: string, set: AssignmentSet<AssignedTask>): void {
+  checkShape('an assignment set', set, 'changes', 'a result of completeSet or decodeAssignmentSet, with changes')
   const { type, appliesTo, resultsIn, changes } = set
   checkOneOf('the type of an assignment set', type, SET_TYPES)
   checkStringOrNumber('appliesTo', appliesTo)

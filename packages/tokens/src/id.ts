@@ -1,4 +1,4 @@
-import { checkString, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { checkShape, checkString, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
 import { draw } from './draw.ts'
 import { TokenError } from './errors.ts'
 import type { RandomSource } from './ports.ts'
@@ -31,6 +31,7 @@ export type Id = string & { readonly [id]: true }
  * ```
  */
 export function createId(random: RandomSource): Id {
+  checkShape('random', random, 'bytes', 'systemRandom or webRandom')
   return encodeRandomId(draw(random, ID_RANDOM_BYTES)) as Id
 }
 

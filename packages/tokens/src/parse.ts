@@ -1,5 +1,5 @@
 // The public parsers. They read files as the blocks do.
-import { type CredentialKind, findCredential, isBytes } from '@leastwise/base'
+import { type CredentialKind, findCredential, isBytes, wrongArgument } from '@leastwise/base'
 import { TokenError, type TokenErrorCode } from './errors.ts'
 import { type ParsedJoinToken, parseJoinToken as strictToken } from './join-token.ts'
 import { parseUnlockKey as strictKey, type UnlockKey } from './unlock-key.ts'
@@ -8,8 +8,9 @@ import { parseUnlockKey as strictKey, type UnlockKey } from './unlock-key.ts'
 const BARE = /^SWM(?:TKN-[0-9a-z-]+|KEY-1-[0-9A-Za-z+/]+)$/
 
 function textOf(kind: CredentialKind, code: TokenErrorCode, given: string | Uint8Array): string {
-  const needsSearch = typeof given === 'string' ? !BARE.test(given) : isBytes(given)
-  return needsSearch ? findCredential(kind, given, (message) => new TokenError(code, message)) : (given as string)
+  if (typeof given === 'string' && BARE.test(given)) return given
+  if (typeof given !== 'string' && !isBytes(given)) throw wrongArgument(`the ${kind}`, 'a string or bytes', given)
+  return findCredential(kind, given, (message) => new TokenError(code, message))
 }
 
 /**

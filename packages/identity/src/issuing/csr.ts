@@ -1,4 +1,4 @@
-import { isBytes, wrongArgument } from '@leastwise/base'
+import { checkShape, isBytes, wrongArgument } from '@leastwise/base'
 import {
   canSign,
   encodeSignatureAlgorithm,
@@ -9,6 +9,7 @@ import {
   signatureAlgorithmOf,
   skipPublicKey,
 } from '../algorithms.ts'
+import { checkSigner } from '../argument-checks.ts'
 import { type DerText, readDocument } from '../certificate/document.ts'
 import { ascend, descend, fault, finish, openDer, peekTag } from '../der/reader.ts'
 import { explicit, SEQUENCE } from '../der/tags.ts'
@@ -162,6 +163,7 @@ class ReadCsr implements Omit<Csr, typeof csr> {
  * ```
  */
 export async function createCsr(signer: Signer): Promise<Csr> {
+  checkSigner(signer)
   return await signCsr(signer, NO_SUBJECT)
 }
 
@@ -202,6 +204,8 @@ export function verifyCsr(csr: Csr, verifier: SignatureVerifier): Promise<void>
 export async function verifyCsr(given: Csr | X509Input, verifier: SignatureVerifier = webVerifier): Promise<void> {
   const request = toCsr(given)
   if (provenBy.get(request) === verifier) return
+  checkShape('csr', request, 'tbs', 'PEM, DER, or a result of parseCsr or createCsr')
+  checkShape('verifier', verifier, 'verify', 'systemVerifier or webVerifier')
   const { signatureAlgorithm, tbs, signature } = request
   if (!isBytes(tbs)) throw wrongArgument('csr', 'a result of parseCsr or createCsr', request)
   const answer =

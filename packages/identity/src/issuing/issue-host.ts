@@ -1,4 +1,5 @@
 import { checkEpochMs, checkNumberType, checkObject, type Now, readNow } from '@leastwise/base'
+import { checkHasPorts } from '../argument-checks.ts'
 import { type AltName, DNS_NAME, IP_ADDRESS } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import {
@@ -84,6 +85,7 @@ export async function issueHostCertificate(
   options: Omit<IssueOptions, 'now'> & { readonly now: Now },
 ): Promise<Certificate> {
   const { issuer, authorityKeyId } = compiledOf(authority)
+  checkHasPorts(options, 'now', 'random', 'digest')
   const { random, verifier, digest } = options
   const now = readNow(options)
   checkEpochMs('now', now)

@@ -1,5 +1,5 @@
-import { checkNumberType, type Now, readNow, warnOfIgnored } from '@leastwise/base'
-import { checkClusterId, checkNodeId, checkRole, checkSpiffeId, checkZone } from '../argument-checks.ts'
+import { checkNumberType, type Now, readNow, warnOfIgnored, warnUnchecked } from '@leastwise/base'
+import { checkClusterId, checkHasPorts, checkNodeId, checkRole, checkSpiffeId, checkZone } from '../argument-checks.ts'
 import { type Certificate, ownCertificate } from '../certificate/certificate.ts'
 import type { Validity } from '../certificate/validity.ts'
 import { encodeSigned } from '../der/writer.ts'
@@ -70,6 +70,8 @@ export interface IssueOptions {
 export const longestLifetimeMs = (authority: Authority, now: number): number =>
   Math.max(0, authority.certificate.notAfter - now)
 
+const ONLY_DIGITS = /^\d+$/
+
 /** A {@link Grant} with plain strings, which the call validates. */
 interface GrantInput extends Omit<Grant, 'clusterId' | 'nodeId' | 'zone'> {
   readonly clusterId: string
@@ -131,9 +133,13 @@ export async function issueCertificate(
   const { algorithmDer, leafOf } = compiledOf(authority)
   const grant = terms as Grant
   checkGrant(grant)
+  // The id becomes a DNS name, which must not look like an IP address.
+  if (ONLY_DIGITS.test(grant.nodeId))
+    warnUnchecked('peers refuse a certificate whose nodeId has only digits; take the id from createId')
   warnOfIgnored('issueCertificate', grant, HOST_FIELDS, 'get a certificate for host names from issueHostCertificate')
   if (grant.spiffeId !== undefined && spiffePathOf(grant.spiffeId) === '')
     throw new TypeError('spiffeId must name a workload, not a trust domain')
+  checkHasPorts(options, 'now', 'random', 'digest')
   const now = readNow(options)
   const { notBefore, notAfter } = withinIssuer(askedValidity(grant, now), authority, now)
   const csr = toCsr(request)

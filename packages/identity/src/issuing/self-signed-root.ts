@@ -1,6 +1,6 @@
 import { checkNumberType, checkString, type Now, readNow } from '@leastwise/base'
 import { signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
-import { checkClusterId, checkTrustDomain } from '../argument-checks.ts'
+import { checkClusterId, checkHasPorts, checkSigner, checkTrustDomain } from '../argument-checks.ts'
 import { URI } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { BASIC_CONSTRAINTS, KEY_USAGE, SUBJECT_ALT_NAME, SUBJECT_KEY_ID } from '../certificate/extensions.ts'
@@ -115,6 +115,8 @@ export async function selfSignedRoot(
   signer: Signer,
   options: Omit<SelfSignedRootOptions, 'clusterId' | 'now'> & { readonly clusterId?: string; readonly now: Now },
 ): Promise<Certificate> {
+  checkSigner(signer)
+  checkHasPorts(options, 'now', 'random', 'verifier')
   const now = readNow(options)
   const { commonName = 'swarm-ca', clusterId, lifetimeMs = DEFAULT_LIFETIME_MS } = options
   checkNumberType('now', now)

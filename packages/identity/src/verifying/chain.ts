@@ -1,3 +1,4 @@
+import { checkShape } from '@leastwise/base'
 import { type Certificate, MAX_CERTIFICATE_BYTES, readCertificate } from '../certificate/certificate.ts'
 import { pemSizeOf } from '../certificate/document.ts'
 import type { Refusal } from '../der/reader.ts'
@@ -48,4 +49,7 @@ export function parseCertificateChain(pem: string | Uint8Array): readonly Certif
  * assert.equal(parseCertificateChain(pem)[0]?.serial, root.serial)
  * ```
  */
-export const formatCertificateChain = (chain: readonly Certificate[]): string => chain.map(({ pem }) => pem).join('')
+export function formatCertificateChain(chain: readonly Certificate[]): string {
+  for (const one of chain) checkShape('each certificate', one, 'pem', 'a result of parseCertificate')
+  return chain.map(({ pem }) => pem).join('')
+}

@@ -1,4 +1,5 @@
-import { type Now, PEER_CHECKS, readNow, warnOfIgnored } from '@leastwise/base'
+import { checkString, type Now, PEER_CHECKS, readNow, warnOfIgnored } from '@leastwise/base'
+import { checkHasPorts } from '../argument-checks.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import { NODE_RULES } from '../certificate/issuer-rules.ts'
 import type { Validity } from '../certificate/validity.ts'
@@ -110,6 +111,8 @@ export async function verifyPeer(
   chain: readonly Certificate[],
   trust: Omit<VerifyPeerOptions, 'clusterId' | 'now'> & { readonly clusterId: string; readonly now: Now },
 ): Promise<PeerIdentity> {
+  checkHasPorts(trust, 'now', 'verifier')
+  checkString('clusterId', trust.clusterId)
   const options = trust as VerifyPeerOptions
   const now = readNow(trust)
   const prepared = prepare(chain, options, now)

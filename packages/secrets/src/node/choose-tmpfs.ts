@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { checkShape } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import type { ExchangeableMount } from '../ports.ts'
@@ -46,6 +47,7 @@ export function tmpfsCandidates({ name, directory }: ChooseTmpfsOptions, uid: nu
  * ```
  */
 export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & TmpfsMount {
+  checkShape('options', options, 'name', "{ name }, such as the node's id")
   const failures: SecretsError[] = []
   const candidates = tmpfsCandidates(options, process.geteuid?.() ?? 0)
   for (const candidate of candidates) {

@@ -8,30 +8,31 @@ import { keyOfSigner, type LocalSigner, openPrivateKey, signerOfKey } from './si
 /** A private key without a passphrase. A file may have PKCS #8, SEC1 or PKCS #1, in PEM or DER. */
 export type GivenKey = string | Uint8Array | ArrayBuffer | KeyObject | webcrypto.CryptoKey | LocalSigner
 
-function keyOfFile(file: string | Uint8Array): KeyObject {
-  const pem = readPem('private key', file, 'key')
+function keyOfFile(file: string | Uint8Array, name: string): KeyObject {
+  const pem = readPem('private key', file, name)
   try {
     return createPrivateKey(pem)
   } catch {
     // The error has no cause, because the original error may quote the key.
-    throw new IdentityError('PRIVATE_KEY_MALFORMED', 'key holds a damaged private key; copy the file again')
+    throw new IdentityError('PRIVATE_KEY_MALFORMED', `${name} holds a damaged private key; copy the file again`)
   }
 }
 
-export function readKey(given: GivenKey): KeyObject {
-  if (types.isArrayBuffer(given)) return readKey(new Uint8Array(given))
-  if (typeof given === 'string') return keyOfFile(given)
+export function readKey(given: GivenKey, name = 'key'): KeyObject {
+  if (types.isArrayBuffer(given)) return readKey(new Uint8Array(given), name)
+  if (typeof given === 'string') return keyOfFile(given, name)
   const key = types.isCryptoKey(given) && given.extractable ? KeyObject.from(given) : given
   // This is a copy, because reading the details of a generated key can deadlock on Node 20.
-  if (types.isKeyObject(key) && key.type === 'private') return keyOfFile(key.export({ format: 'pem', type: 'pkcs8' }))
+  if (types.isKeyObject(key) && key.type === 'private')
+    return keyOfFile(key.export({ format: 'pem', type: 'pkcs8' }), name)
   try {
     // DER comes first, so that a stored key never becomes a string, which cannot be wiped.
     return keyOfSigner(key as LocalSigner) ?? openPrivateKey(key as Uint8Array)
   } catch {
-    if (isBytes(key)) return keyOfFile(key)
+    if (isBytes(key)) return keyOfFile(key, name)
     throw new IdentityError(
       'PRIVATE_KEY_MALFORMED',
-      'key is not PEM, DER, or a private key that Node can export; for any other CryptoKey, use webCryptoSigner',
+      `${name} is not PEM, DER, or a private key that Node can export; for any other CryptoKey, use webCryptoSigner`,
     )
   }
 }

@@ -1,4 +1,4 @@
-import { decodeText } from '@leastwise/base'
+import { decodeText, warnUnchecked } from '@leastwise/base'
 import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem-file.ts'
 import type { GivenKey } from '../keys/given-key.ts'
 
@@ -28,4 +28,10 @@ export function pemForTls(given: CertificatesInput): string {
   } catch {
     return text
   }
+}
+
+/** TLS takes a path or nothing without an error, and each handshake then fails for another reason. */
+export function warnIfNoPem(name: string, pem: unknown): void {
+  if (!String(pem).includes('CERTIFICATE-----'))
+    warnUnchecked(`${name} of the TLS options has no certificate; give the content of its PEM file`)
 }

@@ -1,5 +1,5 @@
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
-import { equalBytes, type Now, readNow, warnOfExtraArgument } from '@leastwise/base'
+import { checkShape, equalBytes, type Now, readNow, warnOfExtraArgument } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type Certificate, ownCertificate, parseCertificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
@@ -111,6 +111,7 @@ const issuerOf = (certificate: DetailedPeerCertificate): DetailedPeerCertificate
  * if the connection has closed.
  */
 export function certificateOf(socket: TLSSocket): DetailedPeerCertificate | null {
+  checkShape('socket', socket, 'getPeerCertificate', 'a TLS socket, such as request.socket of node:https')
   const certificate = shownBy(socket)
   if (certificate === null || certificate === undefined) {
     throw new IdentityError(

@@ -3,7 +3,7 @@ import { type ConnectionOptions, createSecureContext, type SecureContextOptions,
 import { checkString, warnUnchecked } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import { readKey } from '../keys/given-key.ts'
-import { type CertificatesInput, pemForTls, type TlsIdentityInput } from './given-identity.ts'
+import { type CertificatesInput, pemForTls, type TlsIdentityInput, warnIfNoPem } from './given-identity.ts'
 import { type ManagerTrust, managerCheck } from './manager-check.ts'
 
 /** The key and the certificate chain that a node presents in TLS, and the roots that it trusts. */
@@ -85,7 +85,7 @@ export function secureContextOptions({
   certificateChain,
   trustBundle,
 }: TlsIdentityInput): SecureContextOptions {
-  const key = readKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString()
+  const key = readKey(privateKey, 'privateKey').export({ format: 'pem', type: 'pkcs8' }).toString()
   const options: SecureContextOptions = {
     ...PROTOCOLS,
     honorCipherOrder: true,
@@ -102,6 +102,8 @@ export function secureContextOptions({
       'key, chain and trust bundle do not match; pass those of one saved identity',
     )
   }
+  warnIfNoPem('certificateChain', options.cert)
+  warnIfNoPem('trustBundle', options.ca)
   return options
 }
 
@@ -230,6 +232,7 @@ export function anonymousContextOptions(
 ): ConnectionOptions {
   const ca = rootsForTls(trustBundle)
   checkString('trustBundle', ca)
+  warnIfNoPem('trustBundle', ca)
   const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, trust)
   return { ...PROTOCOLS, ca, ...clientChecks(servername, protocols), checkServerIdentity }
 }
