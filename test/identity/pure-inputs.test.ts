@@ -1,4 +1,4 @@
-import { createPrivateKey, createPublicKey, subtle } from 'node:crypto'
+import { createPrivateKey, createPublicKey, subtle, X509Certificate } from 'node:crypto'
 import {
   createCsr,
   issueCertificate,
@@ -167,8 +167,15 @@ describe('the TLS options', () => {
       expect(anonymousContextOptions(text).ca).toBe(text)
   })
 
-  it('refuse a missing trust bundle before the handshake', () => {
-    const trustBundle = undefined as never
+  it('accept no manager without a trust bundle, and do not throw in the handshake', () => {
+    const shown = new X509Certificate(leaf.pem).toLegacyObject()
+    const check = (bundle?: string) => anonymousContextOptions(bundle!).checkServerIdentity!('swarm-ca', shown)
+    expect(check(root.pem)).toBeUndefined()
+    expect(check()).toMatchObject({ code: 'PEER_UNTRUSTED' })
+  })
+
+  it('refuse a trust bundle that was not awaited, before the handshake', () => {
+    const trustBundle = Promise.resolve(root.pem) as never
     expect(() => anonymousContextOptions(trustBundle)).toThrow('trustBundle')
     expect(() => clientContextOptions({ privateKey: key, certificateChain: leaf, trustBundle })).toThrow('trustBundle')
   })

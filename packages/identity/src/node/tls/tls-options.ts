@@ -103,7 +103,6 @@ export function secureContextOptions({
     )
   }
   warnIfNoPem('certificateChain', options.cert)
-  warnIfNoPem('trustBundle', options.ca)
   return options
 }
 
@@ -186,7 +185,10 @@ export function clientContextOptions(
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const texts = { trustBundle: pemForTls(identity.trustBundle), certificateChain: pemForTls(identity.certificateChain) }
+  const texts = {
+    trustBundle: rootsForTls(identity.trustBundle),
+    certificateChain: pemForTls(identity.certificateChain),
+  }
   checkString('trustBundle', texts.trustBundle)
   const checkServerIdentity = managerCheck(texts, trust)
   return { ...secureContextOptions(identity), ...clientChecks(servername, protocols), checkServerIdentity }
@@ -232,7 +234,6 @@ export function anonymousContextOptions(
 ): ConnectionOptions {
   const ca = rootsForTls(trustBundle)
   checkString('trustBundle', ca)
-  warnIfNoPem('trustBundle', ca)
   const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, trust)
   return { ...PROTOCOLS, ca, ...clientChecks(servername, protocols), checkServerIdentity }
 }
@@ -263,7 +264,8 @@ export const clientChecks = (
 
 /** Node falls back to its bundled roots if it gets none, such as from an unset variable. */
 function rootsForTls(trustBundle: CertificatesInput): string {
-  const pem = pemForTls(trustBundle)
+  const pem = pemForTls(trustBundle) || ''
   if (!pem) warnUnchecked('the trust bundle is empty or missing, so TLS trusts the public CAs; give your roots')
+  else warnIfNoPem('trustBundle', pem)
   return pem
 }
