@@ -33,16 +33,19 @@ async function startParty(directory: string, addon: string): Promise<AsyncDispos
 
 /** A leak shows in both figures. The median ignores a single jump, and the mean a buffer that fills and empties. */
 const growthPerRound = (sizes: readonly number[]): number =>
-  Math.min((sizes.at(-1)! - sizes[0]!) / ROUNDS, summarize(sizes.slice(1).map((size, at) => size - sizes[at]!)).median)
+  Math.min(
+    (sizes.at(-1)! - sizes[0]!) / (sizes.length - 1),
+    summarize(sizes.slice(1).map((size, at) => size - sizes[at]!)).median,
+  )
 
 async function* watch(job: string, operation: Operation, addon: string): AsyncGenerator<Row, void, void> {
-  const { prepare, steps = 30, recordBytes = 0 } = operation
+  const { prepare, steps = 30, rounds = ROUNDS, recordBytes = 0 } = operation
   using run = runDirectory()
   await using server = await startParty(join(run.path, 'server'), addon)
   await using worker = await startParty(join(run.path, 'worker'), addon)
   const step = await prepare({ server: server.call, worker: worker.call })
   const uses = []
-  for (let round = 1; round <= WARM_UP_ROUNDS + ROUNDS; round += 1) {
+  for (let round = 1; round <= WARM_UP_ROUNDS + rounds; round += 1) {
     for (let left = steps; left > 0; left -= 1) await step()
     if (round >= WARM_UP_ROUNDS)
       uses.push({ server: await server.call('measure'), worker: await worker.call('measure') })

@@ -16,6 +16,7 @@ export interface Operation {
   readonly prepare: Prepare<unknown>
   /** The steps of one round. */
   readonly steps?: number
+  readonly rounds?: number
   /** The heap that a step may add to records whose limit the run does not reach. Half as much may be native. */
   readonly recordBytes?: number
 }
@@ -73,7 +74,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     return repeat(server, 'grant', nodeId)
   }),
   'blocks: a worker renews': renewalOf('worker'),
-  'blocks: the server renews': renewalOf('server'),
+  // On Node 20, this heap varies too much for a few rounds.
+  'blocks: the server renews': { ...renewalOf('server'), rounds: 30 },
   'manager: a node connects and runs a task': {
     ...onManager(
       ({ server, worker, port, token }) =>

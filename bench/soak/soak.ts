@@ -4,7 +4,8 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { diskDirectory } from '../disk-directory.ts'
 import { QUICK, summarize } from '../harness.ts'
-import type { Area, ValueRow } from '../row.ts'
+import { type Area, valueRow } from '../row.ts'
+import { boundOfSets } from './eviction-sets.ts'
 import type { SoakResult } from './host.ts'
 
 /** A quarter of the run has a whole number of cycles. */
@@ -19,15 +20,13 @@ const lowest = (all: readonly number[]): number => Math.min(...all)
 
 /** `growth` is how much the last quarter may exceed the third one, in the unit of the figure. */
 const FIGURES = [
-  { key: 'heap', name: 'heap', unit: 'MB', divisor: 1e6, pick: median, growth: 2 },
+  { key: 'sets', name: "the agents' evictions", unit: 'MB', divisor: 1e6, pick: median, growth: 1.5 },
+  { key: 'code', name: 'compiled code', unit: 'MB', divisor: 1e6, pick: median, growth: 1.5 },
+  { key: 'heap', name: 'other heap', unit: 'MB', divisor: 1e6, pick: median, growth: 1.5 },
   { key: 'descriptors', name: 'descriptors', unit: 'open', divisor: 1, pick: lowest, growth: 4 },
   { key: 'manager', name: "the manager's storage", unit: 'KB', divisor: 1e3, pick: lowest, growth: 100 },
   { key: 'agents', name: "the agents' storage", unit: 'KB', divisor: 1e3, pick: highest, growth: 50 },
 ] as const
-
-const row = (job: string, versus: string, value: number, unit: string, atMost: number): ValueRow => ({
-  ...{ job, versus, value, unit, atMost, median: value, spread: 0 },
-})
 
 async function runHost(engine: string, cycles: number): Promise<SoakResult> {
   const directory = diskDirectory()
@@ -47,6 +46,7 @@ async function runHost(engine: string, cycles: number): Promise<SoakResult> {
 /** Whether heap, descriptors and storage stop growing in a process with a manager and its agents. */
 export const soak: Area = async function* (effort) {
   const cycles = effort === QUICK ? QUICK_CYCLES : CYCLES
+  yield* boundOfSets()
   for (const engine of ['directory', 'store']) {
     const { uses, troubles } = await runHost(engine, cycles)
     for (const { key, name, unit, divisor, pick, growth } of FIGURES) {
@@ -54,9 +54,9 @@ export const soak: Area = async function* (effort) {
         pick(uses.slice((quarter * cycles) / 4, ((quarter + 1) * cycles) / 4).map((use) => use[key] / divisor)),
       )
       const job = `${engine}: ${name} in each quarter: ${quarters.map((each) => Number(each.toFixed(1))).join(', ')}`
-      yield row(job, 'the third quarter', quarters[3]! - quarters[2]!, `${unit} more`, growth)
+      yield valueRow(job, 'the third quarter', quarters[3]! - quarters[2]!, `${unit} more`, growth)
     }
     const total = Object.values(troubles).reduce((sum, count) => sum + count, 0)
-    yield row(`${engine}: warnings and failures ${JSON.stringify(troubles)}`, '', total, 'events', 0)
+    yield valueRow(`${engine}: warnings and failures ${JSON.stringify(troubles)}`, '', total, 'events', 0)
   }
 }
