@@ -169,7 +169,7 @@ function evolve(state: Federation, event: FederationEvent): Federation {
  * const state = events.reduce(evolve, initial) // for `federatedRoots`
  *
  * const older = { type: 'refresh', ...theirs, document: '{"keys":[],"spiffe_sequence":1}' } as const
- * assert.throws(() => decide(state, older), { code: 'SPIFFE_BUNDLE_STALE' })
+ * assert.throws(() => decide(state, { ...older, now: Date.now() }), { code: 'SPIFFE_BUNDLE_STALE' })
  * ```
  */
 export const federationOf = (own: TrustDomain): Decider<Federation, FederationCommand, FederationEvent> => ({
