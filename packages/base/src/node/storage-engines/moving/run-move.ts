@@ -46,7 +46,10 @@ export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClas
     })
   const openNext = async (): Promise<void> => {
     const name = names[moves.length]
-    if (name === undefined) return await (to === undefined ? reopenAll(moves) : moveAll(moves))
+    if (name === undefined) {
+      await (to === undefined ? reopenAll(moves) : moveAll(moves))
+      return
+    }
     await withSide(name, 'source', from, async (source) => {
       if (source.status().kind === 'empty') throw moveError(Refusal, 'CLUSTER_MISSING', name)
       const goOn = async (target: Side): Promise<void> => {
