@@ -60,3 +60,13 @@ describe('a command that a user may copy', () => {
     expect(placesOf(writesOpenKey)).toEqual([])
   })
 })
+
+/** With a store in these options, two servers would have one private key. */
+const sharesIdentity = (text: string): boolean =>
+  /\bopenIdentity\((shared\b|\{[^}]*(\.\.\.shared\b|\bstore\s*[,}]))/.test(text)
+
+it('no example gives openIdentity the storage that the other blocks share', () => {
+  expect(['openIdentity({ ...shared, ca })', 'openIdentity({ ca, store })'].every(sharesIdentity)).toBe(true)
+  // The reference is generated from the doc comments, which are checked too.
+  expect(placesOf(sharesIdentity).filter((place) => !place.startsWith(join('docs', 'api')))).toEqual([])
+})
