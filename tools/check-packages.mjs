@@ -34,7 +34,7 @@ const fault = (where, what) => faults.push(`${where}: ${what}`)
 function run(what, command, args, cwd) {
   const done = spawnSync(command, args, { cwd, encoding: 'utf8', maxBuffer: 64 << 20 })
   const text = `${done.stdout ?? ''}${done.stderr ?? ''}`.trim()
-  if (done.status !== 0)
+  if (done.status !== 0 || text.includes('LEASTWISE_UNCHECKED'))
     fault(what, text.split('\n').slice(0, 40).join('\n    ') || done.error?.message || `status ${done.status}`)
   return done.status === 0
 }

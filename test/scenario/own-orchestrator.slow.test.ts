@@ -18,6 +18,7 @@ describe('examples/own-orchestrator', () => {
     const options = { cwd, env: { TMPDIR: cwd }, encoding: 'utf8', timeout: 200_000 } as const
     const { stdout, stderr, status } = spawnSync(process.execPath, args, options)
     expect([status, readdirSync(cwd)], stdout + stderr).toEqual([0, []])
+    expect(stdout + stderr).not.toContain('LEASTWISE_UNCHECKED')
     return stdout
   }
 

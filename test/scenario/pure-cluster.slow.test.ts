@@ -28,6 +28,7 @@ describe('examples/pure-cluster', () => {
     const options = { cwd, env: { TMPDIR: cwd }, encoding: 'utf8', timeout: 200_000 } as const
     const { stdout, stderr, status } = spawnSync(process.execPath, [join(built, 'main.js')], options)
     expect([status, readdirSync(cwd)], stderr).toEqual([0, []])
+    expect(stdout + stderr).not.toContain('LEASTWISE_UNCHECKED')
     expect(stdout).toBe(/main\.js\n([^`]+)/.exec(FILES.get('README.md')!)![1])
   })
 })

@@ -23,5 +23,6 @@ describe('examples/pure', () => {
     const options = { cwd, env: {}, encoding: 'utf8', timeout: 100_000 } as const
     const { stdout, status } = spawnSync(process.execPath, ['--test', file], options)
     expect(status, stdout).toBe(0)
+    expect(stdout).not.toContain('LEASTWISE_UNCHECKED')
   })
 })
