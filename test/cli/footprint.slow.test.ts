@@ -81,7 +81,10 @@ it('the start of a manager loads at most eight files, none of a dependency, and 
   const files = stdout.split('\n').filter((url) => url.endsWith('.js'))
   expect(files.join()).toContain('/manager/core.js')
   expect(files.length).toBeLessThanOrEqual(8)
-  expect(files.filter((url) => !url.includes('/cluster/dist/'))).toEqual([])
+  // This file has only the symbol that `leastwise/secrets/node` exports too.
+  expect(files.filter((url) => !url.includes('/cluster/dist/'))).toEqual([
+    expect.stringMatching(/\/base\/dist\/disk-option\/index\.js$/),
+  ])
   expect(stderr.trim()).toBe('')
 }, 30_000)
 
