@@ -3,7 +3,7 @@ import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../
 import {
   type Eviction,
   type EvictionSubject,
-  normalizeSerial,
+  normalPlaceOfSerial,
   placeOf,
   placeOfNode,
   placeOfSerial,
@@ -90,9 +90,9 @@ export const isNodeEvicted = (set: EvictionSet, nodeId: string, now: number): bo
  */
 export function isSerialEvicted(set: EvictionSet, serial: string, now: number): boolean {
   // A set that release 0.10 has stored holds each serial number as the host has spelled it.
-  if (isHit(set, placeOfSerial(serial), now)) return true
-  const normalized = normalizeSerial(serial)
-  return normalized !== serial && isHit(set, placeOfSerial(normalized), now)
+  const asGiven = placeOfSerial(serial)
+  const normal = normalPlaceOfSerial(serial, asGiven)
+  return isHit(set, normal, now) || (asGiven !== normal && isHit(set, asGiven, now))
 }
 
 /**
