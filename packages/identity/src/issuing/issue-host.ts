@@ -41,7 +41,7 @@ function checkNameConstraints({ certificate, intermediates }: Authority, names: 
   if (forbidden !== undefined)
     throw new IdentityError(
       'GRANT_OUTSIDE_ISSUER',
-      `the name constraints of the issuer forbid ${describeName(forbidden)}; ask another issuer`,
+      `the name constraints of the issuer forbid ${describeName(forbidden)}; use a name that they permit`,
     )
 }
 

@@ -81,7 +81,10 @@ export async function crossSignRoot(options: CrossSignOptions): Promise<Certific
     )
   }
   if (!isWithin(root, now))
-    throw new IdentityError('ISSUED_LIFETIME_MISMATCH', 'the new root is not valid now; make another one')
+    throw new IdentityError(
+      'ISSUED_LIFETIME_MISMATCH',
+      'the new root is not valid now; check its notBefore and notAfter against the clock',
+    )
   const notAfter = Math.min(root.notAfter, issuer.notAfter, now + lifetimeMs)
   const notBefore = Math.min(Math.max(root.notBefore, issuer.notBefore, now - HOUR_MS), notAfter - HOUR_MS)
   const constraints = [TRUE, ...(root.pathLength === null ? [] : [encodeUnsigned(Uint8Array.of(root.pathLength))])]

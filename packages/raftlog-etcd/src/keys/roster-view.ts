@@ -78,7 +78,7 @@ const valueOpener =
     if (clear.version !== VALUE_VERSION) {
       throw new RaftLogError(
         'RECORD_UNSUPPORTED_VERSION',
-        `${what} has version ${clear.version}; use a release that knows it`,
+        `${what} has version ${clear.version}; upgrade Leastwise to read it`,
       )
     }
     if (keyOf(clear) === null) await learnRoster(signal)

@@ -154,7 +154,7 @@ export function openRoster(
   if (cursor.u32() !== MAGIC) throw forged('does not begin with its mark')
   const version = cursor.u8()
   if (version !== VERSION) {
-    throw new RaftLogError('RECORD_UNSUPPORTED_VERSION', `roster has version ${version}; use a release that knows it`)
+    throw new RaftLogError('RECORD_UNSUPPORTED_VERSION', `roster has version ${version}; upgrade Leastwise to read it`)
   }
   const count = cursor.u8()
   if (count === 0 || count > MAX_MEMBERS) throw forged(`must hold 1 to ${MAX_MEMBERS} members`)

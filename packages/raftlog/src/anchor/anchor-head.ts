@@ -87,7 +87,10 @@ export function decodeAnchorHead(bytes: Uint8Array): AnchorHead {
   if (cursor.u32() !== MARK) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
   if (version !== VERSION) {
-    throw new RaftLogError('RECORD_UNSUPPORTED_VERSION', `head has version ${version}; use a release that knows it`)
+    throw new RaftLogError(
+      'RECORD_UNSUPPORTED_VERSION',
+      `the rollback anchor record has version ${version}; upgrade Leastwise to read it`,
+    )
   }
   const epoch = cursor.u32()
   const counts = { count: cursor.u64(), sequence: cursor.u64(), offset: Number(cursor.u64()) }

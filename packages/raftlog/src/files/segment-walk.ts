@@ -80,7 +80,7 @@ export function segmentWalk(file: ProvenFile, limit: number, suite: CipherSuite)
     if (head.type !== FRAME_TYPE.entries && head.type !== FRAME_TYPE.state) {
       throw new RaftLogError(
         'RECORD_UNSUPPORTED_VERSION',
-        `the frame has type ${head.type}; use a release that knows it`,
+        `a log frame has the unknown type ${head.type}; upgrade Leastwise to read it`,
         {
           place,
         },

@@ -186,7 +186,7 @@ export function decodeHeader(bytes: Uint8Array, file: string, suite: CipherSuite
   if (version < 1 || version > FORMAT_VERSION) {
     throw new RaftLogError(
       'RECORD_UNSUPPORTED_VERSION',
-      `the file has version ${version}; use a release that knows it`,
+      `the file has version ${version}; upgrade Leastwise to read it`,
       {
         place,
       },

@@ -25,7 +25,7 @@ export function placingFault(error: unknown): unknown {
   }
   return new SecretsError(
     'MOUNT_FAILED',
-    `the files of the task cannot be placed (${code}); look at the state of the mount`,
+    `the files of the task cannot be placed (${code}); check that the tmpfs is mounted and writable`,
     { cause: error },
   )
 }
@@ -36,7 +36,7 @@ export function wipingFault(error: unknown): unknown {
   if (code === null) return error
   return new SecretsError(
     'MOUNT_FAILED',
-    `not all files with secrets can be erased (${code}); look at their directory`,
+    `some secret files could not be erased (${code}); check that this user can write their directory`,
     {
       cause: error,
     },

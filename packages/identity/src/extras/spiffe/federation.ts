@@ -80,7 +80,7 @@ function checkNew(state: Federation, own: TrustDomain, trustDomain: TrustDomain)
   if (state.size >= MAX_FEDERATED_DOMAINS) {
     throw new IdentityError(
       'FEDERATION_FULL',
-      `there are ${MAX_FEDERATED_DOMAINS} federated trust domains; end one that is not needed`,
+      `the limit of ${MAX_FEDERATED_DOMAINS} federated trust domains is reached; remove one`,
     )
   }
 }

@@ -50,7 +50,10 @@ function begin(bytes: Uint8Array, mark: number): { cursor: Cursor; kind: number;
   if (cursor.u32() !== mark) throw malformed('does not begin with its magic bytes')
   const version = cursor.u8()
   if (version !== VERSION) {
-    throw new RaftLogError('RECORD_UNSUPPORTED_VERSION', `message has version ${version}; use a release that knows it`)
+    throw new RaftLogError(
+      'RECORD_UNSUPPORTED_VERSION',
+      `the rollback anchor message has version ${version}; upgrade Leastwise to read it`,
+    )
   }
   return { cursor, kind: cursor.u8(), nonce: cursor.bytes(ANCHOR_NONCE_BYTES) }
 }

@@ -97,7 +97,7 @@ export function headerLength(start: Uint8Array): number {
   if (version !== BACKUP_VERSION) {
     throw new RaftLogError(
       'RECORD_UNSUPPORTED_VERSION',
-      `the backup has version ${version}; use a release that knows it`,
+      `the backup has version ${version}; upgrade Leastwise to read it`,
     )
   }
   const length = cursor.u32()

@@ -124,7 +124,7 @@ export interface InspectParts extends ToolIdentity {
 export async function* inspectLog(parts: InspectParts): AsyncGenerator<Inspected, void, void> {
   const { files, signal } = parts
   if (!(await files.enter({ create: false }))) {
-    throw new RaftLogError('LOG_MISSING', 'directory does not exist; give the right one')
+    throw new RaftLogError('LOG_MISSING', 'the log directory does not exist; check its path')
   }
   const ring = parts.ring ?? parts.keys?.store
   if (ring !== undefined) yield* inspectRing(ring, parts.keys === undefined)

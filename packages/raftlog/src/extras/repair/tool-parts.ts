@@ -45,7 +45,7 @@ export const noLogHere = (): RaftLogError =>
  */
 export async function enterLog(files: LogFiles): Promise<void> {
   if (!(await files.enter({ create: false }))) {
-    throw new RaftLogError('LOG_MISSING', 'directory does not exist; give the right one')
+    throw new RaftLogError('LOG_MISSING', 'the log directory does not exist; check its path')
   }
   const isOurs = (name: string): boolean =>
     parseFileName(name) !== null || isSalvageName(name) || name === RESTORE_MARK_NAME

@@ -65,7 +65,7 @@ function unlockKey(text: string): Uint8Array<ArrayBuffer> {
   if (version !== '1')
     throw new RaftLogError(
       'RECORD_UNSUPPORTED_VERSION',
-      `unlock key has version ${version.slice(0, 4)}; use a release that knows it`,
+      `unlock key has version ${version.slice(0, 4)}; upgrade Leastwise to read it`,
     )
   const [, digits] = UNLOCK_KEY.exec(line) ?? []
   if (digits === undefined || others.length > 0)
