@@ -71,6 +71,8 @@ const page = `<!-- npm run generate makes this page from the constants in the pa
 
 What is within these limits can also be stored, sent and restored. What is above one is refused by the code in the last column, and [errors](errors.md) says what to do then. Protocols and stored formats have [further limits](../contributing/formats/protocol-limits.md).
 
+This page covers the SDK and the ready-made manager. The blocks have no services, containers, operators, join rules, signed work, proofs or console, so those limits do not apply to them.
+
 ${tables.join('\n\n')}
 `
 writePage('docs/reference/limits.md', page)
