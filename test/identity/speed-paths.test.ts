@@ -103,12 +103,7 @@ describe('a compiled authority', () => {
     } as const
     const csr = await createCsr(createNodeKey())
     for (const nodeId of ['n'.repeat(25), 'n'.repeat(24), 'n'.repeat(26)]) {
-      const issued = issueCertificate(
-        authority,
-        csr,
-        { ...grant, nodeId: nodeId as ReturnType<typeof parseNodeId> },
-        options,
-      )
+      const issued = issueCertificate(authority, csr, { ...grant, nodeId }, options)
       if (nodeId.length === 25) await expect(issued).resolves.toBeDefined()
       else await expect(issued).rejects.toThrow(TypeError)
     }

@@ -157,12 +157,10 @@ export function decide(state: SecretCatalogueState, command: SecretCatalogueInpu
   const parts = partsOf(state)
   checkCommandTypes(command)
   switch (command.type) {
-    case 'create':
-      return create(parts, {
-        ...command,
-        labels: command.labels === undefined ? {} : command.labels,
-        value: bytesOfValue(command.value),
-      })
+    case 'create': {
+      const { labels = {}, value } = command
+      return create(parts, { ...command, labels, value: bytesOfValue(value) })
+    }
     case 'update-labels':
       return updateLabels(parts, command)
     case 'update':

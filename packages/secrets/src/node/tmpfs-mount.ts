@@ -2,7 +2,6 @@ import { closeSync, constants, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { checkFiles, delivered, withdrawn } from '../delivery.ts'
-import { SecretsError } from '../errors.ts'
 import { checkId } from '../limits.ts'
 import type { ExchangeableMount, PlaceOptions, SecretMount } from '../ports.ts'
 import { type DeliveryRoot, holdDeliveryRoot, isThere } from './delivery-root.ts'
@@ -54,6 +53,18 @@ const idOf = (name: string): string => name.replace(/^\.(?:arriving|leaving)-/, 
 
 async function wipeInTurns(path: string, mayGoOn: () => void): Promise<void> {
   await inTurns(wiping(path), mayGoOn, () => 0)
+}
+
+/** Stops the work on all tasks, and then removes the directory. */
+async function removeRoot(held: DeliveryRoot, works: ReturnType<typeof createTaskWorks>['running']): Promise<void> {
+  held.checkOpen()
+  for (let [one] = works.values(); one !== undefined; [one] = works.values()) {
+    one.stop(withdrawn())
+    await one.over
+  }
+  held.checkOpen()
+  held.remove()
+  held.close()
 }
 
 /** Creates a mount that stores the files of tasks in a directory that only this process uses. */
@@ -150,16 +161,7 @@ function mountAt(root: string, held: DeliveryRoot): ExchangeableMount & Omit<Tmp
       checkOpen()
       return [...new Set(held.names().map(idOf))].filter((id) => !id.startsWith('.')).sort()
     },
-    remove: async () => {
-      checkOpen()
-      for (let [one] = works.values(); one !== undefined; [one] = works.values()) {
-        one.stop(withdrawn())
-        await one.over
-      }
-      checkOpen()
-      held.remove()
-      close()
-    },
+    remove: async () => await removeRoot(held, works),
     [Symbol.dispose]: close,
   }
   return mount

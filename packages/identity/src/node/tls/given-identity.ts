@@ -12,11 +12,14 @@ export interface TlsIdentityInput {
   readonly trustBundle: CertificatesInput
 }
 
+const TIDY = /^(?:-----BEGIN CERTIFICATE-----\n(?:[A-Za-z0-9+/=]{1,64}\n){1,256}-----END CERTIFICATE-----\n){1,16}$/
+
 /** TLS reads a block with trust settings, and skips one that is commented out. `pemInFile` would do the opposite. */
 const READ_DIFFERENTLY = /-----BEGIN TRUSTED |[#;/][ \t]*-----BEGIN /
 
 /** Returns certificates in canonical PEM, because TLS silently skips a root that is indented or has other line ends. */
 export function pemForTls(given: CertificatesInput): string {
+  if (typeof given === 'string' && TIDY.test(given)) return given
   if (Array.isArray(given)) return given.map(pemForTls).join('\n')
   const input = (Object(given) as { readonly pem?: unknown }).pem ?? given
   // The caller refuses what has no certificates, with its own error.

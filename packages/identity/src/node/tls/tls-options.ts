@@ -80,13 +80,17 @@ const CLIENT_PROTOCOLS: readonly AlpnProtocol[] = ['h2', 'http/1.1']
 export function secureContextOptions(identity: TlsIdentityInput): SecureContextOptions
 /** @hidden Programs derive types from this narrower signature. */
 export function secureContextOptions(identity: TlsIdentity): SecureContextOptions
-export function secureContextOptions({
+export function secureContextOptions(identity: TlsIdentityInput): SecureContextOptions {
+  return contextOf(identity)
+}
+
+function contextOf({
   privateKey,
   certificateChain,
   trustBundle,
-}: TlsIdentityInput): SecureContextOptions {
+}: TlsIdentityInput): SecureContextOptions & { readonly cert: string; readonly ca: string } {
   const key = readKey(privateKey, 'privateKey').export({ format: 'pem', type: 'pkcs8' }).toString()
-  const options: SecureContextOptions = {
+  const options = {
     ...PROTOCOLS,
     honorCipherOrder: true,
     key,
@@ -185,13 +189,9 @@ export function clientContextOptions(
   trust: ManagerTrust = {},
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
-  const texts = {
-    trustBundle: rootsForTls(identity.trustBundle),
-    certificateChain: pemForTls(identity.certificateChain),
-  }
-  checkString('trustBundle', texts.trustBundle)
-  const checkServerIdentity = managerCheck(texts, trust)
-  return { ...secureContextOptions(identity), ...clientChecks(servername, protocols), checkServerIdentity }
+  const context = contextOf(identity)
+  const checkServerIdentity = managerCheck({ trustBundle: context.ca, certificateChain: context.cert }, trust)
+  return { ...context, ...clientChecks(servername, protocols), checkServerIdentity }
 }
 
 /**
@@ -233,7 +233,6 @@ export function anonymousContextOptions(
   protocols: readonly AlpnProtocol[] = CLIENT_PROTOCOLS,
 ): ConnectionOptions {
   const ca = rootsForTls(trustBundle)
-  checkString('trustBundle', ca)
   const checkServerIdentity = managerCheck({ trustBundle: ca, certificateChain: null }, trust)
   return { ...PROTOCOLS, ca, ...clientChecks(servername, protocols), checkServerIdentity }
 }
@@ -265,6 +264,7 @@ export const clientChecks = (
 /** Node falls back to its bundled roots if it gets none, such as from an unset variable. */
 function rootsForTls(trustBundle: CertificatesInput): string {
   const pem = pemForTls(trustBundle) || ''
+  checkString('trustBundle', pem)
   if (!pem) warnUnchecked('the trust bundle is empty or missing, so TLS trusts the public CAs; give your roots')
   else warnIfNoPem('trustBundle', pem)
   return pem
