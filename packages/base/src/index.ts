@@ -83,6 +83,7 @@ export { RENEWAL_ID_PREFIX, RETURN_CLAIM } from './return-claim.ts'
 export { createSerialQueue, type SerialQueue } from './serial-queue.ts'
 export { readStoredTime } from './stored-time.ts'
 export { type JsonRules, type JsonSpan, parseStrictJson, type StrictJson } from './strict-json.ts'
+export { describeConversion } from './text-conversion.ts'
 export { type CredentialKind, decodeText, findCredential, pemSpellings } from './typed-text.ts'
 export {
   checkAuthorizerResult,

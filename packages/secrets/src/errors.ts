@@ -128,7 +128,7 @@ export const SECRETS_ERROR_CODES = [
   // Restore the file from a backup.
   'NOT_LOCKED',
   // The state fails its integrity check. Cause: The disk is damaged, or the file or a record of the `store` was
-  // changed. Remedy: Restore the file or the store from a backup.
+  // changed. Remedy: Undo the conversion that the message names, such as CRLF. Otherwise restore a backup.
   'STATE_FILE_DAMAGED',
   // A call of the host's `store` has failed, or has a wrong result. The change may have been stored. Remedy: Read
   // `cause`, and try again. In a journal, call `sync` first.

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { createSerialQueue, equalBytes, type SerialQueue } from '@leastwise/base'
+import { createSerialQueue, describeConversion, equalBytes, errorCodeOf, type SerialQueue } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
@@ -138,7 +138,12 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
       `the key file has more than ${MAX_KEY_FILE_BYTES} bytes, so it is invalid; restore it from a backup`,
     )
   }
-  return decodeKeyFile(found.bytes)
+  try {
+    return decodeKeyFile(found.bytes)
+  } catch (error) {
+    const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(found.bytes) : null
+    throw problem === null ? error : new IdentityError('KEY_FILE_MALFORMED', `the key file ${problem}`)
+  }
 }
 
 async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
