@@ -85,6 +85,15 @@ describe('moveBlocks beside other writers', () => {
     expect(await contentAt(fast)).toBe(content)
   })
 
+  it.each(NAMES)('says to keep a source whose target another source fills while "%s" closes', async (block) => {
+    const [slow, fast, to] = [NEW.store(), NEW.store(), NEW.store()]
+    const contents = [await populate(slow), await populate(fast)]
+    const overtaken = beforeAppend(slow, async (name) => name === block && (await move(fast, to)))
+    for (const from of [overtaken, slow]) await expect(move(from, to)).rejects.toThrow('keep the source')
+    await reopen(slow)
+    expect([await contentAt(slow), await contentAt(to)]).toEqual(contents)
+  })
+
   it('opens no second CA if the source was reopened while the move was stalled', async () => {
     const [from, to] = [NEW.store(), NEW.store()]
     const content = await populate(from)

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { moveBlocks } from '@leastwise/cluster/stores'
 import { IdentityError } from '@leastwise/identity'
@@ -97,6 +97,30 @@ describe('moveBlocks', () => {
     const directory = join(from.directory, 'sever')
     await expectRefusal('CLUSTER_MISSING', { directory }, NEW.store())
     expect(existsSync(directory)).toBe(false)
+  })
+
+  it('says that the target is the directory of the source under another name', async () => {
+    const [from, to] = [NEW.directory(), { directory: join(NEW.directory().directory, 'link') }]
+    symlinkSync(from.directory, to.directory, 'junction')
+    await populate(from)
+    await expectRefusal('ALREADY_RUNNING', from, to)
+    await expect(move(from, to)).rejects.toThrow('are the same directory')
+    await using _ = await openServer(from)
+    await expect(move(from, NEW.directory())).rejects.toThrow('is open in')
+  })
+
+  it('names the converted line ends of a closed source, and finishes once they are LF again', async () => {
+    const [from, to] = [NEW.directory(), NEW.store()]
+    const content = await populate(from)
+    await expect(move(from, fullAt(to, 'ca', 1))).rejects.toThrowCode('STORE_FAILED')
+    const path = join(from.directory, 'ca.state')
+    const text = readFileSync(path, 'utf8')
+    writeFileSync(path, text.replaceAll('\n', '\r\n'))
+    for (const call of [contentAt, reopen]) await expect(call(from)).rejects.toThrow('ca.state has CRLF')
+    await expect(move(from, to)).rejects.toThrow('in the source, the file ca.state has CRLF')
+    writeFileSync(path, text)
+    await move(from, to)
+    expect(await contentAt(to)).toBe(content)
   })
 
   it('changes nothing if the last block of the source is damaged', async () => {

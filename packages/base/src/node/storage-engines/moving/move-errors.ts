@@ -13,6 +13,13 @@ export type MoveErrorClass = BlockErrorClass & ErrorClass<keyof typeof PROBLEMS>
 export const moveError = (Refusal: MoveErrorClass, code: keyof typeof PROBLEMS, name: string): Error =>
   new Refusal(code, `moveBlocks: "${name}" ${PROBLEMS[code]}`)
 
+/** The source may have the only copy of its root, so this error must not sound like a finished move. */
+export const notArrivedError = (Refusal: MoveErrorClass, name: string): Error =>
+  new Refusal(
+    'STATE_MOVED',
+    `moveBlocks: "${name}" is closed in the source, and the target has a state that may be another one; keep the source until a target opens with your clusterId, or see the option targetIsLost`,
+  )
+
 const FINISH_OR_UNDO =
   'the move is unfinished, so correct this and repeat the call, or undo it with the option targetIsLost'
 

@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { emitWarning } from '../../warning.ts'
 import { inSlices } from '../blocks/in-slices.ts'
-import { type MoveErrorClass, moveError } from './move-errors.ts'
+import { type MoveErrorClass, moveError, notArrivedError } from './move-errors.ts'
 import type { Side } from './side.ts'
 
 /** The move of one block. With `targetIsLost`, the source is its own target. */
@@ -61,7 +61,7 @@ async function checkArrival(move: Move, hasEnded: boolean): Promise<void> {
   const { id, records } = await move.target.read()
   const hasArrived =
     id === null ? !hasEnded && isDeepStrictEqual(records[0], await eventsOf(move.source)) : id === nextStep(move).id
-  if (!hasArrived) throw moveError(move.Refusal, 'STATE_MOVED', move.name)
+  if (!hasArrived) throw notArrivedError(move.Refusal, move.name)
 }
 
 async function fillTarget(move: Move): Promise<void> {

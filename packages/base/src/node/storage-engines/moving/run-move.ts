@@ -1,3 +1,5 @@
+import { stat } from 'node:fs/promises'
+import { errorCodeOf } from '../../../coded-errors.ts'
 import { openBlock } from '../blocks/open-block.ts'
 import { type MoveErrorClass, moveError, withSideName } from './move-errors.ts'
 import { blocksToMove, type MovableBlock, type MoveBlocksOptions } from './move-options.ts'
@@ -16,6 +18,17 @@ const failingWith = (side: Side, fail: (error: unknown) => never): Side => ({
 
 const isHalfway = ({ source, target }: Move): boolean =>
   source.status().kind === 'moved' && target.status().kind === 'reserved'
+
+/** Identifies a directory under each of its names, such as a link or a second mount. */
+async function directoryIdOf({
+  directory,
+}: {
+  readonly directory?: string
+  readonly store?: unknown
+} = {}): Promise<string | null> {
+  const found = directory === undefined ? null : await stat(directory, { bigint: true }).catch(() => null)
+  return found === null ? null : `${found.dev} ${found.ino}`
+}
 
 /** Implements `moveBlocks`. It opens both sides of each block, and holds all their directories until the end. */
 export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClass): Promise<void> {
@@ -59,5 +72,11 @@ export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClas
       await (to === undefined ? goOn(source) : withSide(name, 'target', to, goOn))
     })
   }
-  await openNext()
+  await openNext().catch(async (error: unknown) => {
+    // The lock of the source also holds a target in the same place. The operator would look for a server in vain.
+    const id = errorCodeOf(error) === 'ALREADY_RUNNING' ? await directoryIdOf(from) : null
+    throw id !== null && id === (await directoryIdOf(to))
+      ? new Refusal('ALREADY_RUNNING', 'moveBlocks: from and to are the same directory; give another one as to')
+      : error
+  })
 }
