@@ -1,14 +1,16 @@
 import { readFileSync } from 'node:fs'
+import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { openManager } from '@leastwise/cluster'
 import { type AgentOptions, openAgent } from '@leastwise/cluster/agent'
 import { createTestbed } from '@leastwise/cluster/testing'
 import { directorySource, systemTrust } from '@leastwise/trust/node'
-import { onTestFinished, vi } from 'vitest'
+import { expect, onTestFinished, vi } from 'vitest'
 import { BUILDS, clusterWith, HOUR_MS, MANAGER } from '../cluster/support/join-rule-rig.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { createSealingZone } from '../trust/sealing-support.ts'
 import { decision } from './support/decision.ts'
+import { isServed, listen, respond } from './support/network.ts'
 
 /** Opens a manager in memory, which serves signed metadata. `open` lets a new agent join the zone `pay`. */
 async function openCluster() {
@@ -87,33 +89,49 @@ for (const lists of [false, true])
     },
   )
 
-const origin = 'https://app.test'
-
-/** Whether a new agent accepts a proof for `origin`, after its manager has been down for this long. */
-async function acceptsProof(options: Partial<AgentOptions>, outageMs: number): Promise<boolean> {
-  await using manager = await openManager({ directory: tempDir(), listen: '127.0.0.1:0' })
-  const { token } = await manager.tokens.create({ role: 'worker', uses: 2 })
-  await using agent = await openAgent({ directory: tempDir(), managers: [manager.address], token, ...options })
-  await using caller = await openAgent({ directory: tempDir(), managers: [manager.address], token })
-  const isAccepted = async () => {
-    const headers = await caller.http.headers({ method: 'GET', url: origin })
-    return (await agent.http.peerOf(new Request(origin, { headers }))) !== null
+/** Opens a real manager and a caller. `open` lets a further agent join. */
+async function openRealCluster() {
+  const manager = await openManager({ directory: tempDir(), listen: '127.0.0.1:0' })
+  onTestFinished(manager.close)
+  const open = async (options: Partial<AgentOptions>) => {
+    const { token } = await manager.tokens.create({ role: 'worker' })
+    return await openAgent({ directory: tempDir(), managers: [manager.address], token, ...options })
   }
-  if (outageMs === 0) return await isAccepted()
-  await isAccepted()
-  await manager.close()
-  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + outageMs, shouldAdvanceTime: true })
-  return await isAccepted().finally(() => vi.useRealTimers())
+  return { manager, open, caller: await open({ acceptStaleEvictions: true }) }
 }
 
-decision('an agent refuses a proof for another origin', {
-  bad: { origin: `${origin}.other.test` },
-  good: { origin },
-  run: async (options) => await acceptsProof(options, 0),
+decision('an agent refuses a proof for another origin', async () => {
+  const { open, caller } = await openRealCluster()
+  onTestFinished(caller.close)
+  const url = 'https://app.test'
+  return {
+    bad: { origin: `${url}.other.test` },
+    good: { origin: url },
+    run: async (options) => {
+      await using agent = await open(options)
+      const headers = await caller.http.headers({ method: 'GET', url })
+      return await agent.http.peerOf(new Request(url, { headers }))
+    },
+  }
 })
 
 decision('an agent refuses its peers after a day without an eviction list', {
   bad: { acceptStaleEvictions: false },
   good: { acceptStaleEvictions: true },
-  run: async (options) => await acceptsProof({ origin, ...options }, 25 * HOUR_MS),
+  run: async (options) => {
+    // An agent keeps the function `Date.now`, so the clock is replaced first.
+    vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true })
+    using _clock = { [Symbol.dispose]: () => void vi.useRealTimers() }
+    const cluster = await openRealCluster()
+    await using caller = cluster.caller
+    await using agent = await cluster.open(options)
+    const server = createServer(agent.tls.serverOptions(), respond)
+    agent.tls.serve(server, { admit: (peer) => peer !== null })
+    const port = await listen(server)
+    const call = async () => await isServed(port, { agent: caller.tls.agent({ role: 'worker' }, { keepAlive: false }) })
+    await expect.poll(call).toBe(true)
+    await cluster.manager.close()
+    vi.setSystemTime(Date.now() + 25 * HOUR_MS)
+    return await call()
+  },
 })
