@@ -63,3 +63,8 @@ it('a state file with spaces in place of its last line end keeps its last evicti
   const { start } = await serverWith('ca.state', (text) => `${text.trimEnd()}  `)
   expect(await start()).toBe(1)
 })
+
+it('an empty state file is refused by a message that names the cause', async () => {
+  const { start } = await serverWith('ca.state', () => '')
+  await expect(start()).rejects.toThrow('ca.state is empty')
+})
