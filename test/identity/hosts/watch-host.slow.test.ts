@@ -70,6 +70,38 @@ describe('identity.watchHostCertificate', () => {
     expect(onRenewalFailed.mock.calls).toEqual([[full]])
   })
 
+  it('gives the names of the new role to a node that has not renewed since its promotion', async () => {
+    const { ca, worker, lookUp, errors } = await openWorker()
+    lookUp.mockImplementation(({ role }) => [`${role}.internal`])
+    await ca.setRole(worker.nodeId, 'manager')
+    expect(namesIn((await watchPairs(worker))[0]!)).toBe('DNS:manager.internal')
+    expect(errors).toEqual([])
+  })
+
+  it('serves a node that a restored CA has forgotten', async () => {
+    watchWarnings()
+    const [{ store, join }, backup, own] = [await openServer({ hosts }), memoryStore(), memoryStore()]
+    for (const { index, record } of await store.read('ca', 0)) await backup.append('ca', index, record)
+    await (await join({ store: own })).close()
+    const restored = await openServer({ hosts, store: backup })
+    expect(namesIn((await watchPairs(await restored.join({ store: own })))[0]!)).toBe(`DNS:${HOST}`)
+  })
+
+  it('tells a silent CA from a listener that never ends', async () => {
+    const { me, clock, lookUp } = await openBesideCa()
+    const hang = async () => await new Promise<never>(() => void clock.advance(MINUTE))
+    lookUp.mockImplementationOnce(wrong(hang))
+    await expect(watchPairs(me)).rejects.toThrowCode('MANAGER_UNREACHABLE')
+    await expect(me.watchHostCertificate(hang)).rejects.toThrow('listener of watchHostCertificate has not ended')
+  })
+
+  it('names the host certificate in its warning without onRenewalFailed', async () => {
+    const { worker, restart } = await openWorker()
+    await watchPairs(worker)
+    await watchPairs(await restart({ url: DOWN, onRenewalFailed: wrong(undefined) }))
+    expect(JSON.stringify(vi.mocked(process.emitWarning).mock.calls)).toContain('the host certificate was not renewed')
+  })
+
   it('delivers a certificate that it cannot store, and reports the failure', async () => {
     const store = { ...memoryStore() }
     const append = vi.spyOn(store, 'append')

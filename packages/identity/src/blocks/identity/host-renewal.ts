@@ -7,6 +7,7 @@ import { IdentityError } from '../../errors.ts'
 import { createPendingKey } from '../../node/keys/next-key.ts'
 import { CLOCK_CHECK_MS } from '../../node/keys/renewer.ts'
 import { openPrivateKey } from '../../node/keys/signer.ts'
+import { unreachable } from '../../node/streams/stream-tunnel.ts'
 import type { Clock } from '../../ports.ts'
 import { renewals } from '../../renewal/renewal.ts'
 import { createTrigger } from '../../renewal/trigger.ts'
@@ -25,6 +26,7 @@ interface HostParts {
   readonly clock: Clock
   /** Aborts when the identity closes. */
   readonly closed: AbortSignal
+  readonly renewNode: () => Promise<void>
   /** Gets the errors that have no caller. */
   readonly report: (error: unknown) => void
 }
@@ -55,6 +57,16 @@ function checkIssued(leaf: Certificate, publicKey: Uint8Array, now: number): voi
     )
 }
 
+/** A node may start after a change of its role, or after a restore of the CA. Its renewal ends both refusals. */
+const renewingFirst =
+  (ask: AskHost, { renewNode }: HostParts): AskHost =>
+  async (csr, signal) =>
+    await ask(csr, signal).catch(async (error: unknown) => {
+      if (!['NODE_UNKNOWN', 'PEER_WRONG_ROLE'].includes(errorCodeOf(error) ?? '')) throw error
+      await awaitUnlessAborted(renewNode(), signal)
+      return await ask(csr, signal)
+    })
+
 async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): Promise<HostPair> {
   const { file, clock, closed, report } = parts
   // Only a start during an outage needs the stored copy, so a full disk must not let the certificate expire.
@@ -70,7 +82,8 @@ async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): P
   } catch (error) {
     // Otherwise a later start during an outage would bring the withdrawn names back.
     if (isDenied(error) && file.record().host) await store(null)
-    throw error
+    if (!deadline.signal.aborted || closed.aborted || isDenied(error)) throw error
+    throw unreachable(`the CA has sent no host certificate in ${timeoutMs / 1000} seconds; check its server`, error)
   }
 }
 
@@ -93,7 +106,10 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
   const deliver = async (listener: Listener, pair: HostPair): Promise<Validity> => {
     closed.throwIfAborted()
     using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)
-    await awaitUnlessAborted(Promise.resolve(listener({ ...pair })), deadline.signal)
+    await awaitUnlessAborted(Promise.resolve(listener({ ...pair })), deadline.signal).catch((cause: unknown) => {
+      if (!deadline.signal.aborted || closed.aborted) throw cause
+      throw new TypeError('the listener of watchHostCertificate has not ended in a minute; let it return sooner')
+    })
     return leafIn(pair.cert)
   }
   const run = async (ask: AskHost, listener: Listener, first: Validity): Promise<void> => {
@@ -125,7 +141,9 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
         throw new TypeError('identity.watchHostCertificate has a listener already; update each server there')
       isWatched = true
       try {
-        run(ask, listener, await deliver(listener, await firstPair(ask))).catch(report)
+        // Only a start renews the node. Each such renewal causes another request, so later ones could form a loop.
+        const first = await firstPair(renewingFirst(ask, parts))
+        run(ask, listener, await deliver(listener, first)).catch(report)
       } catch (error) {
         isWatched = false
         throw error
