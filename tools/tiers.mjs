@@ -11,7 +11,7 @@ import { basename, extname, join, relative, resolve } from 'node:path'
 const peerFile = (name) => `test/peers/${name}.test.ts`
 
 /** One file each for PostgreSQL, etcd, the history checker on SQLite, and the way back to the last release. */
-export const IN_EACH_LANDING = ['postgres-rights', 'etcd-restore', 'history', 'way-back'].map(peerFile)
+export const IN_EACH_LANDING = ['postgres-rights', 'etcd-restore', 'history', 'way-back', 'pure-cluster'].map(peerFile)
 
 /** The files that take about a minute or more. `scale` keeps both processors busy, so it does not run beside the demo. */
 export const LONGEST = [
