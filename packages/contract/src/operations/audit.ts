@@ -58,7 +58,10 @@ export interface AuditMethods {
    * @throws ClusterError `NOT_FOUND` if `after` is above the newest number.
    */
   readonly audit: (options?: Abortable & AuditRange) => AsyncGenerator<AuditRecord, void, void>
-  /** Returns the audit trail as lines of JSON that this manager has signed. `verifyAudit` checks them. */
+  /**
+   * Returns the audit trail as lines of JSON that this manager has signed. `verifyAudit` checks them. For the operator of
+   * a zone, they begin after the last record in which `audit` masks a value.
+   */
   readonly signedAudit: () => Promise<string>
 }
 

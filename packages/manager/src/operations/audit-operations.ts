@@ -5,13 +5,20 @@ import {
   type AuditRecord,
   type AuditTarget,
   ClusterError,
+  nextChainHash,
   readAudit,
   signAudit,
 } from '@leastwise/contract'
 import { generateSignedHistory } from '../keys/signed-history.ts'
 import { MIN_NODE_ID_PREFIX_CHARS } from '../nodes/find-node.ts'
 import { requireFoundedAuthority } from '../state/founded-cluster.ts'
-import { listAuditRecords, listNumberedAuditRecords, newestAuditNumberOf } from '../state/parts/audit-trail.ts'
+import {
+  type AuditTrail,
+  listAuditRecords,
+  listNumberedAuditRecords,
+  newestAuditNumberOf,
+} from '../state/parts/audit-trail.ts'
+import type { Caller } from './caller-check.ts'
 import { defineHandler, type OperationHandler } from './handler.ts'
 import type { OperationContext } from './operation-context.ts'
 import { foldName } from './rights/fold-name.ts'
@@ -63,6 +70,25 @@ async function* select(
   yield* chosen.slice(Math.max(0, chosen.length - last))
 }
 
+/**
+ * A mask would break the hash chain. So the export for a zone's operator begins after the last record that is masked for
+ * it. An auditor without a zone gets all records, because any zone could otherwise shorten its export.
+ */
+async function findExportStart(
+  trail: AuditTrail,
+  { show, zone }: Caller,
+  signal: AbortSignal,
+): Promise<Pick<AuditTrail, 'before' | 'first'>> {
+  let start = { first: trail.first, before: trail.before }
+  if (zone === undefined) return start
+  let hash = trail.before
+  for await (const record of select(listAuditRecords(trail), () => true, Infinity, signal)) {
+    hash = nextChainHash(hash, JSON.stringify(record))
+    if (show?.(readAudit, record) !== record) start = { first: record.number + 1, before: hash }
+  }
+  return start
+}
+
 export const createAuditHandlers = ({ store, keys, now }: OperationContext): readonly OperationHandler[] => [
   defineHandler(readAudit, ({ after = 0, last = Infinity, follow = false, ...filter }) => {
     const [newest, newestPosition] = [newestAuditNumberOf(store.state().audit), store.state().audit.next - 1]
@@ -91,11 +117,14 @@ export const createAuditHandlers = ({ store, keys, now }: OperationContext): rea
   defineHandler(signAudit, () => {
     const { audit } = store.state()
     const { clusterId } = requireFoundedAuthority(store.state())
-    return () =>
-      generateSignedHistory('audit', audit, listAuditRecords(audit), {
+    const { caller } = store
+    return async function* (signal) {
+      const start = await findExportStart(audit, caller, signal)
+      yield* generateSignedHistory('audit', { ...audit, ...start }, listAuditRecords(audit, start.first - 1), {
         clusterId,
         identity: keys.identity(),
         now: now(),
       })
+    }
   }),
 ]

@@ -1,3 +1,4 @@
+import { verifyAudit } from '@leastwise/cluster'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BASE } from '../../../cluster/support/join-rule-rig.ts'
@@ -61,8 +62,7 @@ describe('the masks of a limited operator', () => {
         identity: async (service: string) => await team.identities.grant({ service, zone: rights.zone }),
         task: async (key: string) => await team.tasks.create({ handler: 'work', service: key, key }),
       }
-      // A signed export has no masks, as the manual says.
-      const reads = [...Object.entries(rig.reads).filter(([path]) => path !== 'audit/export'), ...calls]
+      const reads = [...Object.entries(rig.reads), ...calls]
       const step = fc.tuple(fc.constantFrom(...(Object.keys(acts) as (keyof typeof acts)[])), fc.constantFrom(...names))
       const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 20 }), async (steps) => {
         for (const [act, name] of steps)
@@ -93,6 +93,43 @@ describe('the masks of a limited operator', () => {
     const shown = manager.as({ name: 'team', zone: 'api' }).services.inspect('web')
     expect(shown.endedTasks[0]?.message).toBe('used ***')
     expect(JSON.stringify(shown)).not.toContain(VALUE)
+  })
+
+  it('hide why a service failed in another zone before it was moved', async () => {
+    const rig = await prepare({ zone: 'api' })
+    const { manager } = rig
+    await manager.secrets.create({ name: 'pay-key', value: VALUE, zone: 'pay' })
+    ;(await addWorker(rig, 'pay')).run('bill', () => {
+      throw new Error(`used ${VALUE}`)
+    })
+    const service = { name: 'moved', handler: 'bill', replicas: 1 }
+    await manager.services.apply({ ...service, zone: 'pay' })
+    await until('the failure', () => manager.services.inspect('moved').reason?.includes(VALUE) === true)
+    await manager.services.apply({ ...service, zone: 'api' })
+    const calls = ['inspect', 'logs', 'rollback', 'restart'].map(
+      (verb) => [`service/${verb}`, { name: 'moved' }] as const,
+    )
+    for (const [path, input] of [...calls, ...Object.entries(rig.reads)])
+      expect(JSON.stringify(await rig.answerOf(path, input)), path).not.toContain(VALUE)
+  })
+
+  it('let its signed audit trail begin after the last masked record, with the hash of the whole trail', async () => {
+    const { manager } = await openOperatorRig()
+    const [team, { trustBundle }] = [manager.as({ name: 'team', zone: 'api' }), manager]
+    const check = async (by: typeof team, more = {}) =>
+      await verifyAudit(await by.signedAudit(), { trustBundle, ...more })
+    await manager.secrets.create({ name: 'pay-key', value: VALUE, zone: 'pay' })
+    await team.services.apply({ name: 'guess', ...IMAGE })
+    const early = await check(team)
+    expect(early.first, 'a right guess changes nothing').toBe(1)
+
+    await manager.services.apply({ name: 'bill', zone: 'pay', ...IMAGE })
+    const { first, last, hash } = await check(manager.as({ name: 'auditor', readOnly: true }))
+    expect(first).toBe(1)
+    expect(await check(team)).toMatchObject({ first: last + 1, last, hash })
+    await expect(check(team, { after: `${early.last}:${early.hash}` })).rejects.toThrowCode('RECORDS_DROPPED')
+    await team.secrets.create({ name: 'later', value: 'birch' })
+    expect(await check(team, { after: hash })).toMatchObject({ first: last + 1, last: last + 1 })
   })
 
   it('confirm no guess in its own service, also after the removal of its worker or of the service', async () => {
