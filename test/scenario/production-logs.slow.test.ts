@@ -1,6 +1,6 @@
 // The programs of examples/production that read its log and its keys. The runbooks are tested with real peers.
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
@@ -101,6 +101,22 @@ describe('the production example', () => {
     env['FORMER_UNLOCK_KEY_FILE'] = ''
     expect(node('operator.mjs', 'secrets').stdout).toBe('[]')
     env['UNLOCK_KEY_FILE'] = 'former-key'
+    expect(node('operator.mjs', 'secrets').stderr).toContain('KEY_FILE_WRONG_KEY')
+  })
+
+  it('changes an unlock key behind a symbolic link, also if the first write of the new key fails', () => {
+    const [{ cwd, env, node, init }, volume] = [copyExample(), tempDir()]
+    init()
+    renameSync(join(cwd, 'unlock-key'), join(volume, 'key'))
+    symlinkSync(join(volume, 'key'), join(cwd, 'unlock-key'))
+    const readme = readFileSync(resolve(import.meta.dirname, '../../examples/production/README.md'), 'utf8')
+    const [, moving, locking] = /## Change the unlock key.*?```sh\n(.*?)\n([^\n]+)\n```/s.exec(readme)!
+    const script = `${moving!}\n(ulimit -f 0; ${locking!}) || ${locking!}`
+    const { status, stderr } = spawnSync('sh', ['-c', script], { cwd, env: { ...env, PATH: process.env['PATH'] } })
+    expect([status, String(stderr)]).toEqual([0, expect.stringContaining('EFBIG')])
+    const [former, ...others] = readdirSync(volume).sort()
+    expect([others, node('operator.mjs', 'secrets').stdout]).toEqual([['key'], '[]'])
+    env['UNLOCK_KEY_FILE'] = join(volume, former!)
     expect(node('operator.mjs', 'secrets').stderr).toContain('KEY_FILE_WRONG_KEY')
   })
 
