@@ -1,9 +1,15 @@
 // A longer search: MODEL_SEED=7 MODEL_RUNS=1000 npx vitest run test/model/draining-worker
-import { existsSync } from 'node:fs'
-import { createManualClock, type StartingTask } from '@leastwise/secrets/node'
+import { existsSync, readdirSync } from 'node:fs'
+import {
+  createManualClock,
+  dangerouslyWriteSecretsToDisk,
+  type PlaceSecretsOptions,
+  type StartingTask,
+} from '@leastwise/secrets/node'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { openLinkedPair, startReceiver } from '../secrets/blocks/support.ts'
+import { imitate } from '../secrets/mock-fs.ts'
 import { requires } from '../support/probes.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
@@ -18,7 +24,7 @@ const steps = fc.record({
 type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
 
 /** Returns the number of tasks that have finished during a drain. */
-async function runSteps(sequence: readonly Step[]): Promise<number> {
+async function runSteps(sequence: readonly Step[], options: PlaceSecretsOptions): Promise<number> {
   const [{ identity, secrets, grant, granted }, clock] = [await openLinkedPair(), createManualClock()]
   const [runs, finishers] = [[] as StartingTask[], new Map<string, () => void>()]
   const run = async (task: StartingTask): Promise<void> =>
@@ -27,7 +33,7 @@ async function runSteps(sequence: readonly Step[]): Promise<number> {
       finishers.set(task.taskId, resolve)
       task.signal.addEventListener('abort', () => resolve())
     })
-  const start = (drainMs: number) => ({ drainMs, ...startReceiver({ identity, clock, run, drainMs }) })
+  const start = (drainMs: number) => ({ drainMs, ...startReceiver({ identity, clock, run, drainMs, ...options }) })
   let worker = start(DRAIN_MS)
   const stop = async (): Promise<void> => {
     worker.stop.abort()
@@ -72,16 +78,29 @@ async function runSteps(sequence: readonly Step[]): Promise<number> {
   return model.drained
 }
 
+async function checkSequences(numRuns: number, options: PlaceSecretsOptions = {}): Promise<void> {
+  let drained = 0
+  await fc.assert(
+    fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
+      drained += await runSteps(sequence, options)
+    }),
+    { seed: SEED, numRuns, endOnFailure: true, includeErrorInReport: true },
+  )
+  expect(drained).toBeGreaterThan(0)
+}
+
 it('receiveSecrets loses no task and repeats no finished one, under random grants, releases, drains and restarts', {
   ...requires('tmpfs'),
   timeout: RUNS * 20_000,
 }, async () => {
-  let drained = 0
-  await fc.assert(
-    fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
-      drained += await runSteps(sequence)
-    }),
-    { seed: SEED, numRuns: RUNS, endOnFailure: true, includeErrorInReport: true },
-  )
-  expect(drained).toBeGreaterThan(0)
+  await checkSequences(RUNS)
+})
+
+it('receiveSecrets on the disk of a Mac loses no task and leaves no file, under random grants, drains and restarts', {
+  ...requires('POSIX'),
+  timeout: RUNS * 20_000,
+}, async () => {
+  const temporary = imitate('darwin')
+  await checkSequences(Math.ceil(RUNS / 2), { [dangerouslyWriteSecretsToDisk]: true })
+  expect(readdirSync(temporary)).toEqual([])
 })

@@ -5,34 +5,21 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { dangerouslyWriteSecretsToDisk, placeSecrets } from '@leastwise/secrets/node'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { fileOf, openLinkedPair, startReceiver } from './blocks/support.ts'
-import { failWith, hideOtherRoots, mockFs } from './mock-fs.ts'
+import { failWith, imitate, mockFs } from './mock-fs.ts'
 
 const ON_DISK = { [dangerouslyWriteSecretsToDisk]: true }
-
-/** Imitates a system without the list of mounts until the test ends. Returns its temporary directory. */
-function imitate(system: NodeJS.Platform): string {
-  const [{ platform }, directory] = [process, tempDir()]
-  Object.defineProperty(process, 'platform', { value: system })
-  vi.stubEnv('TMPDIR', directory)
-  mockFs('existsSync', '/proc/self/mountinfo', () => false)
-  hideOtherRoots()
-  onTestFinished(() => {
-    Object.defineProperty(process, 'platform', { value: platform })
-    vi.unstubAllEnvs()
-  })
-  return directory
-}
 
 const rootOf = ({ directory }: { readonly directory: string }): string => dirname(dirname(directory))
 const modeOf = (path: string): number => statSync(path).mode & 0o777
@@ -93,6 +80,17 @@ describe('placeSecrets with dangerouslyWriteSecretsToDisk', requires('POSIX'), (
     await expect(files.update({ db: 'two' })).rejects.toThrowCode('MOUNT_UNSAFE')
     expect(readdirSync(rootOf(files))).toEqual([])
     renameSync(join(temporary, 'away'), rootOf(files))
+  })
+
+  it('places the files again after a clean-up job has emptied the temporary directory', async () => {
+    const temporary = imitate('darwin')
+    await using files = await placeSecrets({ db: 'one' }, ON_DISK)
+    for (const directory of [files.directory, dirname(files.directory)]) chmodSync(directory, 0o700)
+    for (const name of readdirSync(temporary)) rmSync(join(temporary, name), { recursive: true })
+    await files.update({ db: 'one' })
+    expect(readFileSync(join(files.directory, 'db'), 'utf8')).toBe('one')
+    await files.close()
+    expect(readdirSync(temporary)).toEqual([])
   })
 
   it('wipes the files that a power failure has left, and no others', async () => {

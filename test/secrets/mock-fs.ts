@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
+import { tempDir } from '../support/temp-dir.ts'
 
 type SyncName = Extract<keyof typeof fs, `${string}Sync`>
 type ResultOf<Name extends SyncName> = NonNullable<ReturnType<(typeof fs)[Name]>>
@@ -32,4 +33,18 @@ export const failWith = (code: string) => (): never => {
 /** With a check switched off, a sweep could wipe the secrets of other programs on this machine. */
 export function hideOtherRoots(): void {
   mockFs('readdirSync', /^\/(dev\/shm|run\/user(\/\d+)?)$/, () => [])
+}
+
+/** Imitates a system without the list of mounts until the test ends. Returns its temporary directory. */
+export function imitate(system: NodeJS.Platform): string {
+  const [{ platform }, directory] = [process, tempDir()]
+  Object.defineProperty(process, 'platform', { value: system })
+  vi.stubEnv('TMPDIR', directory)
+  mockFs('existsSync', '/proc/self/mountinfo', () => false)
+  hideOtherRoots()
+  onTestFinished(() => {
+    Object.defineProperty(process, 'platform', { value: platform })
+    vi.unstubAllEnvs()
+  })
+  return directory
 }
