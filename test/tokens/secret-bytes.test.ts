@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import * as strict from '@leastwise/tokens/internal'
 import { systemDigest } from '@leastwise/tokens/node'
 import {
   createJoinToken,
@@ -117,8 +118,8 @@ describe('the code that handles a secret', () => {
     ]
     const keys = [`${key}=`, key.slice(0, -1), `${key.slice(0, -1)}/`, key.toLowerCase()]
     const refusals = [
-      ...inputs.map((text) => () => parseJoinToken(text)),
-      ...keys.map((text) => () => parseUnlockKey(text)),
+      ...inputs.flatMap((text) => [() => strict.parseJoinToken(text), () => parseJoinToken(`${text}!`)]),
+      ...keys.flatMap((text) => [() => strict.parseUnlockKey(text), () => parseUnlockKey(`${text}!`)]),
     ]
     for (const refuse of refusals) {
       const error = thrownBy(refuse)

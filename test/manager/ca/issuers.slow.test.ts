@@ -133,7 +133,7 @@ async function scene() {
     const certificate = await issueCertificate(
       authority,
       csr,
-      { nodeId: id, role, clusterId: clusterId as never, lifetimeMs: 30 * DAY_MS },
+      { nodeId: id, role, clusterId, lifetimeMs: 30 * DAY_MS },
       { now: at, random: systemRandom, verifier: systemVerifier, digest: systemDigest },
     )
     const { serial, notAfter } = certificate

@@ -25,7 +25,6 @@ import { openAgentWithDependencies } from './open-with-dependencies.ts'
  */
 export function openAgent(options: AgentOptions | StreamAgentOptions): Promise<Agent>
 /** With this signature, `Parameters<typeof openAgent>` has the option `managers`. */
-// oxlint-disable-next-line typescript/unified-signatures -- programs derive their types from the last signature
 export function openAgent(options: AgentOptions): Promise<Agent>
 export async function openAgent(options: AgentOptions | StreamAgentOptions): Promise<Agent> {
   const open = async (): Promise<Agent> => await openAgentWithDependencies('openAgent', options, {})

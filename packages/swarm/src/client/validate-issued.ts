@@ -89,7 +89,7 @@ export async function validateReceivedTrustBundle(
     const bundle = parseTrustBundle(pem)
     await verifyTrustBundleRoots(bundle, { now, verifier })
     const chain = parseCertificateChain(credentials.certificateChain)
-    await verifyPeer(chain, { roots: bundle.roots, now, clusterId: credentials.clusterId as ClusterId, verifier })
+    await verifyPeer(chain, { roots: bundle.roots, now, clusterId: credentials.clusterId, verifier })
     return { ...credentials, trustBundle: bundle.pem }
   } catch (error) {
     throw new SwarmError(
