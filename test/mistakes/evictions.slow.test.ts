@@ -32,7 +32,7 @@ decision('isNodeEvicted finds an evicted node', {
   bad: { set: view.set, nodeId, now },
   good: { nodeId: newId() },
   run: (given) => !identity.isNodeEvicted(given.set, given.nodeId, given.now),
-  accepts: { 'nodeId: empty': 'otherValue' },
+  accepts: { 'nodeId: empty': 'unknownId' },
 })
 
 decision('withEvictions evicts a node', {
@@ -40,7 +40,7 @@ decision('withEvictions evicts a node', {
   good: { nodeId: newId() },
   run: (eviction) => !identity.isNodeEvicted(viewWith(eviction).set, nodeId, now),
   more: { 'until: Infinity': { until: Infinity } },
-  accepts: { 'nodeId: empty': 'otherValue', 'until: seconds': 'seconds' },
+  accepts: { 'nodeId: empty': 'unknownId', 'until: seconds': 'seconds' },
 })
 
 for (const [call, change] of Object.entries({
@@ -138,7 +138,7 @@ decision('a stored event of the eviction book evicts its node', {
     const book = evolve(initial, { type: 'evictions-added', evictions: [eviction], sequence: 1 })
     return !identity.isNodeEvicted(book.set, nodeId, now)
   },
-  accepts: { 'nodeId: empty': 'otherValue', 'until: seconds': 'seconds' },
+  accepts: { 'nodeId: empty': 'unknownId', 'until: seconds': 'seconds' },
 })
 
 const { initial, decide, evolve } = identity.membership
@@ -159,7 +159,7 @@ decision('a stored event of the membership evicts its node', {
   bad: evicted,
   good: { nodeId: newId() },
   run: (event) => identity.member(() => evolve(members, event))(peer),
-  accepts: { 'nodeId: empty': 'otherValue' },
+  accepts: { 'nodeId: empty': 'unknownId' },
 })
 
 decision('evictionsFrom keeps a node evicted until the end that its event names', {

@@ -80,13 +80,13 @@ decision('a released node loses its secrets', {
   bad: { type: 'release-node' as const, nodeId: 'one' },
   good: { nodeId: 'two' },
   run: (command) => isAssigned(apply(granted, command), 'one'),
-  accepts: { 'nodeId: empty': 'otherValue' },
+  accepts: { 'nodeId: empty': 'unknownId' },
 })
 
 const RELEASE = {
   good: { taskId: '8' },
   more: { 'taskId: number': { taskId: 7 } },
-  accepts: { 'taskId: empty': 'otherValue' },
+  accepts: { 'taskId: empty': 'unknownId' },
 } as const
 
 decision('a released task loses its secrets', {

@@ -37,6 +37,7 @@ async function connection(): Promise<TLSSocket> {
 }
 
 const wrongEvictions = (evicted: typeof worker) => ({
+  'evictions: no view': { evictions: { view: undefined } },
   'evictions: a view': { evictions: viewWith(evictionOf(evicted)) },
   'evictions: a list': { evictions: [evictionOf(evicted)] },
 })
@@ -64,7 +65,7 @@ decision('svidOf refuses an evicted node', async () => {
     run: (options) => node.svidOf(socket, options),
     more: wrongEvictions(worker),
     foreign: { ...CHECKS, spiffeId: 'spiffe://shop.test/pay', trustDomain: 'other.test' },
-    accepts: optional('evictions', 'null'),
+    accepts: { ...optional('evictions', 'null'), 'evictions: no view': 'warns' },
   }
 })
 
@@ -152,7 +153,7 @@ for (const [call, optionsFor] of Object.entries({
     good: { evictions: hold() },
     run,
     more: wrongEvictions(manager),
-    accepts: optional('evictions', 'null'),
+    accepts: { ...optional('evictions', 'null'), 'evictions: no view': 'warns' },
   })
 }
 

@@ -2,7 +2,7 @@
 // throws a `TypeError` that names the argument. A message describes the wrong value and never quotes it, because it
 // may be a secret. A check of a single argument allocates nothing if it passes.
 
-import { isBytes, isPromise, tagOf } from './realms.ts'
+import { isBytes, isThenable, tagOf } from './realms.ts'
 import { describeWrongText } from './wrong-text.ts'
 
 const isString = (value: unknown): value is string => typeof value === 'string'
@@ -125,13 +125,13 @@ export function checkShape(name: string, value: unknown, member: string | symbol
 
 /** Throws a `TypeError` if the argument is a promise. It would pass for an object whose optional limits are absent. */
 export function checkAwaited(name: string, value: unknown): void {
-  if (isPromise(value)) throw new TypeError(`${name} is a promise; await it`)
+  if (isThenable(value)) throw new TypeError(`${name} is a promise; await it`)
 }
 
 /** Reads the answer of a host's function that must be synchronous. A promise would otherwise pass for an answer. */
 export function isYes(name: string, answer: unknown): boolean {
-  if (!isPromise(answer)) return Boolean(answer)
-  answer.catch(() => undefined)
+  if (!isThenable(answer)) return Boolean(answer)
+  Promise.resolve(answer).catch(() => undefined)
   throw new TypeError(`${name} returned a promise; give a synchronous one`)
 }
 
@@ -253,7 +253,7 @@ export function checkOptions<Options extends object, Type extends string>(
   const names = Object.keys(wanted)
   // A JavaScript caller may omit the options, or pass another type.
   if (!isRecord(options)) throw new TypeError(`${call} wants an object with ${names.join(', ')}`)
-  if (isPromise(options)) throw new TypeError(`${call}: the options are a promise; await it`)
+  if (isThenable(options)) throw new TypeError(`${call}: the options are a promise; await it`)
   const unknown = Object.keys(options).find((name) => !names.includes(name))
   if (unknown !== undefined)
     throw new TypeError(`${call} has no option ${JSON.stringify(unknown)}; it has ${names.join(', ') || 'none'}`)

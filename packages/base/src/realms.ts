@@ -12,6 +12,10 @@ export const isError = (value: unknown): value is Error =>
 export const isPromise = (value: unknown): value is Promise<unknown> =>
   value instanceof Promise || (typeof value === 'object' && tagOf(value) === 'Promise')
 
+/** Whether `await` would wait for the value. This includes the promises of libraries, and the queries of an ORM. */
+export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
+  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+
 /** Like `instanceof Uint8Array`, for every realm. A `Buffer` is a `Uint8Array`. */
 export const isBytes = (value: unknown): value is Uint8Array =>
   value instanceof Uint8Array || (ArrayBuffer.isView(value) && tagOf(value) === 'Uint8Array')

@@ -1,6 +1,6 @@
 // A host can believe in a check that does not happen. A correct program may look the same, so these only warn.
 
-import { isError, isPromise } from './realms.ts'
+import { isError, isThenable } from './realms.ts'
 
 interface Runtime {
   readonly process: { readonly emitWarning: (message: string, options: { readonly code: string }) => void }
@@ -61,7 +61,7 @@ export function warnOfExtraArgument(call: string, argument: unknown, remedy: str
 export function checkAuthorizerResult(result: unknown): void {
   if (result === undefined) return
   if (isError(result)) throw result
-  const type = isPromise(result) ? 'promise' : typeof result
+  const type = isThenable(result) ? 'promise' : typeof result
   if (type === 'boolean' || type === 'function' || type === 'promise')
     warnUnchecked(
       `a check of a peer returned a ${type}, which admits the peer; return nothing, and throw synchronously to refuse`,

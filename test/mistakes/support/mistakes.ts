@@ -13,6 +13,19 @@ const asynchronous =
     return result
   }
 
+/** A promise of a library such as Bluebird, or a query of an ORM. It has only the method `then`. */
+function thenable(value: unknown): object {
+  const promise = Promise.resolve(value)
+  return Object.create(
+    new Proxy({}, { get: (_, name) => (name === 'then' ? promise.then.bind(promise) : undefined) }),
+  ) as object
+}
+
+const returningThenable =
+  (call: (...given: unknown[]) => unknown) =>
+  (...given: unknown[]): unknown =>
+    thenable(asynchronous(call)(...given))
+
 const isFunction = (value: unknown): value is (...given: unknown[]) => unknown => typeof value === 'function'
 
 function* ofNumber(value: number): Generator<Mistake> {
@@ -32,7 +45,10 @@ function* ofObject(value: object): Generator<Mistake> {
     yield ['first item', value[0]]
     if (typeof value[0] === 'string') yield ['text', JSON.stringify(value)]
   }
-  if ('verify' in value && isFunction(value.verify)) yield ['async', { verify: asynchronous(value.verify) }]
+  if ('verify' in value && isFunction(value.verify)) {
+    yield ['async', { verify: asynchronous(value.verify) }]
+    yield ['thenable', { verify: returningThenable(value.verify) }]
+  }
   const json = JSON.stringify(value, (_, one: unknown) => (typeof one === 'bigint' ? String(one) : one))
   yield ['after JSON', JSON.parse(json)]
 }
@@ -41,6 +57,7 @@ function* ofValue(value: unknown): Generator<Mistake> {
   yield ['undefined', undefined]
   yield ['null', null]
   yield isFunction(value) ? ['async', asynchronous(value)] : ['promise', Promise.resolve(value)]
+  yield ['thenable', isFunction(value) ? returningThenable(value) : thenable(value)]
   if (typeof value === 'number') yield* ofNumber(value)
   if (typeof value === 'boolean') yield ['text', String(value)]
   if (typeof value === 'object' && value !== null) yield* ofObject(value)

@@ -3,10 +3,12 @@
 export const REASONS = {
   warns: 'A correct program may look the same, so the call warns with LEASTWISE_UNCHECKED.',
   optional: 'The field is optional, and its absence has a documented meaning.',
-  misspelt: 'A pure call ignores unknown fields, so that a host can spread its ports. TypeScript finds the mistake.',
+  misspelt:
+    'A pure call ignores unknown fields, so that a host can spread its ports. TypeScript checks only a literal.',
   droppedNull: 'Null means no limit, and some stores drop a null.',
   seconds: 'A time in seconds is a valid time in milliseconds, in January 1970.',
   otherValue: 'The wrong value is valid too, and means something else.',
+  unknownId: 'An unknown id is no error, so that a host can repeat a call. An empty id is such an id.',
   unseen: "The mistake is in the host's own condition, which the library cannot see.",
 } as const
 
@@ -22,4 +24,6 @@ export const optional = (field: string, ...more: readonly string[]): Accepted =>
 export const IN_SECONDS: Accepted = { 'now: seconds': 'seconds' }
 
 /** An authorizer that returns its refusal. */
-export const returned = (field: string): Accepted => ({ [`${field}: returns false, returns a function`]: 'warns' })
+export const returned = (field: string): Accepted => ({
+  [`${field}: returns false, returns a function, thenable`]: 'warns',
+})

@@ -37,9 +37,9 @@ const LAST_HOUR = 0xffff_ffff
 /** Returns the time at which an eviction expires in an {@link EvictionSet}: its `until`, rounded up to a full hour. */
 export const lastInstantOf = ({ until }: Pick<Eviction, 'until'>): number => Math.ceil(until / HOUR_MS) * HOUR_MS
 
-/** JSON turns a bucket into an object without a length, which would evict nobody. */
-function lengthOf({ length }: Words): number {
-  if (typeof length === 'number') return length
+/** JSON turns a bucket into an object without a length, and MessagePack into bytes. Both would evict nobody. */
+function lengthOf({ length, BYTES_PER_ELEMENT }: Words & { readonly BYTES_PER_ELEMENT?: number }): number {
+  if (typeof length === 'number' && BYTES_PER_ELEMENT !== 1) return length
   throw new TypeError('the eviction set is damaged, for example by JSON; store the result of encodeEvictionView')
 }
 

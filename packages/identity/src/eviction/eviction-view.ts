@@ -155,5 +155,7 @@ export function listedIssuers(from: Pick<NotEvictedOptions, 'readView' | 'now'>)
 export function heldView(evictions: { readonly view: EvictionView } | undefined): EvictionView {
   if (evictions && !('view' in Object(evictions)))
     throw wrongArgument('evictions', 'a result of holdEvictions, or { view }', evictions)
-  return evictions?.view ?? noEvictions
+  const view = evictions?.view
+  if (evictions && !view) warnUnchecked('evictions.view is missing, so no peer is evicted; give a view, or noEvictions')
+  return view ?? noEvictions
 }

@@ -1,4 +1,4 @@
-import { checkComparableTime, toNumber } from '@leastwise/base'
+import { checkComparableTime, isStoredTrue, toNumber, withStoredNumbers } from '@leastwise/base'
 import { EVICTION_MARGIN_MS } from '../membership/membership.ts'
 import type { MembershipEvent } from '../membership/membership-events.ts'
 import { type Membership, nodeOf } from '../membership/membership-state.ts'
@@ -42,7 +42,7 @@ export function evictionsFrom(before: Membership, event: MembershipEvent, now: n
   const at = Math.floor(now / SECOND_MS) * SECOND_MS
   switch (event.type) {
     case 'node-evicted': {
-      const { nodeId, until } = event
+      const { nodeId, until } = withStoredNumbers(event, ['until'])
       const { certificates = [], removeAfterMs } = nodeOf(before, nodeId) ?? {}
       const reason = removeAfterMs === undefined ? 'privilege-withdrawn' : 'cessation-of-operation'
       const end = Math.max(secondsUp(toNumber('until', until)), at + SECOND_MS)
@@ -56,8 +56,8 @@ export function evictionsFrom(before: Membership, event: MembershipEvent, now: n
       return ofCertificates(nodeOf(before, event.nodeId)?.certificates ?? [], 'affiliation-changed', at)
     case 'certificate-recorded': {
       const certificates = nodeOf(before, event.nodeId)?.certificates ?? []
-      if (event.inUse === true) {
-        const others = event.exposed === true ? certificates.filter(({ serial }) => serial !== event.serial) : []
+      if (isStoredTrue(event.inUse)) {
+        const others = isStoredTrue(event.exposed) ? certificates.filter(({ serial }) => serial !== event.serial) : []
         return ofCertificates(others, 'key-compromise', at)
       }
       return certificates.length < MAX_LIVE_CERTIFICATES

@@ -15,6 +15,7 @@ import type { MembershipCommand, MembershipEvent } from './membership-events.ts'
 import { isEvicted, listEvictions, listNodes, type Membership, nodeOf, noMembers } from './membership-state.ts'
 import { received, record, recorded, renew, restored, useCertificate } from './node-certificates.ts'
 import type { NodeRecord } from './node-record.ts'
+import { readStoredEvent } from './stored-event.ts'
 
 /**
  * The maximum number of nodes in a cluster. It limits how much data a leaked join token can make the managers store.
@@ -115,7 +116,8 @@ function setRole(state: Membership, command: MembershipCommand & { type: 'set-ro
 
 function prune(state: Membership, now: number): readonly MembershipEvent[] {
   const due: string[] = []
-  for (const { nodeId, until } of valuesOf(state.evictions)) if (until < now) due.push(nodeId)
+  // An end that a store has lost would count as 0.
+  for (const { nodeId, until } of valuesOf(state.evictions)) if (Number.isFinite(until) && until < now) due.push(nodeId)
   const events: MembershipEvent[] = []
   for (let at = 0; at < due.length; at += MAX_PRUNED_PER_EVENT) {
     events.push({ type: 'evictions-pruned', nodeIds: due.slice(at, at + MAX_PRUNED_PER_EVENT) })
@@ -188,7 +190,8 @@ const withNode = (state: Membership, nodeId: string, change: (node: NodeRecord) 
   evictions: state.evictions,
 })
 
-function evolve(state: Membership, event: MembershipEvent): Membership {
+function evolve(state: Membership, stored: MembershipEvent): Membership {
+  const event = readStoredEvent(stored)
   switch (event.type) {
     case 'node-admitted': {
       const { nodeId, role, csr, publicKeyHash, availability, at } = event

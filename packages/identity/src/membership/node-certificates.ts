@@ -1,3 +1,4 @@
+import { isStoredTrue } from '@leastwise/base'
 import { IdentityError } from '../errors.ts'
 import { perRow, valuesOf } from '../sharded-map.ts'
 import {
@@ -150,9 +151,10 @@ export function received(
 
 export function recorded(node: NodeRecord, event: MembershipEvent & { type: 'certificate-recorded' }): NodeRecord {
   const { certificate, serial, notAfter, fingerprint, at, inUse, exposed } = event
-  if (inUse === true) {
-    const certificates =
-      exposed === true ? node.certificates.filter((each) => each.serial === serial) : node.certificates
+  if (isStoredTrue(inUse)) {
+    const certificates = isStoredTrue(exposed)
+      ? node.certificates.filter((each) => each.serial === serial)
+      : node.certificates
     return { ...node, certificates, accepted: onlyAccepted(node, event) }
   }
   const live = at === undefined ? { serial, notAfter } : { serial, notAfter, at }

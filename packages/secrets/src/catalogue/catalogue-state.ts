@@ -14,6 +14,7 @@ import {
   withSwitch,
   withUpdate,
 } from './secret-values.ts'
+import { readStoredEvent, readStoredReference } from './stored-event.ts'
 
 /** Caches the parts of each state that a journal has read from a snapshot. They are rebuilt at the first use. */
 const rebuilt = new WeakMap<object, CatalogueParts>()
@@ -59,7 +60,7 @@ function granted(
   parts: CatalogueParts,
   event: SecretCatalogueEvent & { readonly type: 'task-granted' },
 ): CatalogueParts {
-  const references = event.references.map((reference) => Object.freeze({ ...reference }))
+  const references = event.references.map((reference) => Object.freeze(readStoredReference(reference)))
   const secretIds = [...new Set(references.map((reference) => reference.secretId))].sort()
   const task: GrantedTask = Object.freeze({
     id: event.taskId,
@@ -145,7 +146,8 @@ function changed(
 }
 
 /** Returns the state after one event. It accepts every event that {@link secretCatalogue} can produce. */
-export function evolve(state: SecretCatalogueState, event: SecretCatalogueEvent): SecretCatalogueState {
+export function evolve(state: SecretCatalogueState, stored: SecretCatalogueEvent): SecretCatalogueState {
+  const event = readStoredEvent(stored)
   const parts = partsOf(state)
   switch (event.type) {
     case 'secret-created':

@@ -1,4 +1,4 @@
-import { readStoredTime } from '@leastwise/base'
+import { isStoredTrue, readStoredTime } from '@leastwise/base'
 import { SecretsError } from '../errors.ts'
 import { checkValueSize, MAX_KEPT_VALUES } from '../limits.ts'
 import { Secret } from '../secret.ts'
@@ -157,7 +157,7 @@ export function update(parts: CatalogueParts, secret: CataloguedSecret, command:
 function versionBefore({ values, value }: CataloguedSecret): number {
   const origin = originOf(values, values.current)
   for (const { valueVersion, withdrawn } of values.versions.toReversed()) {
-    if (valueVersion >= values.current || withdrawn === true) continue
+    if (valueVersion >= values.current || isStoredTrue(withdrawn)) continue
     const holder = holderOf(values, valueVersion)
     if (holder?.value?.equals(value) === false) return holder.valueVersion
     // Skip an erased version that is newer than `origin`. The rollback to `origin` has already undone it.

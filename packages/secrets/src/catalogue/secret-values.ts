@@ -1,4 +1,4 @@
-import { toBytes } from '@leastwise/base'
+import { isStoredTrue, toBytes } from '@leastwise/base'
 import { MAX_VERSIONS } from '../limits.ts'
 import { Secret } from '../secret.ts'
 import type { KeptVersion, ValueUpdated } from './catalogue-events.ts'
@@ -86,7 +86,7 @@ export function withUpdate(values: SecretValues, event: ValueUpdated): SecretVal
     ...(expiresAt === undefined ? {} : { expiresAt }),
   }
   const versions = [...withRoom(values.versions), row]
-  if (event.next === true) return { ...values, keep, versions, next: valueVersion }
+  if (isStoredTrue(event.next)) return { ...values, keep, versions, next: valueVersion }
   // After the switch of a rotation, two values stay valid. So a rollback keeps the replaced version as `previous`.
   const previous = values.previous === null ? null : values.current
   return { ...values, keep, versions, current: valueVersion, previous }

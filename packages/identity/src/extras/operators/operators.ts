@@ -1,4 +1,4 @@
-import { checkComparableTime, checkEpochMs, checkString, checkStringOrNumber } from '@leastwise/base'
+import { checkComparableTime, checkEpochMs, checkString, checkStringOrNumber, toNumber } from '@leastwise/base'
 import { type CommandChecks, checkCommand, checkNodeId, optional } from '../../argument-checks.ts'
 import { IdentityError } from '../../errors.ts'
 import type { Eviction } from '../../eviction/eviction.ts'
@@ -239,7 +239,7 @@ export function evictionFromOperator(event: OperatorEvent): Eviction | null {
     nodeId: event.operatorId,
     reason: 'privilege-withdrawn',
     at: Math.floor(event.at / SECOND_MS) * SECOND_MS,
-    until: Math.ceil(event.until / SECOND_MS) * SECOND_MS,
+    until: Math.ceil(toNumber('until', event.until) / SECOND_MS) * SECOND_MS,
   }
 }
 

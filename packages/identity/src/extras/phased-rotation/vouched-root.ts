@@ -1,4 +1,4 @@
-import { equalBytes, isPromise, isYes } from '@leastwise/base'
+import { equalBytes, isThenable, isYes } from '@leastwise/base'
 import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
@@ -18,7 +18,7 @@ function whenReadable(given: SyncSignatureVerifier, prove: (verifier: SyncSignat
     return prove({ verify })
   } catch (error) {
     // An asynchronous verifier is the caller's mistake, and no fault of the data.
-    if (answers.some(isPromise)) throw error
+    if (answers.some(isThenable)) throw error
     if (error instanceof IdentityError || error instanceof TypeError) return false
     throw error
   }
