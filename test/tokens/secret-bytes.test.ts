@@ -118,8 +118,8 @@ describe('the code that handles a secret', () => {
     ]
     const keys = [`${key}=`, key.slice(0, -1), `${key.slice(0, -1)}/`, key.toLowerCase()]
     const refusals = [
-      ...inputs.flatMap((text) => [() => strict.parseJoinToken(text), () => parseJoinToken(`${text}!`)]),
-      ...keys.flatMap((text) => [() => strict.parseUnlockKey(text), () => parseUnlockKey(`${text}!`)]),
+      ...inputs.flatMap((text) => [() => strict.parseJoinToken(text), () => parseJoinToken(`${text.trim()}00`)]),
+      ...keys.flatMap((text) => [() => strict.parseUnlockKey(text), () => parseUnlockKey(`${text.slice(0, 45)}\n`)]),
     ]
     for (const refuse of refusals) {
       const error = thrownBy(refuse)

@@ -88,6 +88,7 @@ export { describeConversion } from './text-conversion.ts'
 export { type CredentialKind, decodeText, findCredential, pemSpellings } from './typed-text.ts'
 export {
   checkAuthorizerResult,
+  isVerified,
   PEER_CHECKS,
   PEER_LIMITS,
   runAuthorizer,

@@ -1,4 +1,4 @@
-import { checkBytes, checkComparableTime, checkNumberType } from '@leastwise/base'
+import { checkBytes, checkComparableTime, checkNumberType, isVerified } from '@leastwise/base'
 import { canSign, signatureAlgorithmOf } from '../algorithms.ts'
 import { checkClusterId } from '../argument-checks.ts'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
@@ -156,7 +156,7 @@ export async function proveList(bytes: Uint8Array, options: VerifyEvictionListOp
   let proven = false
   for (const signer of await signersOf(parts, options)) {
     if (!canSign(signer.keyType, parts.algorithm)) continue
-    proven ||= await options.verifier.verify(signer, parts.algorithm, parts.signed, parts.signature)
+    proven ||= isVerified(await options.verifier.verify(signer, parts.algorithm, parts.signed, parts.signature))
   }
   if (!proven) throw untrusted('has an invalid signature')
   // The tolerated clock skew is the same as for certificates. With a later issue time, the expiry would not prove that

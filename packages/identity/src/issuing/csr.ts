@@ -1,4 +1,4 @@
-import { checkShape, isBytes, wrongArgument } from '@leastwise/base'
+import { checkShape, isBytes, isVerified, wrongArgument } from '@leastwise/base'
 import {
   canSign,
   encodeSignatureAlgorithm,
@@ -212,7 +212,7 @@ export async function verifyCsr(given: Csr | X509Input, verifier: SignatureVerif
     verifier.verifyOnce === undefined
       ? verifier.verify(request, signatureAlgorithm, tbs, signature)
       : verifier.verifyOnce(request, signatureAlgorithm, tbs, signature)
-  const proven = typeof answer === 'boolean' ? answer : await answer
+  const proven = typeof answer === 'boolean' ? answer : isVerified(await answer)
   if (!proven) {
     throw new IdentityError(
       'CSR_SIGNATURE_INVALID',

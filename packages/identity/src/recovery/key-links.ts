@@ -1,4 +1,4 @@
-import { concatBytes, equalBytes } from '@leastwise/base'
+import { concatBytes, equalBytes, isVerified } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../algorithms.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
@@ -97,7 +97,7 @@ export async function isLinked(
   for (const [at, { formerKey, signature }] of rest.entries()) {
     const signed = signedBytes(path, rest[at + 1]?.formerKey ?? to.publicKey)
     const key = { keyType: from.keyType, publicKey: formerKey }
-    if (!(await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature))) return false
+    if (!isVerified(await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature))) return false
   }
   return true
 }

@@ -1,4 +1,4 @@
-import { checkBytes, checkString, concatBytes } from '@leastwise/base'
+import { checkBytes, checkString, concatBytes, isVerified } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../algorithms.ts'
 import { IdentityError } from '../errors.ts'
 import type { Csr } from '../issuing/csr.ts'
@@ -67,7 +67,7 @@ export async function verifyRecovery(
 ): Promise<void> {
   const { key, verifier, digest } = options
   const signed = encodeStatement(statement, digest)
-  if (await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature)) return
+  if (isVerified(await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature))) return
   throw new IdentityError(
     'RECOVERY_PROOF_INVALID',
     'recovery is not signed by the key of the last certificate of the node; use that key, or join again with a token',

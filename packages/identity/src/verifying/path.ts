@@ -1,4 +1,4 @@
-import { equalBytes, isYes } from '@leastwise/base'
+import { equalBytes, isVerified, isYes } from '@leastwise/base'
 import { type Certificate, couldSign } from '../certificate/certificate.ts'
 import { isFitIntermediate, isFitRoot, isSelfIssued, type PathRules } from '../certificate/issuer-rules.ts'
 import { IdentityError } from '../errors.ts'
@@ -134,7 +134,7 @@ export async function firstSigned(paths: readonly TrustPath[], verifier: Signatu
     let holds = true
     for (const { certificate, issuer } of path.toReversed()) {
       const { signatureAlgorithm, tbs, signature } = certificate
-      holds &&= await verifier.verify(issuer, signatureAlgorithm, tbs, signature)
+      holds &&= isVerified(await verifier.verify(issuer, signatureAlgorithm, tbs, signature))
     }
     if (holds && keepsNames(path)) return path
     signed ||= holds
@@ -149,7 +149,7 @@ export function firstSignedSync(paths: readonly TrustPath[], verifier: SyncSigna
     const holds = path
       .toReversed()
       .every(({ certificate: { signatureAlgorithm, tbs, signature }, issuer }) =>
-        isYes('the verifier', verifier.verify(issuer, signatureAlgorithm, tbs, signature)),
+        isVerified(verifier.verify(issuer, signatureAlgorithm, tbs, signature)),
       )
     if (holds && keepsNames(path)) return path
     signed ||= holds

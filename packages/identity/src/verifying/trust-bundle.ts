@@ -1,4 +1,4 @@
-import { equalBytes } from '@leastwise/base'
+import { equalBytes, isVerified } from '@leastwise/base'
 import { type Certificate, couldSign, MAX_CERTIFICATE_BYTES, readCertificate } from '../certificate/certificate.ts'
 import { isSelfIssued, rootProblem, SIGN_ROOT_AGAIN } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
@@ -92,7 +92,10 @@ export async function verifyTrustBundleRoots(
           : 'check the clock of this machine first, and then whether the root has expired',
       )
     const selfIssued = equalBytes(root.subject.der, root.issuer.der) && couldSign(root, root)
-    if (!selfIssued || !(await options.verifier.verify(root, root.signatureAlgorithm, root.tbs, root.signature))) {
+    if (
+      !selfIssued ||
+      !isVerified(await options.verifier.verify(root, root.signatureAlgorithm, root.tbs, root.signature))
+    ) {
       throw refused('is not signed by its own key')
     }
   }

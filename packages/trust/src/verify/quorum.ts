@@ -1,4 +1,4 @@
-import { isYes } from '@leastwise/base'
+import { isVerified } from '@leastwise/base'
 import type { Metadata, Signers } from '../metadata.ts'
 
 /** Counts the distinct keys with a valid signature, up to the threshold. A key with several ids counts once. */
@@ -10,7 +10,7 @@ export function countSigners({ signed, signatures }: Metadata, { keys, threshold
     if (
       key !== undefined &&
       !counted.has(key.fingerprint) &&
-      isYes("a key's function verify", key.verify(signed, bytes))
+      isVerified(key.verify(signed, bytes), "a key's function verify")
     )
       counted.add(key.fingerprint)
   }

@@ -1,4 +1,4 @@
-import { equalBytes, isYes } from '@leastwise/base'
+import { equalBytes, isVerified } from '@leastwise/base'
 import { type Certificate, couldSign } from '../../certificate/certificate.ts'
 import { maySign } from '../../certificate/issuer-rules.ts'
 import { isWithin } from '../../certificate/validity.ts'
@@ -40,4 +40,4 @@ const canVouch = (ca: Certificate, now: number): boolean =>
 const hasSigned = (root: Certificate, certificate: Certificate, verifier: SyncSignatureVerifier): boolean =>
   equalBytes(root.subject.der, certificate.issuer.der) &&
   couldSign(root, certificate) &&
-  isYes('the verifier', verifier.verify(root, certificate.signatureAlgorithm, certificate.tbs, certificate.signature))
+  isVerified(verifier.verify(root, certificate.signatureAlgorithm, certificate.tbs, certificate.signature))

@@ -1,4 +1,4 @@
-import { equalBytes, isThenable, isYes } from '@leastwise/base'
+import { equalBytes, isThenable, isVerified } from '@leastwise/base'
 import { type Certificate, couldSign, parseCertificate } from '../../certificate/certificate.ts'
 import { IdentityError } from '../../errors.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
@@ -42,7 +42,7 @@ function hasSigned(
     equalBytes(twin.publicKey, root.publicKey) &&
     equalBytes(twin.issuer.der, issuer.subject.der) &&
     couldSign(issuer, twin) &&
-    isYes('the verifier', verifier.verify(issuer, twin.signatureAlgorithm, twin.tbs, twin.signature))
+    isVerified(verifier.verify(issuer, twin.signatureAlgorithm, twin.tbs, twin.signature))
   )
 }
 
