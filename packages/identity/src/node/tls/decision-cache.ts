@@ -36,7 +36,8 @@ export interface DecisionCache<Decision> {
 
 interface Kept<Decision> {
   readonly epoch: number
-  readonly decision: Decision
+  /** `LRUCache` publishes its values on a diagnostics channel, and a host's decision may contain a secret. */
+  readonly read: () => Decision
   /** The decision is valid from `from` to `to`, inclusive. So it also becomes invalid if the clock is set back. */
   readonly from: number
   readonly to: number
@@ -54,13 +55,13 @@ export function createDecisionCache<Decision>(options: DecisionCacheOptions<Deci
     recall: (key, epoch, decide) => {
       const found = kept.get(key)
       const now = clock.now()
-      if (found?.epoch === epoch && found.from <= now && now <= found.to) return found.decision
+      if (found?.epoch === epoch && found.from <= now && now <= found.to) return found.read()
       // The old entry is deleted first, so that it cannot be used again if `decide` throws.
       if (found !== undefined) kept.delete(key)
       const decision = decide()
       // `Math.min` also converts a `ttlMs` that is text, which `+` would append to the time.
       const leftMs = Math.min(ttlMs, expiresAt === undefined ? Infinity : expiresAt(decision) - now)
-      if (leftMs > 0) kept.set(key, { epoch, decision, from: now, to: now + leftMs })
+      if (leftMs > 0) kept.set(key, { epoch, read: () => decision, from: now, to: now + leftMs })
       return decision
     },
     clear: () => {
