@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateUnlockKey } from 'leastwise/raftlog/node'
@@ -51,6 +51,10 @@ server.run({ type: 'update', id: 'db', value: 'second-password', now: Date.now()
 await worker.poll()
 console.log(`The same file now has ${readFileSync(password, 'utf8')}.`)
 
+renameSync(join(worker.directory, 'web'), join(worker.directory, 'lost'))
+await worker.poll() // It writes lost files again.
+assert.ok(existsSync(password))
+
 server.evict(worker.nodeId)
 await restartServer()
 await assert.rejects(worker.renew(), Evicted)
@@ -60,4 +64,6 @@ console.log('The evicted worker cannot renew, and its file is gone.')
 
 await worker.close()
 await server.close()
+rmSync(join(settings.directory, 'state'))
+await assert.rejects(startServer({ ...settings, port }), /restore it/) // A lost state never becomes a new CA.
 rmSync(home, { recursive: true })

@@ -65,11 +65,13 @@ function decode(bytes: Uint8Array): State {
 export async function openState(directory: string, unlockKey: string) {
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const file = join(directory, 'state')
+  const keyFile = join(directory, 'keys')
   const isNew = !existsSync(file)
+  if (isNew && existsSync(keyFile)) throw new Error(`${file} is missing; restore it, or delete ${keyFile} for a new CA`)
   const envelope = await openEnvelope({
     clusterId: 'pure-cluster',
     logId: 'server',
-    keys: fileKeyStore(join(directory, 'keys')),
+    keys: fileKeyStore(keyFile),
     unlockKey,
     create: isNew,
     suite: nodeCipherSuite,

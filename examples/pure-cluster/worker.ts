@@ -65,6 +65,9 @@ export async function startWorker({ url, file, token }: { url: string; file: str
     const { updated, removed, refused } = hold.apply(decodeAssignmentSet(await call('/secrets')))
     if (refused !== undefined) console.error('the server has sent older values', refused)
     for (const id of [...removed, ...updated.map((task) => task.id)]) changed.add(id)
+    // With RemoveIPC, systemd empties a user's part of /dev/shm at the logout.
+    const present = await mount.list()
+    for (const { id } of hold.tasks()) if (!present.includes(id)) changed.add(id)
     for (const id of changed) await updateFiles(id).catch(console.error)
   }
 
