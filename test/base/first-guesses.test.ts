@@ -1,5 +1,7 @@
+import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import * as identity from '@leastwise/identity'
 import * as node from '@leastwise/identity/node'
+import { openEnvelope } from '@leastwise/raftlog'
 import * as secrets from '@leastwise/secrets'
 import { chooseTmpfs } from '@leastwise/secrets/node'
 import * as tokens from '@leastwise/tokens'
@@ -16,6 +18,9 @@ const clusterId = tokens.createId(ports.random)
 const grant = { clusterId, nodeId: clusterId, role: 'worker', lifetimeMs: 3_600_000 }
 const cluster = { ...ports, clusterId, roots: [certificate], trustBundle: pem }
 const plan = secrets.planDelivery('web', [{ secretId: 'db', target: 'password' }], null)
+const { initial } = tokens.tokenRegistry
+const log = { clusterId, logId: 'log' }
+const explicitCurve = generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' }).privateKey
 
 const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknown, ...unknown[]])[] = [
   ['a key file as the signer of a CA', 'openSigner', identity.openAuthority, { certificate, signer: key }, ports],
@@ -58,6 +63,27 @@ const GUESSES: readonly (readonly [string, string, (...given: never[]) => unknow
   ['a hold as a reader', 'hold.reader', secrets.deliver, secrets.memoryMount(), plan, secrets.createHold()],
   ['assignments as a set', 'completeSet', secrets.createHold().apply, { secrets: [], tasks: [] }],
   ['a tmpfs without options', '{ name }', chooseTmpfs],
+  ['a key file as a key type', 'openSigner', node.createNodeKey, key],
+  [
+    'a key with explicit curve parameters',
+    'named curve',
+    identity.selfSignedRoot,
+    node.openSigner(explicitCurve),
+    ports,
+  ],
+  ['ports for a renewal', '(certificate, Date.now, Math.random())', identity.renewalDelay, certificate, ports],
+  ["Node's certificate for a renewal", 'parseCertificate', identity.renewalDelay, new X509Certificate(pem), 0, 0.5],
+  ['minting with the role first', '(registry, { role }, options)', tokens.mintJoinToken, { role: 'worker' }, ports],
+  ['minting without ports', 'systemPorts', tokens.mintJoinToken, initial, { role: 'worker' }],
+  ['minting without a root', 'trustBundle: root.pem', tokens.mintJoinToken, initial, { role: 'worker' }, ports],
+  ['a path as the root of a token', 'root.pem', tokens.mintJoinToken, initial, {}, { ...ports, trustBundle: 'ca.crt' }],
+  ['redeeming with the token first', '(registry, token, options)', tokens.redeemJoinToken, 'token', initial],
+  ['a path as the keys of an envelope', 'fileKeyStore', openEnvelope, { ...log, keys: 'keys' }],
+  ['an envelope without a suite', 'nodeCipherSuite', openEnvelope, { ...log, keys: {} }],
+  ['an envelope without randomness', 'systemRandom', openEnvelope, { ...log, keys: {}, suite: {} }],
+  ['one object for a plan', '(taskId, references, consumer)', secrets.planDelivery, { taskId: 'web' }],
+  ['the files of a block as references', '[{ secretId, target }]', secrets.planDelivery, 'web', { a: 'db' }, null],
+  ['a delivery with the plan first', '(mount, plan, reader)', secrets.deliver, plan, '/dev/shm'],
 ]
 
 for (const [guess, remedy, call, ...given] of GUESSES)
@@ -71,6 +97,13 @@ it('the TLS options warn of a path as the trust bundle, and of a missing chain',
   node.anonymousContextOptions('ca.crt')
   node.serverContextOptions({ privateKey: key, trustBundle: pem } as never)
   expect(warn.mock.calls.map(([message]) => String(message).split(' ')[0])).toEqual(['trustBundle', 'certificateChain'])
+})
+
+it('selfSignedRoot warns of a lifetime in a third argument', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  await Reflect.apply(identity.selfSignedRoot, null, [signer, ports, { lifetimeMs: 3_600_000 }])
+  expect(warn.mock.calls[0]?.[0]).toContain('third argument')
 })
 
 it('issueCertificate warns of a node id with only digits, which peers refuse', async () => {

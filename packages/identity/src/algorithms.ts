@@ -173,7 +173,7 @@ export function skipPublicKey(reader: DerReader, unsupported: IdentityErrorCode)
   checkNamed(reader, algorithmAt, algorithmEnd)
   throw new IdentityError(
     unsupported,
-    `${reader.refusal.document} has a public key that is not accepted; use P-256, P-384, Ed25519, or for a root also P-521 or RSA of 2048 to 8192 bits`,
+    `${reader.refusal.document} has a public key that is not accepted; use P-256 or P-384 (named curve, uncompressed), Ed25519, or for a root also P-521 or RSA of 2048 to 8192 bits`,
   )
 }
 

@@ -37,7 +37,7 @@ export const checkSpiffeId: Check = textCheck('a SPIFFE ID, as parseSpiffeId acc
 export const checkTrustDomain: Check = textCheck('a trust domain, as parseTrustDomain accepts it', isTrustDomain)
 
 export const checkSigner = (signer: unknown): void =>
-  checkShape('signer', signer, 'sign', 'a result of openSigner, createNodeKey or webCryptoSigner')
+  checkShape('signer', signer, 'sign', 'openSigner(privateKey) from leastwise/identity/node, or another Signer')
 
 /** Checks that the options of a pure call have each of these ports. */
 export function checkHasPorts(options: unknown, ...ports: readonly ('digest' | 'now' | 'random' | 'verifier')[]): void {

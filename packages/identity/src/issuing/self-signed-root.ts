@@ -1,4 +1,4 @@
-import { checkNumberType, checkString, type Now, readNow } from '@leastwise/base'
+import { checkNumberType, checkString, type Now, readNow, warnUnchecked } from '@leastwise/base'
 import { signatureAlgorithmOf, skipPublicKey } from '../algorithms.ts'
 import { checkClusterId, checkHasPorts, checkSigner, checkTrustDomain } from '../argument-checks.ts'
 import { URI } from '../certificate/alt-names.ts'
@@ -114,9 +114,14 @@ export function selfSignedRoot(signer: Signer, options: SelfSignedRootOptions): 
 export async function selfSignedRoot(
   signer: Signer,
   options: Omit<SelfSignedRootOptions, 'clusterId' | 'now'> & { readonly clusterId?: string; readonly now: Now },
+  ...extra: readonly unknown[]
 ): Promise<Certificate> {
   checkSigner(signer)
   checkHasPorts(options, 'now', 'random', 'verifier')
+  if (extra[0] !== undefined)
+    warnUnchecked(
+      'selfSignedRoot ignores its third argument; give { ...systemPorts, commonName, lifetimeMs } as the second',
+    )
   const now = readNow(options)
   const { commonName = 'swarm-ca', clusterId, lifetimeMs = DEFAULT_LIFETIME_MS } = options
   checkNumberType('now', now)

@@ -63,6 +63,8 @@ const generatePair = generateKeyPairSync as unknown as (
  * ```
  */
 export function createNodeKey(keyType: NodeKeyType = 'p256'): LocalSigner {
+  if (keyType !== 'ed25519' && !Object.hasOwn(CURVES, keyType))
+    throw new TypeError("keyType must be 'p256', 'p384' or 'ed25519'; for an existing key, call openSigner")
   // The public key is requested as part of the generation. Exporting it afterwards can deadlock on Node 20: the export
   // allocates while it holds the key's lock, and a garbage collection that frees the generation job waits for the same
   // lock.
