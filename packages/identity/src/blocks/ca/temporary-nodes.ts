@@ -10,7 +10,7 @@ import { checkLifetime, type TemporaryZones } from './ca-sign.ts'
 import type { CaOptions } from './ca-types.ts'
 
 const DEFAULT_LIFETIME_MS = 3_600_000
-const TYPES = { ...OPTION_TYPES, 'a list of zones': Array.isArray }
+const TYPES = /* @__PURE__ */ (() => ({ ...OPTION_TYPES, 'a list of zones': Array.isArray }))()
 const OPTIONS = { zones: 'a list of zones', lifetimeMs: 'a whole number?' } as const
 
 /** Checks the option `temporary`. */
