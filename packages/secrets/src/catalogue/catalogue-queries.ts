@@ -1,3 +1,4 @@
+import { readStoredTime } from '@leastwise/base'
 import type { AssignedSecret, Assignments } from '../assignments.ts'
 import { type Reach, reachOf } from '../reach.ts'
 import { Secret } from '../secret.ts'
@@ -176,12 +177,14 @@ function assignedTo(
   { version }: Pick<GrantReference, 'version'>,
   secret: CataloguedSecret,
 ): readonly AssignedSecret[] {
-  const { id, name, values, createdAt } = secret
+  const { id, name, values } = secret
+  // A host's database may return the time as a `Date` or a `bigint`, which an assignment set cannot hold.
+  const createdAt = readStoredTime(secret.createdAt)
   const one = (as: string, valueVersion: number | null): readonly AssignedSecret[] => {
     const value = valueVersion === null ? null : versionOf(values, valueVersion)?.value
     return valueVersion === null || value === undefined || value === null
       ? []
-      : [{ id: as, name, value, valueVersion, createdAt }]
+      : [{ id: as, name, value, valueVersion, ...(createdAt !== null && { createdAt }) }]
   }
   if (version !== undefined) return one(`${id}.${taskId}`, version)
   return [...one(id, values.current), ...one(`${id}.next`, values.next), ...one(`${id}.previous`, values.previous)]
