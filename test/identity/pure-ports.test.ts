@@ -91,3 +91,22 @@ describe('a function as now', () => {
     ).rejects.toThrow(/\bnow\b/)
   })
 })
+
+it.each([
+  ['text', String],
+  ['a Date', (ms: number) => new Date(ms)],
+  ['an object of a date library', (ms: number) => ({ valueOf: () => ms })],
+])('the parts for evictions and rotations read a time that is %s', async (_name, convert) => {
+  const at = Math.ceil(Date.now() / 1000) * 1000
+  const now = convert(at) as never
+  const state = { rotation: null, roots: [{ certificate: root.pem }], bridges: [{ until: at - 1 }] } as never
+  const event = { type: 'node-evicted', nodeId: grant.nodeId, until: at + HOUR } as never
+  expect(identity.trustedTime(at - 1, now)).toBe(now)
+  expect(identity.evictionsFrom(identity.membership.initial, event, now)).toMatchObject([{ at }])
+  expect(identity.evictionsDue(state, [], now)).toEqual([])
+  expect(identity.issuingPartsOf(state, now).intermediates).toEqual([])
+  expect(identity.isOverlong({ notAfter: at + 48 * HOUR } as never, { lifetimeMs: HOUR, now })).toBe(true)
+  const list = { clusterId: trust.clusterId, sequence: 1, base: 0, issuedAt: at, validUntil: at + HOUR, evictions: [] }
+  const bytes = await identity.signEvictionList(list, { signer, chain: [] })
+  expect(await identity.verifyEvictionList(bytes, { ...trust, now, view: identity.noEvictions })).toMatchObject(list)
+})

@@ -1,4 +1,4 @@
-import { checkComparableTime, isStoredTrue, toNumber, withStoredNumbers } from '@leastwise/base'
+import { isStoredTrue, toNumber, withStoredNumbers } from '@leastwise/base'
 import { EVICTION_MARGIN_MS } from '../membership/membership.ts'
 import type { MembershipEvent } from '../membership/membership-events.ts'
 import { type Membership, nodeOf } from '../membership/membership-state.ts'
@@ -38,8 +38,7 @@ export const ofCertificates = (
  * @param now - The current time in epoch milliseconds.
  */
 export function evictionsFrom(before: Membership, event: MembershipEvent, now: number): readonly Eviction[] {
-  checkComparableTime('now', now)
-  const at = Math.floor(now / SECOND_MS) * SECOND_MS
+  const at = Math.floor(toNumber('now', now) / SECOND_MS) * SECOND_MS
   switch (event.type) {
     case 'node-evicted': {
       const { nodeId, until } = withStoredNumbers(event, ['until'])

@@ -1,4 +1,4 @@
-import { checkBytes, checkComparableTime, checkNumberType, isVerified } from '@leastwise/base'
+import { checkBytes, checkNumberType, isVerified, toNumber } from '@leastwise/base'
 import { canSign, signatureAlgorithmOf } from '../algorithms.ts'
 import { checkClusterId } from '../argument-checks.ts'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
@@ -145,7 +145,7 @@ export async function verifyEvictionList(bytes: Uint8Array, options: VerifyEvict
  */
 export async function proveList(bytes: Uint8Array, options: VerifyEvictionListOptions): Promise<SignedParts> {
   // `verifyPeer` accepts a function as the time, but the comparisons below would pass with it.
-  checkComparableTime('now', options.now)
+  toNumber('now', options.now)
   const parts = readSignedList(Uint8Array.from(bytes))
   if (parts.head.clusterId !== options.clusterId) {
     throw new IdentityError(

@@ -1,4 +1,4 @@
-import { checkComparableTime } from '@leastwise/base'
+import { toNumber } from '@leastwise/base'
 
 /** The system clock is believed if it is less than this far ahead. It is half of the shortest margin of an eviction. */
 const MAX_BELIEVED_LEAD_MS = 43_200_000
@@ -13,6 +13,6 @@ const MAX_BELIEVED_LEAD_MS = 43_200_000
  * @param now - The time of the system clock.
  */
 export function trustedTime(proven: number, now: number): number {
-  if (typeof now !== 'number') checkComparableTime('now', now)
+  if (typeof now !== 'number') toNumber('now', now)
   return now - proven < MAX_BELIEVED_LEAD_MS ? now : proven
 }

@@ -1,4 +1,4 @@
-import { checkComparableTime } from '@leastwise/base'
+import { toNumber } from '@leastwise/base'
 import type { FoundedAuthority } from '../../rotation/founded.ts'
 import type { RotationMember } from '../../rotation/members-behind.ts'
 import { type MembersBehind, membersOf, type RotationMembers } from '../../rotation/members-behind.ts'
@@ -110,8 +110,8 @@ export function evictionsDue(
   members: readonly RotationMember[] | RotationMembers,
   now: number,
 ): readonly string[] {
-  // Any other value would count as a time after the deadline.
-  checkComparableTime('now', now)
+  // A function or `NaN` would count as a time after the deadline.
+  toNumber('now', now)
   const { rotation } = state
   const deadline = rotation === null ? null : evictionDeadline(rotation)
   if (rotation === null || deadline === null || now < deadline) return []

@@ -1,4 +1,4 @@
-import { checkComparableTime } from '@leastwise/base'
+import { toNumber } from '@leastwise/base'
 import { type Membership } from '../../membership/membership-state.ts'
 import type { NodeId } from '../../membership/node-identity.ts'
 import type { NodeRecord } from '../../membership/node-record.ts'
@@ -36,8 +36,7 @@ export interface ShorteningOptions extends OverlongOptions {
 }
 
 function endOf({ lifetimeMs, now }: OverlongOptions): number {
-  checkComparableTime('now', now)
-  return now + lifetimeMs + SKEW_TOLERANCE_MS
+  return toNumber('now', now) + lifetimeMs + SKEW_TOLERANCE_MS
 }
 
 const outlives = ({ notAfter }: NodeRecord, end: number): boolean => notAfter !== null && notAfter > end
