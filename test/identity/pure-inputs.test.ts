@@ -20,6 +20,7 @@ import {
   systemPorts,
 } from '@leastwise/identity/node'
 import { openSigner as openStoredKey } from '@leastwise/identity/node/internal'
+import { hotTls } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { MESSY_FILES } from '../support/messy-files.ts'
 import { forge } from './support/forge.ts'
@@ -41,6 +42,13 @@ describe.each(MESSY_FILES)('PEM files as %s', (_name, mess) => {
     expect(Buffer.from(parseTrustBundle(mess(root.pem)).pem).toString()).toBe(root.pem)
     expect(parseCsr(mess(csr.pem)).pem).toBe(csr.pem)
     expect(openSigner(mess(keyPem)).publicKey).toEqual(key.publicKey)
+  })
+
+  it('open and update hotTls', () => {
+    const files = { privateKey: keyPem, certificateChain: mess(leaf.pem), trustBundle: mess(root.pem) } as never
+    const hot = hotTls(files)
+    hot.update(files)
+    expect(hot.serverOptions()).toMatchObject(TLS_OPTIONS)
   })
 
   it('open a CA that issues', async () => {
@@ -154,6 +162,8 @@ describe('openSigner', () => {
 it('exportPrivateKey refuses an unknown format, and works as the callback of map', () => {
   expect(() => exportPrivateKey(key, 'PEM' as never)).toThrow('format')
   expect([key].map(exportPrivateKey)).toEqual([exportPrivateKey(key)])
+  const asCallback: (value: typeof key, name: string, collection: object) => Uint8Array = exportPrivateKey
+  for (const name of ['web', 'pem']) expect(asCallback(key, name, { [name]: key })).toEqual(exportPrivateKey(key))
 })
 
 describe('the TLS options', () => {
@@ -179,4 +189,12 @@ describe('the TLS options', () => {
     expect(() => anonymousContextOptions(trustBundle)).toThrow('trustBundle')
     expect(() => clientContextOptions({ privateKey: key, certificateChain: leaf, trustBundle })).toThrow('trustBundle')
   })
+})
+
+it('an empty list or file as the trust bundle does not let Node fall back to the public CAs', () => {
+  for (const trustBundle of [[], [''], Buffer.of()]) {
+    // Node loads its bundled roots if `ca` is falsy.
+    expect(anonymousContextOptions(trustBundle).ca).toBe('\n')
+    expect(serverContextOptions({ privateKey: key, certificateChain: leaf, trustBundle }).ca).toBe('\n')
+  }
 })

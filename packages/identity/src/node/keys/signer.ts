@@ -152,11 +152,12 @@ export function exportPrivateKey(signer: Signer, format?: 'der'): Uint8Array<Arr
 export function exportPrivateKey(signer: Signer, format: 'pem'): string
 /** @hidden Programs derive types from this narrower signature. */
 export function exportPrivateKey(signer: Signer): Uint8Array<ArrayBuffer>
-export function exportPrivateKey(signer: Signer, format?: 'der' | 'pem'): string | Uint8Array<ArrayBuffer> {
+export function exportPrivateKey(signer: Signer, ...rest: readonly unknown[]): string | Uint8Array<ArrayBuffer> {
   const key = privateKeys.get(signer)
   if (key === undefined) throw new TypeError('signer was not made by createNodeKey or openSigner')
-  // `signers.map(exportPrivateKey)` passes an index.
-  if (typeof format !== 'number') checkOneOf('format', format ?? 'der', ['der', 'pem'])
+  // `signers.map(exportPrivateKey)` passes an index, and `mapValues` of lodash passes a name and the collection.
+  const format = rest.length > 1 || typeof rest[0] === 'number' ? 'der' : (rest[0] ?? 'der')
+  checkOneOf('format', format, ['der', 'pem'])
   if (format === 'pem') return key.export({ format, type: 'pkcs8' }).toString()
   const exported = key.export({ format: 'der', type: 'pkcs8' })
   const copy = new Uint8Array(exported)

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { pemForTls } from './given-identity.ts'
 import type { HotTlsOptions } from './hot-tls-types.ts'
 import { managerCheck } from './manager-check.ts'
 import { withSettings } from './stock-settings.ts'
@@ -38,15 +39,22 @@ export interface PresentedIdentity {
   readonly update: (next: TlsIdentity) => void
 }
 
+/** `secureContextOptions` accepts untidy files, so the other readers of an identity need the same certificates. */
+const withTidyPem = ({ privateKey, certificateChain, trustBundle }: TlsIdentity): TlsIdentity => ({
+  privateKey,
+  certificateChain: pemForTls(certificateChain),
+  trustBundle: pemForTls(trustBundle),
+})
+
 export function presentIdentity(identity: TlsIdentity, managers: HotTlsOptions['managers']): PresentedIdentity {
   let current = identity
   let context = secureContextOptions(identity)
-  let check = managerCheck(identity, managers)
+  let check = managerCheck(withTidyPem(identity), managers)
   // One context is shared by all connections, because creating it takes as long as half a handshake.
   let shared: SecureContext | null = null
   let generation = 0
   let changedAt = -Infinity
-  let leaf = leafOf(new X509Certificate(identity.certificateChain))
+  let leaf = leafOf(new X509Certificate(pemForTls(identity.certificateChain)))
   let leafSince = 0
 
   return {
@@ -80,12 +88,12 @@ export function presentIdentity(identity: TlsIdentity, managers: HotTlsOptions['
         : (shared ??= createSecureContext(withSettings(context, {}))),
     update: (next) => {
       context = secureContextOptions(next)
-      check = managerCheck(next, managers)
+      check = managerCheck(withTidyPem(next), managers)
       current = next
       shared = null
       generation += 1
       const before = leaf
-      leaf = leafOf(new X509Certificate(next.certificateChain))
+      leaf = leafOf(new X509Certificate(pemForTls(next.certificateChain)))
       if (leaf.fingerprint !== before.fingerprint) leafSince = generation
       changedAt = performance.now()
     },

@@ -263,7 +263,8 @@ export const clientChecks = (
 
 /** Node falls back to its bundled roots if it gets none, such as from an unset variable. */
 function rootsForTls(trustBundle: CertificatesInput): string {
-  const pem = pemForTls(trustBundle) || ''
+  // An empty list or an empty file trusts no CA, so it must not become an empty string.
+  const pem = pemForTls(trustBundle) || (Object(trustBundle) === trustBundle ? '\n' : '')
   checkString('trustBundle', pem)
   if (!pem) warnUnchecked('the trust bundle is empty or missing, so TLS trusts the public CAs; give your roots')
   else warnIfNoPem('trustBundle', pem)
