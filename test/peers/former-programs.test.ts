@@ -20,6 +20,25 @@ const RUN_EACH = `for (const file of process.argv.slice(2)) {
   console.log('ENDED')
   process.exit()`
 
+/** Mocks of calls that have a wider overload. They take only the parameters of the released signature. */
+const MOCKS = `import { parseCsr, verifyPeer } from 'leastwise/identity'
+  import { exportPrivateKey } from 'leastwise/identity/node'
+  import { deliver, secretCatalogue, type SecretCatalogueCommand } from 'leastwise/secrets'
+  import { parseJoinToken } from 'leastwise/tokens'
+  export const calls = { parseCsr, verifyPeer, exportPrivateKey, deliver, secretCatalogue, parseJoinToken }
+  export const mocks: typeof calls = {
+    parseCsr: (input) => parseCsr(input),
+    verifyPeer: (...given: Parameters<typeof verifyPeer>) => verifyPeer(...given),
+    exportPrivateKey: () => new Uint8Array(),
+    deliver: (...given: Parameters<typeof deliver>) => deliver(...given),
+    secretCatalogue: { ...secretCatalogue, decide: (_state, _command: SecretCatalogueCommand) => [] },
+    parseJoinToken: (text: string) => parseJoinToken(text.trim()),
+  }
+  export const wrapped: typeof verifyPeer = (chain, options) => verifyPeer(chain, { ...options, roots: [] })
+  for (const parse of [parseCsr, parseJoinToken]) parse('')
+  // @ts-expect-error A call still refuses other types.
+  parseCsr(1)`
+
 describePeer('the programs of the last release, with the new tarball', lacksFormerSources() ?? lacksPackage(), () => {
   let project = ''
   let examples: readonly Example[] = []
@@ -73,6 +92,14 @@ describePeer('the programs of the last release, with the new tarball', lacksForm
     writeFileSync(join(project, 'run-each.js'), RUN_EACH)
     const printed = await run(project, 'run-each.js', ...files)
     expect(printed.match(/^(FAILED.*|ENDED)$/gm)).toEqual(['ENDED'])
+  })
+
+  it('mocks with the released parameters compile, also with declarations', () => {
+    const compilerOptions = { strict: true, declaration: true, skipLibCheck: true, module: 'nodenext', types: ['node'] }
+    mkdirSync(join(project, 'mocks'))
+    writeFileSync(join(project, 'mocks/mocks.ts'), MOCKS)
+    writeFileSync(join(project, 'mocks/tsconfig.json'), JSON.stringify({ compilerOptions }))
+    expect(compile('mocks')).toBe('')
   })
 
   it('each program of its README runs', async () => {

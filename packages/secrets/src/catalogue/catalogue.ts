@@ -4,6 +4,11 @@ import type { SecretCatalogueCommand, SecretCatalogueEvent, SecretCatalogueInput
 import type { SecretCatalogueState } from './catalogue-parts.ts'
 import { evolve, initial } from './catalogue-state.ts'
 
+// The parameters of a method are bivariant, so a mock may take only the narrower command.
+type DecideInput = {
+  decide(state: SecretCatalogueState, command: SecretCatalogueInput): readonly SecretCatalogueEvent[]
+}['decide']
+
 // Programs derive types from the last signature of `decide`, so that one has the narrower command.
 type Catalogue<Command> = Decider<SecretCatalogueState, Command, SecretCatalogueEvent>
 
@@ -16,7 +21,7 @@ type Catalogue<Command> = Decider<SecretCatalogueState, Command, SecretCatalogue
  * States are immutable and share their structure. So an older state stays valid, and a command does not copy the whole
  * state, however large the cluster is.
  */
-export const secretCatalogue: Pick<Catalogue<SecretCatalogueInput>, 'decide'> & Catalogue<SecretCatalogueCommand> = {
+export const secretCatalogue: { readonly decide: DecideInput } & Catalogue<SecretCatalogueCommand> = {
   initial,
   decide,
   evolve,
