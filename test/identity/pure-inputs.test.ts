@@ -105,6 +105,7 @@ describe('the public parsers', () => {
     expect(parseCsr(csr.pem.padEnd(256 * 1024)).pem).toBe(csr.pem)
     expect(() => parseCsr(csr.pem.padEnd(256 * 1024 + 1))).toThrow(`${strict.MAX_CSR_BYTES} bytes`)
     expect(() => parseCsr('a'.repeat(100_000))).toThrowCode('CSR_TOO_LARGE')
+    expect(() => parseTrustBundle(root.pem.repeat(70))).toThrowCode('TRUST_BUNDLE_TOO_LARGE')
   })
 
   it("never take a manager's PEM from an extension of a DER certificate", async () => {

@@ -209,10 +209,11 @@ export function parseGiven<Parsed>(
   } catch (error) {
     if (file.length > MAX_FILE_BYTES) throw error
     const letters = isLongDer(file) ? '' : lettersOf(file)
-    if (error instanceof IdentityError && error.code === TOO_LARGE[kind] && !letters.includes(BOUNDARY)) throw error
+    const isTooLarge = error instanceof IdentityError && error.code === TOO_LARGE[kind]
+    if (isTooLarge && !letters.includes(BOUNDARY)) throw error
     const pem = readPem(kind, file, 'the input')
     const problem = whySkipped(kind, letters, pem)
-    if (problem !== null) throw new IdentityError(KINDS[kind].code, `the input ${problem}`)
+    if (problem !== null) throw isTooLarge ? error : new IdentityError(KINDS[kind].code, `the input ${problem}`)
     return strict(pem)
   }
 }
