@@ -12,6 +12,7 @@ const now = Date.UTC(2026, 0, 1)
 
 it.each([
   ['a Date', new Date(now)],
+  ['an object of a date library', { valueOf: () => now }],
   ['a bigint', BigInt(now)],
   ['ISO text', new Date(now).toISOString()],
   ['a number in text', String(now)],

@@ -178,7 +178,7 @@ function assignedTo(
   secret: CataloguedSecret,
 ): readonly AssignedSecret[] {
   const { id, name, values } = secret
-  // A host's database may return the time as a `Date` or a `bigint`, which an assignment set cannot hold.
+  // A host's database may return the time as an object of a date library, which an assignment set cannot hold.
   const createdAt = readStoredTime(secret.createdAt)
   const one = (as: string, valueVersion: number | null): readonly AssignedSecret[] => {
     const value = valueVersion === null ? null : versionOf(values, valueVersion)?.value
