@@ -7,7 +7,7 @@ const read = <Row extends object>(row: Row): Row => withStoredNumbers(row, NUMBE
 
 /** Reads an event from a host's database. The end of an eviction cannot be computed from an expiry as text. */
 export function readStoredEvent(event: MembershipEvent): MembershipEvent {
-  if (event.type === 'renewal-received' && event.by !== undefined) return { ...event, by: read(event.by) }
+  if (event.type === 'renewal-received' && event.by) return { ...event, by: read(event.by) }
   if (event.type !== 'node-restored') return read(event)
   let node = read(event.node)
   for (const name of ['accepted', 'certificates'] as const) {
