@@ -32,7 +32,7 @@ export function partsOf(state: SecretCatalogueState): CatalogueParts {
 
 const stateOf = (parts: CatalogueParts): SecretCatalogueState => parts as unknown as SecretCatalogueState
 
-const emptyParts: CatalogueParts & OpaqueState = {
+const createEmptyParts = (): CatalogueParts & OpaqueState => ({
   // Each later state is a changed copy of this object, and so has this method too.
   [STORED_FORM](this: CatalogueParts) {
     return [...historyOf(this)]
@@ -43,9 +43,9 @@ const emptyParts: CatalogueParts & OpaqueState = {
   tasks: PersistentMap.empty(),
   tasksByNode: PersistentMap.empty(),
   tasksBySecret: PersistentMap.empty(),
-}
+})
 
-export const initial: SecretCatalogueState = stateOf(emptyParts)
+export const initial: SecretCatalogueState = /* @__PURE__ */ stateOf(/* @__PURE__ */ createEmptyParts())
 
 function enlist(index: PersistentMap<TaskSet>, key: string, task: GrantedTask): PersistentMap<TaskSet> {
   return index.with(key, (index.get(key) ?? PersistentMap.empty<GrantedTask>()).with(task.id, task))

@@ -79,11 +79,17 @@ const IN_QUOTES_ONLY =
 const NEVER_IN_INI =
   'a line break or another control character, which INI files cannot have; store the value without it, for example with printf in place of echo'
 
-const bare = by((character) => (character > DELETE || SPECIAL_IN_INI.has(character) ? null : undefined), IN_QUOTES_ONLY)
+const bare = /* @__PURE__ */ by(
+  (character) => (character > DELETE || SPECIAL_IN_INI.has(character) ? null : undefined),
+  IN_QUOTES_ONLY,
+)
 
-const oneLine = by((character) => (isControl(character) || isBreak(character) ? null : undefined), NEVER_IN_INI)
+const oneLine = /* @__PURE__ */ by(
+  (character) => (isControl(character) || isBreak(character) ? null : undefined),
+  NEVER_IN_INI,
+)
 
-const inYaml = by(
+const inYaml = /* @__PURE__ */ by(
   (character) => (isControl(character) || character > DELETE ? unicode(character) : quoted(character)),
   '',
 )
@@ -110,7 +116,7 @@ export type Escape = 'configparser' | 'ini' | 'ini-quoted' | 'json' | 'none' | '
 
 export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
   /** Escapes a value for a JSON string. */
-  json: by((character) => (character < BLANK ? unicode(character) : quoted(character)), ''),
+  json: /* @__PURE__ */ by((character) => (character < BLANK ? unicode(character) : quoted(character)), ''),
   /**
    * Escapes a value for a double-quoted YAML string. It escapes all non-ASCII characters, because YAML versions differ
    * in which of them are line breaks.
@@ -136,18 +142,18 @@ export const ESCAPES: Readonly<Record<Escape, Escaper>> = {
     return value[0] === BLANK || value.at(-1) === BLANK ? IN_QUOTES_ONLY : bare(value, write)
   },
   /** Escapes a value for double quotes, for INI parsers that support them. */
-  'ini-quoted': by(
+  'ini-quoted': /* @__PURE__ */ by(
     (character) => (isControl(character) || isBreak(character) ? null : quoted(character)),
     NEVER_IN_INI,
   ),
   /** Escapes a value for single quotes in a shell. */
-  shell: by(
+  shell: /* @__PURE__ */ by(
     (byte) => (byte === APOSTROPHE ? "'\\''" : byte === 0 ? null : undefined),
     'a zero byte, which no variable of a shell can have; keep it as text, for example in base64',
     byteAt,
   ),
   /** Percent-encodes a value for any part of a URL. The result needs no further escaping in the other formats. */
-  url: by((byte) => (UNRESERVED.has(byte) ? undefined : `%${hex(byte, 2)}`), '', byteAt),
+  url: /* @__PURE__ */ by((byte) => (UNRESERVED.has(byte) ? undefined : `%${hex(byte, 2)}`), '', byteAt),
   /** No escaping. Anyone who can set the value can then add any content to the file. */
   none: (value, write) => {
     write(value)

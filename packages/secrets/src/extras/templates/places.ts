@@ -63,14 +63,14 @@ const inIniValues =
     })
   }
 
-export const inIni: FindPlaces = inIniValues((before) => {
+export const inIni: FindPlaces = /* @__PURE__ */ inIniValues((before) => {
   if (!/["'\\;#]/.test(before)) return ['', 'ini', '']
   return /^"(?:\\.|[^"\\])*$/.test(before)
     ? ['', 'ini-quoted', '']
     : 'the text before it has a quote, a comment or a backslash; put all of the value into one pair of double quotes'
 })
 
-export const inConfigparser: FindPlaces = inIniValues((before, line) => {
+export const inConfigparser: FindPlaces = /* @__PURE__ */ inIniValues((before, line) => {
   if (/^\s*\[/.test(line)) return 'it is in the name of a section; INI files have values after an equals sign'
   if (/^["']/.test(before)) return 'configparser keeps quotes as a part of the value; leave them out'
   return before.replaceAll('%%', '').endsWith('%')
