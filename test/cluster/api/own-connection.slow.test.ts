@@ -198,7 +198,7 @@ describe("an agent on the application's streams", { timeout: 60_000 }, () => {
     await expect(openAgent({ ...options, connect, managers: ['127.0.0.1:1'] })).rejects.toThrow(
       /connect replaces managers/,
     )
-    expect(() => manager.accept({} as never)).toThrow(/no stream/)
+    expect(() => manager.accept({} as never)).toThrow(/not a stream/)
     const stream = new PassThrough()
     await manager.close()
     manager.accept(stream)

@@ -20,7 +20,7 @@ function check(found: Stats): void {
   if (found.size > MAX_KEY_FILE_BYTES) {
     throw new RaftLogError(
       'KEYS_MALFORMED',
-      `the file of ${found.size} bytes is not a key ring; check the path of the key file`,
+      `the file of ${found.size} bytes is not a key ring; give the right path of the key file`,
     )
   }
 }

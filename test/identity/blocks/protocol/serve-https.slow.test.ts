@@ -104,7 +104,7 @@ describe('serveHttps', () => {
       expect(() => me.serveHttps({ secrets: each })).toThrow(/result of openSecrets/)
     expect(() => me.serveHttps(wrong({ token: tokens }))).toThrow(/no option "token"/)
     expect(() => me.serveHttps({}, wrong('listener'))).toThrow(/listener/)
-    expect(() => server.accept(wrong({}))).toThrow(/no stream/)
+    expect(() => server.accept(wrong({}))).toThrow(/not a stream/)
     expect(() => server.accept(duplexPair()[0], wrong({ address: 7 }))).toThrow(/address/)
   })
 
