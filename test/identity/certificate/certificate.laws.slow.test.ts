@@ -85,7 +85,9 @@ describe('every certificate', () => {
       const der = derOf(pem)
       for (let length = 0; length < der.length; length += 1)
         expect(codeOf(() => parseCertificate(der.subarray(0, length)))).toBe('CERTIFICATE_MALFORMED')
-      for (let length = 0; length < pem.length; length += 1)
+      // Only the last line end may be missing.
+      expect(parseCertificate(pem.slice(0, -1)).pem).toBe(pem)
+      for (let length = 0; length < pem.length - 1; length += 1)
         expect(codeOf(() => parseCertificate(pem.slice(0, length)))).toBe('CERTIFICATE_MALFORMED')
     }
   })

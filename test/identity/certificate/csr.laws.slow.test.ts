@@ -33,7 +33,9 @@ describe('every certificate request', () => {
       }
       expect(codeOf(() => parseCsr(Uint8Array.of(...der, 0)))).toBe('CSR_MALFORMED')
     }
-    for (let length = 0; length < wish.pem.length; length += 1) {
+    // Only the last line end may be missing.
+    expect(parseCsr(wish.pem.slice(0, -1)).pem).toBe(wish.pem)
+    for (let length = 0; length < wish.pem.length - 1; length += 1) {
       expect(
         codeOf(() => parseCsr(wish.pem.slice(0, length))),
         `cut at ${length}`,

@@ -17,7 +17,7 @@ describe('an exposed rotation after the last ordinary one that fits', { timeout:
     [
       'a first root with pathlen:1',
       1,
-      'no room',
+      'path length or name constraints of the current root',
       async () => ({ ownCa: await createOwnCa('root', { has: basicConstraints(true, 1) }) }),
     ],
   ])('replaces the root twice and keeps the worker, with %s', async (_, fitting, refusal, options) => {

@@ -51,7 +51,7 @@ describe('the readiness route of serveHttps', () => {
     expect(onEvent).not.toHaveBeenCalled()
   })
 
-  it.for(['evicted', 'demoted', 'has ended'])(
+  it.for(['evicted', 'demoted', 'has expired'])(
     'gives 503 for a server that cannot renew, and warns "%s"',
     async (why) => {
       const { ca, me, url, clock, breakStore, warnings } = await openWatchedServer()
