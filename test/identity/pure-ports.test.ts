@@ -110,3 +110,9 @@ it.each([
   const bytes = await identity.signEvictionList(list, { signer, chain: [] })
   expect(await identity.verifyEvictionList(bytes, { ...trust, now, view: identity.noEvictions })).toMatchObject(list)
 })
+
+it('webVerifier refuses a valid ECDSA signature that claims to be RSA', async () => {
+  const csr = await createCsr(createNodeKey())
+  expect(await webVerifier.verify(csr, csr.signatureAlgorithm, csr.tbs, csr.signature)).toBe(true)
+  expect(await webVerifier.verify(csr, 'rsa-sha256', csr.tbs, csr.signature)).toBe(false)
+})

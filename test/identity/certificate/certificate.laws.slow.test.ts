@@ -1,4 +1,5 @@
 import { X509Certificate as NodeCertificate } from 'node:crypto'
+import * as strict from '@leastwise/identity/internal'
 import { systemVerifier } from '@leastwise/identity/node'
 import { type Certificate, parseCertificate, type Role } from '@leastwise/identity/parts'
 import { toX509Certificate } from '@leastwise/identity/x509'
@@ -85,9 +86,10 @@ describe('every certificate', () => {
       const der = derOf(pem)
       for (let length = 0; length < der.length; length += 1)
         expect(codeOf(() => parseCertificate(der.subarray(0, length)))).toBe('CERTIFICATE_MALFORMED')
-      // Only the last line end may be missing.
-      expect(parseCertificate(pem.slice(0, -1)).pem).toBe(pem)
-      for (let length = 0; length < pem.length - 1; length += 1)
+      for (let length = 0; length < pem.length; length += 1)
+        expect(codeOf(() => strict.parseCertificate(pem.slice(0, length)))).toBe('CERTIFICATE_MALFORMED')
+      // The public parser accepts a file that lacks only the last dashes or the line end.
+      for (let length = 0; length < pem.lastIndexOf('-----'); length += 1)
         expect(codeOf(() => parseCertificate(pem.slice(0, length)))).toBe('CERTIFICATE_MALFORMED')
     }
   })
