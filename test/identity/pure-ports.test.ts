@@ -112,7 +112,6 @@ it.each([
 })
 
 it('webVerifier refuses a valid ECDSA signature that claims to be RSA', async () => {
-  const csr = await createCsr(createNodeKey())
   expect(await webVerifier.verify(csr, csr.signatureAlgorithm, csr.tbs, csr.signature)).toBe(true)
   expect(await webVerifier.verify(csr, 'rsa-sha256', csr.tbs, csr.signature)).toBe(false)
 })
