@@ -5,7 +5,11 @@ import { openEnvelope } from '@leastwise/raftlog'
 import * as secrets from '@leastwise/secrets'
 import { chooseTmpfs } from '@leastwise/secrets/node'
 import * as tokens from '@leastwise/tokens'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { warned } from '../../packages/base/src/unchecked.ts'
+
+// Test files share a process, which gives each of these warnings only once.
+beforeEach(() => warned.clear())
 
 const ports = node.systemPorts
 const signer = node.createNodeKey()

@@ -1,11 +1,9 @@
 import { createNodeKey } from '@leastwise/identity/node'
 import { allOf, createCsr, verifyCsr } from '@leastwise/identity/parts'
-import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { warned, warnUnchecked } from '../../packages/base/src/unchecked.ts'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { warnUnchecked } from '../../packages/base/src/unchecked.ts'
 import { collectWarnings } from '../support/warnings.ts'
 import { worker } from './support/cluster.ts'
-
-beforeEach(() => warned.clear())
 
 it('a predicate in place of an authorizer warns at its first success, and only once', () => {
   const warnings = collectWarnings('LEASTWISE_UNCHECKED')

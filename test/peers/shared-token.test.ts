@@ -25,7 +25,12 @@ function writePrograms(): void {
     readFileSync(join(ROOT, 'docs/manager/guides/shared-token.md'), 'utf8'),
   ))
     if (language === 'js')
-      writeFileSync(join(PROGRAMS, flags[0]!), text.replaceAll("from 'leastwise", "from '@leastwise/cluster"))
+      writeFileSync(
+        join(PROGRAMS, flags[0]!),
+        text
+          .replaceAll("'leastwise/identity", "'@leastwise/identity")
+          .replaceAll("from 'leastwise", "from '@leastwise/cluster"),
+      )
 }
 
 describePeer('the guide on replacing a shared token', needs('setpriv'), () => {

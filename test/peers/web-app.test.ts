@@ -46,7 +46,12 @@ function startExample(name: string, env: Readonly<Record<string, string>>) {
   const source = readFileSync(join(ROOT, 'examples/web-app', name), 'utf8')
   mkdirSync(PROGRAMS, { recursive: true })
   const file = join(PROGRAMS, `${env['PORT'] ?? ''}${name}`)
-  writeFileSync(file, source.replaceAll("from 'leastwise", "from '@leastwise/cluster"))
+  writeFileSync(
+    file,
+    source
+      .replaceAll("'leastwise/identity", "'@leastwise/identity")
+      .replaceAll("from 'leastwise", "from '@leastwise/cluster"),
+  )
   return start([process.execPath, file], env)
 }
 
