@@ -8,7 +8,7 @@ const [LAST, JOINING] = ['a'.repeat(25), 'b'.repeat(25)]
 it('a machine stores no identity with only the old root if the rotation ends while the CA signs', async () => {
   const next = createNodeKey()
   const root = await selfSignedRoot(next, { ...systemPorts, commonName: 'next' })
-  const sign = vi.fn(async (data: Uint8Array) => await next.sign(data))
+  const sign = vi.fn(async (data: Uint8Array) => await Promise.resolve(next.sign(data)))
   await using ca = await openCa({ store: memoryStore(), unlockKey: generateUnlockKey() })
   await ca.sign((await createCsr(createNodeKey())).pem, { nodeId: LAST, role: 'worker' })
   await ca.rotateRoot({ root: root.pem, key: { keyType: next.keyType, publicKey: next.publicKey, sign } })
@@ -18,7 +18,7 @@ it('a machine stores no identity with only the old root if the rotation ends whi
   sign.mockImplementationOnce(async (data) => {
     await ca.evict(LAST)
     await vi.waitFor(() => expect(ca.trustBundle).toBe(root.pem), 20_000)
-    return await next.sign(data)
+    return next.sign(data)
   })
   await expect(openIdentity({ ...machine, trustBundle: ca.trustBundle })).rejects.toMatchObject({
     code: 'PEER_UNTRUSTED',
