@@ -30,7 +30,9 @@ const beside = (jose: Side['call'], floor: Side['call']): readonly Side[] => [
 ]
 
 /** `jose` has its cheapest form: AES-256-GCM directly under a key that is already imported. */
-export const envelope: Area = async function* (effort) {
+export const envelope: Area = async function* (given) {
+  // A short turn may or may not have a major garbage collection, which changes its cost by half.
+  const effort = { ...given, sliceMs: 3 * given.sliceMs }
   let stored: Uint8Array | null = null
   const keys: KeyStore = {
     load: async () => await Promise.resolve(stored),
