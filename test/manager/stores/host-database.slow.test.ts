@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { generateKeyPairSync } from 'node:crypto'
 import { systemClock } from '@leastwise/base/node'
-import type { Store } from '@leastwise/identity/node'
+import { createManualClock, type Store } from '@leastwise/identity/node'
 import { memoryAnchor } from '@leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { replicasIn, secretNames, untilReady } from '../../support/replicas.ts'
@@ -24,6 +24,26 @@ function hurry(): void {
     () => ranMs + 10 * (performance.now() - ranMs),
   )
   onTestFinished(() => void vi.restoreAllMocks())
+}
+
+/**
+ * Like `hurry`, for managers that open after this call. The returned function also speeds up the waits that have begun.
+ * Otherwise a lease would expire while its renewal still waits in real time.
+ */
+function prepareToHurry(): () => void {
+  const clock = createManualClock()
+  let stepMs = 10
+  const ticks = setInterval(() => void clock.advance(stepMs), 10)
+  vi.spyOn(systemClock, 'sleep').mockImplementation(clock.sleep)
+  vi.spyOn(systemClock, 'now').mockImplementation(clock.now)
+  vi.spyOn(systemClock as Required<typeof systemClock>, 'monotonic').mockImplementation(clock.now)
+  onTestFinished(() => {
+    clearInterval(ticks)
+    vi.restoreAllMocks()
+  })
+  return () => {
+    stepMs = 100
+  }
 }
 
 /** Lets the appends of a change time out. Returns a function that lets the last of them reach the database. */
@@ -248,6 +268,7 @@ describe('a manager in the database of its host', () => {
   })
 
   it('with a long pollMs, raises no alarm for a worker at another replica, and makes no routine calls', async () => {
+    const speedUp = prepareToHurry()
     const { open, store, real, joinWorker } = setUp()
     const [quiet, other] = [await open({ store: { ...store, pollMs: 30_000 } }), await open({ store: real })]
     const events: string[] = []
@@ -256,13 +277,13 @@ describe('a manager in the database of its host', () => {
     })().catch(() => undefined)
     await quiet.sync()
     const node = await joinWorker(other)
-    hurry()
+    speedUp()
     await untilReady(quiet, node)
     store.read.mockClear()
     store.append.mockClear()
     await until('two heartbeats', () => store.append.mock.calls.length >= 2)
-    // Without pollMs, this minute has over 200 reads. On a busy machine, some elections add to the two polls.
-    expect(store.read.mock.calls.length).toBeLessThan(60)
+    // Without pollMs, this minute has over 200 reads.
+    expect(store.read.mock.calls.length).toBeLessThan(20)
     expect(events).not.toContain('condition-began')
   })
 })
