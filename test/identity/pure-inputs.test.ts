@@ -101,6 +101,14 @@ describe('the public parsers', () => {
     expect(() => parseCsr(`${csr.pem}\n${pem}`)).toThrowCode('CSR_MALFORMED')
   })
 
+  it('refuse damaged DER as a malformed trust bundle, and damaged PEM as a malformed certificate', () => {
+    const cut = Buffer.from(root.der.subarray(0, 200))
+    expect(() => parseTrustBundle(cut)).toThrowCode('TRUST_BUNDLE_MALFORMED')
+    expect(() => parseTrustBundle(cut)).toThrow('is cut off')
+    const pem = `-----BEGIN CERTIFICATE-----\n${cut.toString('base64')}\n-----END CERTIFICATE-----\n`
+    expect(() => parseTrustBundle(pem)).toThrowCode('CERTIFICATE_MALFORMED')
+  })
+
   it('search a file of up to 256 KiB', () => {
     expect(parseCsr(csr.pem.padEnd(256 * 1024)).pem).toBe(csr.pem)
     expect(() => parseCsr(csr.pem.padEnd(256 * 1024 + 1))).toThrow(`${strict.MAX_CSR_BYTES} bytes`)

@@ -214,6 +214,12 @@ export function parseGiven<Parsed>(
     const pem = readPem(kind, file, 'the input')
     const problem = whySkipped(kind, letters, pem)
     if (problem !== null) throw isTooLarge ? error : new IdentityError(KINDS[kind].code, `the input ${problem}`)
-    return strict(pem)
+    if (kind !== 'root certificate' || letters.includes(BOUNDARY)) return strict(pem)
+    try {
+      return strict(pem)
+    } catch (cause) {
+      // Programs expect the code of the bundle for a file without PEM, and not that of a certificate.
+      throw new IdentityError(KINDS[kind].code, (cause as Error).message)
+    }
   }
 }
