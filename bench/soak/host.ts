@@ -1,7 +1,6 @@
 import { readdirSync, statSync } from 'node:fs'
 import { register } from 'node:module'
 import { join } from 'node:path'
-import { getHeapCodeStatistics } from 'node:v8'
 import type { Store } from '@leastwise/cluster'
 import { memoryStore } from '@leastwise/identity/node'
 import { bytesIn } from '../disk-directory.ts'
@@ -12,7 +11,7 @@ import { KEPT } from './small-caps.ts'
 /** What this program sends to the bench before it ends. */
 export interface SoakResult {
   /** The use after each cycle. Sizes are in bytes. */
-  readonly uses: readonly Readonly<Record<'agents' | 'code' | 'descriptors' | 'heap' | 'manager' | 'sets', number>>[]
+  readonly uses: readonly Readonly<Record<'agents' | 'descriptors' | 'heap' | 'manager' | 'sets', number>>[]
   /** How often each warning of the process came, and each event that a healthy cluster does not have. */
   readonly troubles: Readonly<Record<string, number>>
 }
@@ -67,14 +66,11 @@ while (uses.length < Number(cycles)) {
   // Counted first, because a garbage collection closes forgotten files.
   const descriptors = readdirSync('/proc/self/fd').length
   const all = retainedBytes()
-  const compiled = getHeapCodeStatistics()
-  const code = compiled.code_and_metadata_size + compiled.bytecode_and_metadata_size
   const sets = bytesOfAgentSets(join(directory, 'agents'), cluster.manager().clusterId)
   uses.push({
     descriptors,
-    code,
     sets,
-    heap: all - code - sets,
+    heap: all - sets,
     manager: (await store?.bytes()) ?? bytesIn(join(directory, 'manager')),
     agents: bytesOfAgents(join(directory, 'agents')),
   })
