@@ -60,7 +60,11 @@ async function runUplink(options, onMessage, signal) {
     const child = fork(new URL('uplink.mjs', import.meta.url), limits)
     child.on('message', onMessage).on('error', (error) => onMessage({ problem: error.message }))
     if (child.connected) child.send(options)
+    // An uplink that is still starting would write to its directory before it notices the end of this process.
+    const kill = () => child.kill('SIGKILL')
+    process.prependListener('exit', kill)
     await new Promise((resolve) => child.once('close', resolve))
+    process.off('exit', kill)
     if (child.exitCode !== 0) onMessage({ problem: `it has crashed with ${child.signalCode ?? child.exitCode}` })
     await sleep(RESTART_MS, undefined, { signal }).catch(() => undefined)
   }

@@ -41,7 +41,12 @@ describe('the example of a hub and its sites', () => {
 
   it('names the cause and leaves no file on a system without a tmpfs', async () => {
     const withoutProc = `import fs from 'node:fs'; import { syncBuiltinESMExports } from 'node:module';
-      const { existsSync } = fs;
+      const { existsSync, rmSync } = fs;
+      // A slow exit gives a child process the time to write again.
+      fs.rmSync = (path, options) => {
+        rmSync(path, options);
+        if (options?.maxRetries) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+      };
       fs.existsSync = (path) => path !== '/proc/self/mountinfo' && existsSync(path);
       syncBuiltinESMExports()`
     const folder = tempDir()
