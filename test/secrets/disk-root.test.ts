@@ -24,10 +24,15 @@ const ON_DISK = { [dangerouslyWriteSecretsToDisk]: true }
 const rootOf = ({ directory }: { readonly directory: string }): string => dirname(dirname(directory))
 const modeOf = (path: string): number => statSync(path).mode & 0o777
 
+/** A process shares its open root. So a call that wrongly succeeds must not leave one to the next tests. */
+async function placeAndRemove(options = ON_DISK): Promise<void> {
+  await using _files = await placeSecrets({ db: 'one' }, options)
+}
+
 describe('placeSecrets with dangerouslyWriteSecretsToDisk', requires('POSIX'), () => {
   it.each([undefined, false, 'false', 1])('refuses a Mac, and names the option, if its value is %j', async (value) => {
     const temporary = imitate('darwin')
-    const placing = placeSecrets({ db: 'one' }, { [dangerouslyWriteSecretsToDisk]: value as boolean })
+    const placing = placeAndRemove({ [dangerouslyWriteSecretsToDisk]: value as boolean })
     await expect(placing).rejects.toThrowCode('NOT_TMPFS')
     await expect(placing).rejects.toThrow('[dangerouslyWriteSecretsToDisk]: true')
     expect(readdirSync(temporary)).toEqual([])
@@ -35,7 +40,7 @@ describe('placeSecrets with dangerouslyWriteSecretsToDisk', requires('POSIX'), (
 
   it.each(['linux', 'win32'] as const)('never writes to the disk on %s', async (system) => {
     const temporary = imitate(system)
-    await expect(placeSecrets({ db: 'one' }, ON_DISK)).rejects.toThrowCode('NOT_TMPFS')
+    await expect(placeAndRemove()).rejects.toThrowCode('NOT_TMPFS')
     expect(readdirSync(temporary)).toEqual([])
   })
 
@@ -62,13 +67,13 @@ describe('placeSecrets with dangerouslyWriteSecretsToDisk', requires('POSIX'), (
   it('refuses a temporary directory that is open to others, missing, or too long for a socket', async () => {
     const temporary = imitate('darwin')
     chmodSync(temporary, 0o777)
-    await expect(placeSecrets({ db: 'one' }, ON_DISK)).rejects.toThrowCode('MOUNT_UNSAFE')
+    await expect(placeAndRemove()).rejects.toThrowCode('MOUNT_UNSAFE')
     chmodSync(temporary, 0o700)
     const long = join(temporary, 'x'.repeat(70))
     vi.stubEnv('TMPDIR', long)
-    await expect(placeSecrets({ db: 'one' }, ON_DISK)).rejects.toThrow('is missing or not writable')
+    await expect(placeAndRemove()).rejects.toThrow('is missing or not writable')
     mkdirSync(long)
-    await expect(placeSecrets({ db: 'one' }, ON_DISK)).rejects.toThrow('too long for a socket')
+    await expect(placeAndRemove()).rejects.toThrow('too long for a socket')
   })
 
   it('writes nothing into an open directory that has replaced its own', async () => {
@@ -133,6 +138,8 @@ describe('receiveSecrets with dangerouslyWriteSecretsToDisk on a Mac', requires(
     const { identity, grant } = await openLinkedPair()
     await grant('a')
     const task = await startReceiver({ identity, ...ON_DISK }).started(0)
-    await expect(task.start('true', [], { hide: [temporary] })).rejects.toThrowCode('ISOLATION_UNAVAILABLE')
+    const starting = task.start('true', [], { hide: [temporary] })
+    await expect(starting).rejects.toThrowCode('ISOLATION_UNAVAILABLE')
+    await expect(starting).rejects.toThrow('cannot hide a path')
   })
 })
