@@ -25,6 +25,9 @@ export const memoryKb = (pid: number): number =>
 export const sharedMemoryKb = (pid: number): number =>
   Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1])
 
+/** Flags for a process whose heap is watched. V8's compiled code grows for a long time, and looks like a leak. */
+export const WITHOUT_COMPILERS: readonly string[] = ['--no-opt', '--no-maglev', '--no-sparkplug', '--no-flush-bytecode']
+
 /** The heap and the buffers of this process that remain after a garbage collection, in bytes. */
 export function retainedBytes(): number {
   setFlagsFromString('--expose-gc')

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { summarize } from '../harness.ts'
 import { kill, runDirectory } from '../mtls/side.ts'
+import { WITHOUT_COMPILERS } from '../process-use.ts'
 import { type Area, type Row, valueRow } from '../row.ts'
 import { OPERATIONS, type Operation, type Party } from './operations.ts'
 
@@ -12,7 +13,7 @@ const NOISE_BYTES_PER_ROUND = 16_000
 const CALL_TIMEOUT_MS = 90_000
 /** The compilers and a growing young generation would hide a leak. */
 const V8_FLAGS = [
-  ...['--expose-gc', '--no-opt', '--no-maglev', '--no-sparkplug', '--no-flush-bytecode', '--single-threaded'],
+  ...['--expose-gc', '--single-threaded', ...WITHOUT_COMPILERS],
   ...['--min-semi-space-size=1', '--max-semi-space-size=1'],
 ]
 

@@ -51,6 +51,8 @@ const EVICTION_BYTES = 700
 const renewalOf = (side: keyof Parties): Operation => ({
   ...onBlocks((parties) => repeat(parties[side], 'renew'), { lifetimeMs: 10_000 }),
   steps: 24,
+  // On Node 20, the server's heap varies too much for a few rounds.
+  rounds: 30,
   recordBytes: EVICTION_BYTES,
 })
 
@@ -74,8 +76,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     return repeat(server, 'grant', nodeId)
   }),
   'blocks: a worker renews': renewalOf('worker'),
-  // On Node 20, this heap varies too much for a few rounds.
-  'blocks: the server renews': { ...renewalOf('server'), rounds: 30 },
+  'blocks: the server renews': renewalOf('server'),
   'manager: a node connects and runs a task': {
     ...onManager(
       ({ server, worker, port, token }) =>

@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { diskDirectory } from '../disk-directory.ts'
 import { QUICK, summarize } from '../harness.ts'
+import { WITHOUT_COMPILERS } from '../process-use.ts'
 import { type Area, valueRow } from '../row.ts'
 import { boundOfSets } from './eviction-sets.ts'
 import type { SoakResult } from './host.ts'
@@ -29,7 +30,9 @@ const FIGURES = [
 
 async function runHost(engine: string, cycles: number): Promise<SoakResult> {
   const directory = diskDirectory()
-  const host = fork(join(import.meta.dirname, 'host.js'), [directory, engine, String(cycles)])
+  const host = fork(join(import.meta.dirname, 'host.js'), [directory, engine, String(cycles)], {
+    execArgv: [...WITHOUT_COMPILERS],
+  })
   const exited = once(host, 'exit')
   try {
     const [result] = (await Promise.race([once(host, 'message'), exited])) as [SoakResult | number | null]
