@@ -94,6 +94,24 @@ describe('moveBlocks beside other writers', () => {
     expect([await contentAt(slow), await contentAt(to)]).toEqual(contents)
   })
 
+  describe.each(['during', 'after'])('that has timed out, and whose marker arrives %s targetIsLost,', (when) => {
+    it.each(NAMES)('leaves "%s" open', async (block) => {
+      const from = NEW.store()
+      const content = await populate(from)
+      const late: Parameters<Store['append']>[] = []
+      const append: Store['append'] = async (...call) => {
+        if (call[0] !== block) return await from.store.append(...call)
+        late.push(call)
+        throw new Error('Query read timeout')
+      }
+      const arrive = async (): Promise<boolean> => await from.store.append(...late[0]!)
+      await expect(move({ store: { ...from.store, append } }, NEW.store())).rejects.toThrowCode('STORE_FAILED')
+      await reopen(when === 'during' ? beforeAppend(from, arrive) : from)
+      expect(await arrive()).toBe(false)
+      expect(await contentAt(from)).toBe(content)
+    })
+  })
+
   it('opens no second CA if the source was reopened while the move was stalled', async () => {
     const [from, to] = [NEW.store(), NEW.store()]
     const content = await populate(from)

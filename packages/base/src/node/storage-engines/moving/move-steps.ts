@@ -97,6 +97,7 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
 /** Fills each retired source with its own events. The new id keeps the servers fenced that have run on it before. */
 export async function reopenAll(moves: readonly Move[]): Promise<void> {
   for (const move of moves) await checkSource(move)
+  for (const { source } of moves) await source.fence?.()
   for (const { name, source } of moves.toReversed()) {
     const events = await eventsOf(source)
     if (source.status().kind !== 'moved') continue

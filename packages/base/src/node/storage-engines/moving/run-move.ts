@@ -13,6 +13,7 @@ const failingWith = (side: Side, fail: (error: unknown) => never): Side => ({
   read: async () => await side.read().catch(fail),
   mark: async (marker) => await side.mark(marker).catch(fail),
   fill: async (events, id) => await side.fill(events, id).catch(fail),
+  fence: async () => await side.fence?.().catch(fail),
   finish: async () => await side.finish?.().catch(fail),
 })
 

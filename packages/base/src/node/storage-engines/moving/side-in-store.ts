@@ -60,6 +60,9 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
     mark: async (marker) => await append({ index: lastIndex() + 1, record: encodeMarker(block.name, marker) }),
     fill: async (events, id) =>
       await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
+    fence: async () => {
+      if (end?.index === lastIndex()) await append(sealEvents(end, '[]'))
+    },
     finish: async () => {
       // Each poll of a server repeats the last record, so that one must be small.
       if (end?.snapshotIndex === lastIndex()) await store.append(sealEvents(end, '[]'))
