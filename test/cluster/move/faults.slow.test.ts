@@ -72,6 +72,25 @@ describe('moveBlocks beside other writers', () => {
     expect(await contentAt(to)).toBe(content)
   })
 
+  it('finishes if the same move overtakes it before any one call of a store', async () => {
+    let at = 0
+    for (let calls = 1; calls > at; at += 1) {
+      const [from, to] = [NEW.store(), NEW.store()]
+      const content = await populate(from)
+      calls = 0
+      const overtake = async (): Promise<unknown> => calls++ === at && (await move(from, to))
+      const slow = ({ store }: typeof from): typeof from => ({
+        store: {
+          read: async (...call) => await overtake().then(async () => await store.read(...call)),
+          append: async (...call) => await overtake().then(async () => await store.append(...call)),
+        },
+      })
+      await move(slow(from), slow(to))
+      expect(await contentAt(to)).toBe(content)
+    }
+    expect(at).toBeGreaterThan(30)
+  })
+
   it('fills only one of two targets that compete for a source', async () => {
     const [from, slow, fast] = [NEW.store(), NEW.store(), NEW.store()]
     const content = await populate(from)

@@ -40,6 +40,12 @@ function nextStep({ name, source, target, Refusal }: Move): NextStep {
   return { step: 'retire', id: `${to.id}.${randomUUID()}` }
 }
 
+/** The same move may run in another process. If one side shows its progress, the status of the other may be too old. */
+async function catchUp({ source, target }: Move): Promise<void> {
+  if (source.status().kind === 'live' && target.status().kind === 'live') await source.refresh?.()
+  if (source.status().kind === 'moved' && target.status().kind === 'empty') await target.refresh?.()
+}
+
 const eventsOf = async (side: Side): Promise<readonly unknown[]> => (await side.read()).records.flat()
 
 /** The snapshot must also fit the source, because `targetIsLost` writes it there. */
@@ -73,13 +79,16 @@ async function fillTarget(move: Move): Promise<void> {
 
 /** Moves the blocks. The first one closes first, and opens last. */
 export async function moveAll(moves: readonly Move[]): Promise<void> {
+  for (const move of moves) await catchUp(move)
   const arrived = moves.filter((move) => nextStep(move).step === 'done')
   for (const move of moves)
     if (arrived.includes(move)) await checkArrival(move, arrived.length === moves.length)
     else await checkSource(move)
   for (const move of moves) {
+    await catchUp(move)
     const { step, id } = nextStep(move)
     if (step === 'reserve') await move.target.mark({ kind: 'reserved', id })
+    await catchUp(move)
   }
   // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is closed.
   for (const move of moves.filter((each) => nextStep(each).step === 'retire'))

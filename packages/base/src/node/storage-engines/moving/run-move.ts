@@ -10,6 +10,7 @@ import { sideInStore } from './side-in-store.ts'
 
 const failingWith = (side: Side, fail: (error: unknown) => never): Side => ({
   ...side,
+  refresh: async () => await side.refresh?.().catch(fail),
   read: async () => await side.read().catch(fail),
   mark: async (marker) => await side.mark(marker).catch(fail),
   fill: async (events, id) => await side.fill(events, id).catch(fail),

@@ -39,13 +39,17 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
       throw new block.Refusal('STORE_FAILED', 'the store has refused or changed a record; test it with checkStore')
     known = added
   }
+  const refresh = async (): Promise<void> => {
+    // A store in parts remembers its own writes, so it would not show a record that the database has cut.
+    store = connect()
+    known = await store.read(0)
+  }
   return {
     maxSnapshotBytes: MAX_SNAPSHOT_BYTES,
     status: () => statusOf(block, known),
+    refresh,
     read: async () => {
-      // A store in parts remembers its own writes, so it would not show a record that the database has cut.
-      store = connect()
-      known = await store.read(0)
+      await refresh()
       const own = statusOf(block, known).kind === 'moved' ? known.slice(0, -1) : known
       const start = own.findLastIndex(isSnapshot)
       if (start === -1) throw damaged(block)

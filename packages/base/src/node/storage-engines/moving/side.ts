@@ -14,6 +14,8 @@ export interface Side {
   readonly maxSnapshotBytes: number
   /** What the storage had at the last read or write. */
   readonly status: () => MoveMarker | { readonly kind: 'empty' | 'live' }
+  /** Updates `status`, if other processes can write the storage. */
+  readonly refresh?: () => Promise<void>
   /** Decrypts what the storage really has, also beside the marker `moved`. */
   readonly read: () => Promise<Content>
   readonly mark: (marker: MoveMarker) => Promise<void>
