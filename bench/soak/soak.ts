@@ -22,7 +22,7 @@ const lowest = (all: readonly number[]): number => Math.min(...all)
 /** `growth` is how much the last quarter may exceed the third one, in the unit of the figure. */
 const FIGURES = [
   { key: 'sets', name: "the agents' evictions", unit: 'MB', divisor: 1e6, pick: median, growth: 1.5 },
-  { key: 'heap', name: 'other heap', unit: 'MB', divisor: 1e6, pick: median, growth: 2 },
+  { key: 'heap', name: 'other heap', unit: 'MB', divisor: 1e6, pick: median, growth: 1.5 },
   { key: 'descriptors', name: 'descriptors', unit: 'open', divisor: 1, pick: lowest, growth: 4 },
   { key: 'manager', name: "the manager's storage", unit: 'KB', divisor: 1e3, pick: lowest, growth: 100 },
   { key: 'agents', name: "the agents' storage", unit: 'KB', divisor: 1e3, pick: highest, growth: 50 },
