@@ -72,7 +72,7 @@ describe('moveBlocks beside other writers', () => {
     expect(await contentAt(to)).toBe(content)
   })
 
-  it('finishes if the same move overtakes it before any one call of a store', async () => {
+  it('finishes if an identical move completes before any of its reads or writes', async () => {
     let at = 0
     for (let calls = 1; calls > at; at += 1) {
       const [from, to] = [NEW.store(), NEW.store()]
@@ -113,8 +113,8 @@ describe('moveBlocks beside other writers', () => {
     expect([await contentAt(slow), await contentAt(to)]).toEqual(contents)
   })
 
-  describe.each(['during', 'after'])('that has timed out, and whose marker arrives %s targetIsLost,', (when) => {
-    it.each(NAMES)('leaves "%s" open', async (block) => {
+  describe.each(['during', 'after'])('a delayed marker that arrives %s targetIsLost', (when) => {
+    it.each(NAMES)('does not close "%s" in the source', async (block) => {
       const from = NEW.store()
       const content = await populate(from)
       const late: Parameters<Store['append']>[] = []
