@@ -1,11 +1,12 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { blocks } from '../docs/blocks.ts'
 import { filesOf } from '../support/build-program.ts'
+import { filesBelow } from '../support/files-below.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { freePort } from './support/free-port.ts'
 import { startServer } from './support/image-servers.ts'
@@ -104,9 +105,7 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     const tunnelled = Buffer.concat(behindNginx.sent().map(payloadOf)).toString('latin1')
     const inRedis = Buffer.concat(beforeRedis.sent()).toString('latin1')
     const onDisks = ['server', 'first', 'second'].flatMap((name) =>
-      readdirSync(join(project, name), { withFileTypes: true })
-        .filter((entry) => entry.isFile())
-        .map((entry) => readFileSync(join(project, name, entry.name), 'latin1')),
+      filesBelow(join(project, name)).map(({ bytes }) => bytes.toString('latin1')),
     )
     expect([tunnelled.includes('swarm-manager'), inRedis.includes('the bank is busy')]).toEqual([true, true])
     expect(/first-key|second-key|SWMTKN/.exec([tunnelled, inRedis, ...onDisks].join())?.[0]).toBeUndefined()

@@ -1,5 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { writeFileSync } from 'node:fs'
 import { parseCertificate } from '@leastwise/identity/parts'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { CaAnswer, CrlAnswer, RootAnswer } from '../../packages/contract/src/answers/ca.ts'
@@ -7,6 +6,7 @@ import type { OperatorIdentityAnswer } from '../../packages/contract/src/answers
 import { createIdentityFile } from '../../packages/operator/src/identity-file.ts'
 import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../cluster/support/operator-command.ts'
+import { filesBelow } from '../support/files-below.ts'
 import { until } from '../support/until.ts'
 import { describePeer } from './support/needs.ts'
 import { lacksSoftHsm, type SoftHsm, softHsm } from './support/softhsm.ts'
@@ -105,11 +105,9 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
   })
 
   it('leaves neither the PIN nor a key of the root in a file of a manager', () => {
-    const files = readdirSync(sandbox.directory, { recursive: true, withFileTypes: true }).filter((entry) =>
-      entry.isFile(),
-    )
+    const files = filesBelow(sandbox.directory)
     const own = files.filter(({ name }) => !name.endsWith('.pin'))
     expect(own.length).toBeGreaterThan(10)
-    for (const { parentPath, name } of own) expect(readFileSync(join(parentPath, name)).includes(PIN), name).toBe(false)
+    for (const { name, bytes } of own) expect(bytes.includes(PIN), name).toBe(false)
   })
 })

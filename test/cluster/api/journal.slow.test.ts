@@ -1,8 +1,9 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createUnlockKey, type JournalOptions, openJournal } from '@leastwise/cluster'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { filesBelow } from '../../support/files-below.ts'
 
 let directory: string
 beforeEach(() => {
@@ -73,10 +74,9 @@ it('a journal stores no event in clear text', async () => {
   const open = () => openJournal({ directory, initial: '', evolve: (_last, next: string) => next })
   await using journal = await open()
   await journal.append('kingfisher')
-  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  const files = filesBelow(directory)
   expect(files.length).toBeGreaterThan(1)
-  for (const { parentPath, name } of files)
-    expect(readFileSync(join(parentPath, name)).includes('kingfisher')).toBe(false)
+  for (const { name, bytes } of files) expect(bytes.includes('kingfisher'), name).toBe(false)
 })
 
 it('openJournal rejects if the journal is already open, or if an option is unknown', async () => {

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -15,6 +15,7 @@ import {
 } from '@leastwise/cluster'
 import { callManager } from '@leastwise/cluster/operator'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { filesBelow } from '../../support/files-below.ts'
 import { requires } from '../../support/probes.ts'
 
 let directory: string
@@ -222,9 +223,8 @@ describe('an embedded node', requires('tmpfs'), () => {
   })
 
   it('no file of the manager or the node contains a secret value', () => {
-    const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+    const files = filesBelow(directory)
     expect(files.length).toBeGreaterThan(10)
-    for (const { parentPath, name } of files)
-      expect(readFileSync(join(parentPath, name)).includes('correct horse')).toBe(false)
+    for (const { name, bytes } of files) expect(bytes.includes('correct horse'), name).toBe(false)
   })
 })

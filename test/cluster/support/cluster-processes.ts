@@ -14,6 +14,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { CommandName } from '../../../packages/cli/src/profile.ts'
 import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
+import { walkLiveDirectory } from '../../support/files-below.ts'
 import { type Outcome, operate, withOptions } from './operator-command.ts'
 
 /** The real command, in processes of its own: what these tests look at is what an operator would see. */
@@ -294,7 +295,7 @@ export const deliveryRoots = (nodeId: string): readonly string[] =>
 /** Every file below a directory with its bytes, to see that nothing changed. */
 export function contentOf(directory: string): ReadonlyMap<string, string> {
   if (!existsSync(directory)) return new Map()
-  return new Map(
+  const entries = walkLiveDirectory(() =>
     readdirSync(directory, { recursive: true, encoding: 'utf8' })
       .sort()
       .map((name): [string, string] => {
@@ -302,4 +303,5 @@ export function contentOf(directory: string): ReadonlyMap<string, string> {
         return [name, lstatSync(path).isFile() ? readFileSync(path, 'base64') : 'no file']
       }),
   )
+  return new Map(entries)
 }

@@ -1,5 +1,5 @@
 import { createPrivateKey } from 'node:crypto'
-import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openSigner } from '@leastwise/identity/node'
 import { parseCertificate } from '@leastwise/identity/parts'
@@ -9,6 +9,7 @@ import { openRootKeyFile } from '../../../packages/manager/src/ca/root/root-key-
 import { type Manager, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { credentialsIn } from '../../cluster/support/issuer-support.ts'
 import { refusalCode } from '../../cluster/support/operator-command.ts'
+import { filesBelow } from '../../support/files-below.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { until } from '../../support/until.ts'
@@ -50,10 +51,9 @@ describe('a cluster whose root key is in a file', () => {
     expect(keyIn(file()).publicKey).toEqual(parseCertificate((await ca()).certificate).publicKey)
     expect(await ca()).toMatchObject({ rootKey: 'file', issueFrom: 'intermediate' })
     const secret = Buffer.from(createPrivateKey(readFileSync(file())).export({ format: 'jwk' }).d ?? '', 'base64url')
-    const state = readdirSync(manager.data, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+    const state = filesBelow(manager.data)
     expect(state.length).toBeGreaterThan(2)
-    for (const { parentPath, name } of state)
-      expect(readFileSync(join(parentPath, name)).includes(secret), name).toBe(false)
+    for (const { name, bytes } of state) expect(bytes.includes(secret), name).toBe(false)
   })
 
   it('the manager keeps running after the root key file is removed', async () => {

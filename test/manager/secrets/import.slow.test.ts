@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parse } from 'dotenv'
@@ -13,6 +13,7 @@ import {
 } from '../../../packages/cluster/src/index.ts'
 import { readEnvFile } from '../../../packages/manager/src/secrets/env-file.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
+import { filesBelow } from '../../support/files-below.ts'
 
 const valuesIn = async (bytes: Uint8Array): Promise<Record<string, string>> =>
   Object.fromEntries((await readEnvFile(bytes)).map(({ name, value }) => [name, value]))
@@ -207,11 +208,9 @@ describe('secrets.import', () => {
     expect(await run('inspect', 'SMTP')).toContain(`\nGRANTS   node ${node.id}\n`)
     expect(await run('explain', 'SMTP')).toContain(`node ${node.id}`)
     expect(await run('receipts')).toContain(`granted to node ${node.id}`)
-    const files = readdirSync(join(root, 'node'), { recursive: true, withFileTypes: true }).filter((one) =>
-      one.isFile(),
-    )
+    const files = filesBelow(join(root, 'node'))
     expect(files).not.toEqual([])
-    for (const { parentPath, name } of files) expect(readFileSync(join(parentPath, name)).includes('horse')).toBe(false)
+    for (const { name, bytes } of files) expect(bytes.includes('horse'), name).toBe(false)
     expect(await run('revoke', 'SMTP', '--zone', 'agent')).toContain('nothing was revoked')
     expect(await run('revoke', 'SMTP')).toMatch(/granted to no node\n$/)
   })

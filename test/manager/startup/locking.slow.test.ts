@@ -15,6 +15,7 @@ import { operatorSocketPath } from '../../../packages/contract/src/system/socket
 import { contentOf, type Manager, type Running, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { answerOf, type Outcome, operate, operateFormer, refusalCode } from '../../cluster/support/operator-command.ts'
 import { copyData } from '../../support/copy-data.ts'
+import { walkLiveDirectory } from '../../support/files-below.ts'
 import { until } from '../../support/until.ts'
 
 const lockOf = async (manager: Manager, mode: string): Promise<string> =>
@@ -206,7 +207,10 @@ describe.concurrent('a manager that is killed', () => {
     // Each round waits for another sign of life before the kill; the first kills within the founding for certain.
     const signs = [
       () => existsSync(join(data, 'founding')),
-      () => existsSync(join(data, 'founding/node.key')) && readdirSync(join(data, 'founding')).length > 1,
+      () =>
+        walkLiveDirectory(
+          () => existsSync(join(data, 'founding/node.key')) && readdirSync(join(data, 'founding')).length > 1,
+        ),
       () => existsSync(join(data, 'state')),
     ]
     const first = sandbox.start(args)

@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import { generateUnlockKey } from '@leastwise/raftlog/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { blocks } from '../../docs/blocks.ts'
+import { filesBelow } from '../../support/files-below.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 const IDS = ['a', 'b', 'c']
@@ -137,8 +138,7 @@ it("the nodes of the example lose no committed write under etcd's Raft, while th
   expect(restores).toBeGreaterThan(0)
 
   await Promise.all([...running.keys()].map(kill))
-  const files = readdirSync(root, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  const files = filesBelow(root)
   expect(files.length).toBeGreaterThan(IDS.length)
-  for (const { parentPath, name } of files)
-    expect(readFileSync(join(parentPath, name)).includes('correct horse')).toBe(false)
+  for (const { name, bytes } of files) expect(bytes.includes('correct horse'), name).toBe(false)
 })
