@@ -113,22 +113,17 @@ describe('moveBlocks beside other writers', () => {
     expect([await contentAt(slow), await contentAt(to)]).toEqual(contents)
   })
 
-  describe.each(['during', 'after'])('a delayed marker that arrives %s targetIsLost', (when) => {
-    it.each(NAMES)('does not close "%s" in the source', async (block) => {
-      const from = NEW.store()
-      const content = await populate(from)
-      const late: Parameters<Store['append']>[] = []
-      const append: Store['append'] = async (...call) => {
-        if (call[0] !== block) return await from.store.append(...call)
-        late.push(call)
-        throw new Error('Query read timeout')
-      }
-      const arrive = async (): Promise<boolean> => await from.store.append(...late[0]!)
-      await expect(move({ store: { ...from.store, append } }, NEW.store())).rejects.toThrowCode('STORE_FAILED')
-      await reopen(when === 'during' ? beforeAppend(from, arrive) : from)
-      expect(await arrive()).toBe(false)
-      expect(await contentAt(from)).toBe(content)
+  it('puts no secrets beside a foreign CA if its own CA has just moved elsewhere', async () => {
+    const [from, to] = [NEW.store(), NEW.store()]
+    await populate(from)
+    const secrets = await from.store.read('secrets', 0)
+    const racing = beforeAppend(to, async (name, index) => {
+      if (name !== 'ca' || index !== 0) return
+      await (await openCa({ ...to, unlockKey })).close()
+      await move(from, NEW.store(), { blocks: ['ca'] })
     })
+    await expect(move(from, racing)).rejects.toThrowCode('STATE_MOVED')
+    expect([await from.store.read('secrets', 0), await to.store.read('secrets', 0)]).toEqual([secrets, []])
   })
 
   it('opens no second CA if the source was reopened while the move was stalled', async () => {

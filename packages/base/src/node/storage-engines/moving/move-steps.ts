@@ -89,7 +89,11 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
     const { step, id } = nextStep(move)
     if (step === 'reserve') await move.target.mark({ kind: 'reserved', id })
     await catchUp(move)
+    if (!arrived.includes(move) && nextStep(move).step === 'done') await checkArrival(move, false)
   }
+  // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA.
+  if (moves.some((move) => nextStep(move).step !== 'done'))
+    for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
   // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is closed.
   for (const move of moves.filter((each) => nextStep(each).step === 'retire'))
     for (let next = nextStep(move); next.step === 'retire'; next = nextStep(move))
@@ -106,11 +110,15 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
 /** Fills each retired source with its own events. The new id keeps the servers fenced that have run on it before. */
 export async function reopenAll(moves: readonly Move[]): Promise<void> {
   for (const move of moves) await checkSource(move)
-  for (const { source } of moves) await source.fence?.()
+  for (const { source } of moves) if (source.status().kind === 'live') await source.fence?.()
   for (const { name, source } of moves.toReversed()) {
-    const events = await eventsOf(source)
+    let events = await eventsOf(source)
     if (source.status().kind !== 'moved') continue
-    await source.fill(events, randomUUID())
+    // A delayed copy of the marker can take the snapshot's index.
+    while (source.status().kind === 'moved') {
+      await source.fill(events, randomUUID())
+      if (source.status().kind === 'moved') events = await eventsOf(source)
+    }
     emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`)
     await source.read()
     await source.finish?.()

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { callStore } from '../blocks/call-store.ts'
 import { inSlices } from '../blocks/in-slices.ts'
 import { encodeMarker, markerIn } from '../blocks/move-marker.ts'
@@ -39,6 +40,8 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
       throw new block.Refusal('STORE_FAILED', 'the store has refused or changed a record; test it with checkStore')
     known = added
   }
+  const mark: Side['mark'] = async (marker) =>
+    await append({ index: lastIndex() + 1, record: encodeMarker(block.name, marker) })
   const refresh = async (): Promise<void> => {
     // A store in parts remembers its own writes, so it would not show a record that the database has cut.
     store = connect()
@@ -50,7 +53,9 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
     refresh,
     read: async () => {
       await refresh()
-      const own = statusOf(block, known).kind === 'moved' ? known.slice(0, -1) : known
+      const status = statusOf(block, known)
+      const isOwn = ({ record }: StoredRecord): boolean => !isDeepStrictEqual(markerIn(block.name, record), status)
+      const own = status.kind === 'moved' ? known.slice(0, known.findLastIndex(isOwn) + 1) : known
       const start = own.findLastIndex(isSnapshot)
       if (start === -1) throw damaged(block)
       const records: (readonly unknown[])[] = []
@@ -61,11 +66,13 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
       })
       return { records, id: end?.id ?? null }
     },
-    mark: async (marker) => await append({ index: lastIndex() + 1, record: encodeMarker(block.name, marker) }),
+    mark,
     fill: async (events, id) =>
       await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
     fence: async () => {
-      if (end?.index === lastIndex()) await append(sealEvents(end, '[]'))
+      const status = statusOf(block, known)
+      if (status.kind === 'moved') await mark(status)
+      else if (end?.index === lastIndex()) await append(sealEvents(end, '[]'))
     },
     finish: async () => {
       // Each poll of a server repeats the last record, so that one must be small.

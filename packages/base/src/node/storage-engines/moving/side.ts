@@ -21,7 +21,7 @@ export interface Side {
   readonly mark: (marker: MoveMarker) => Promise<void>
   /** Puts a state in the place of the marker, in one atomic step. */
   readonly fill: (events: readonly unknown[], id: string) => Promise<void>
-  /** Takes the next index of a live state, so that a delayed marker cannot arrive later. It must follow `read`. */
+  /** Takes the next index, so that a delayed write cannot change `status`. In a live state, it must follow `read`. */
   readonly fence?: () => Promise<void>
   /** Completes a fill, also that of an earlier call. It must follow `read`. */
   readonly finish?: () => Promise<void>
