@@ -1,7 +1,20 @@
-import type { Store } from '@leastwise/identity/node'
+import { moveBlocks } from '@leastwise/cluster/stores'
+import { openCa, type Store } from '@leastwise/identity/node'
 import { beforeEach, describe, expect, it } from 'vitest'
+import { newGrant } from '../../identity/blocks/support.ts'
 import { collectWarnings } from '../../support/warnings.ts'
-import { beforeAppend, contentAt, fullAt, move, NAMES, NEW, populate, reopen } from './support.ts'
+import {
+  beforeAppend,
+  contentAt,
+  fullAt,
+  move,
+  NAMES,
+  NEW,
+  openServer,
+  populate,
+  reopen,
+  unlockKey,
+} from './support.ts'
 
 beforeEach(() => void collectWarnings())
 
@@ -44,4 +57,34 @@ describe.each(['during', 'after'])('a delayed snapshot of targetIsLost that arri
     expect(Buffer.from(record).toString()).toContain(`leastwise-${block} 4 moved`)
     expect(await contentAt(to)).toBe(content)
   })
+})
+
+it('a repeated move leaves one CA if the snapshots of both the move and targetIsLost were delayed', async () => {
+  const [from, to, options] = [NEW.store(), NEW.store(), { blocks: ['ca'] as const, unlockKey }]
+  await populate(from)
+  await expect(move(from, fullAt(to, 'ca', 1), options)).rejects.toThrowCode('STORE_FAILED')
+  const fillTarget = await timeOut(to.store, 'ca', async (slow) => await move(from, slow, options))
+  const fillSource = await timeOut(
+    from.store,
+    'ca',
+    async (slow) => await moveBlocks({ ...options, from: slow, targetIsLost: true }),
+  )
+  expect(await fillTarget()).toBe(true)
+  await move(from, to, options)
+  expect(await fillSource()).toBe(false)
+  await expect(openCa({ ...from, unlockKey })).rejects.toThrowCode('STATE_MOVED')
+  await (await openCa({ ...to, unlockKey })).close()
+})
+
+it('a repeated move succeeds if the first part of a large delayed snapshot arrives during it', async () => {
+  const [from, to] = [NEW.store(), NEW.store()]
+  {
+    await using server = await openServer(from)
+    await Promise.all(Array.from({ length: 5000 }, async () => await server.ca.evict(newGrant().nodeId)))
+  }
+  const content = await populate(from)
+  await expect(move(from, fullAt(to, 'tokens', 1))).rejects.toThrowCode('STORE_FAILED')
+  await move(beforeAppend(from, await timeOut(from.store, 'ca', reopen)), to)
+  expect(await contentAt(to)).toBe(content)
+  await expect(openCa({ ...from, unlockKey })).rejects.toThrowCode('STATE_MOVED')
 })

@@ -92,8 +92,7 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
     if (!arrived.includes(move) && nextStep(move).step === 'done') await checkArrival(move, false)
   }
   // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA.
-  if (moves.some((move) => nextStep(move).step !== 'done'))
-    for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
+  for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
   // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is closed.
   for (const move of moves.filter((each) => nextStep(each).step === 'retire'))
     for (let next = nextStep(move); next.step === 'retire'; next = nextStep(move))

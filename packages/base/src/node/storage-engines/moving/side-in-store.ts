@@ -34,7 +34,8 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
   const lastIndex = (): number => known.at(-1)?.index ?? -1
   const append = async (next: StoredRecord): Promise<void> => {
     if (store.isOversized(next.record)) store.useParts()
-    await store.append(next)
+    // A delayed first part can take the index without adding a record. The second attempt is then in parts.
+    if (!(await store.append(next)) && (await store.read(next.index)).length === 0) await store.append(next)
     const added = await store.read(next.index)
     if (added.length === 0)
       throw new block.Refusal('STORE_FAILED', 'the store has refused or changed a record; test it with checkStore')
