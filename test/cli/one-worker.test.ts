@@ -1,3 +1,4 @@
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseCertificateChain, parseNodeSubject } from '@leastwise/identity/parts'
 import type { NodeCredentials } from '@leastwise/swarm'
@@ -8,7 +9,7 @@ import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
 import { encodeTaskStatus } from '../../packages/swarm/src/wire/task-status.ts'
 import { type Manager, Sandbox, type WorkerProcess } from '../cluster/support/cluster-processes.ts'
 import { contentOfKeyFile } from '../cluster/support/key-file-of-a-process.ts'
-import { filesBelow } from '../support/files-below.ts'
+import { walkLiveDirectory } from '../support/files-below.ts'
 
 /** Whoever has taken a worker asks for as much as the protocol allows. */
 
@@ -36,7 +37,13 @@ async function credentialsOf({ data }: WorkerProcess): Promise<NodeCredentials> 
   }
 }
 
-const bytesOf = (directory: string): number => filesBelow(directory).reduce((sum, { bytes }) => sum + bytes.length, 0)
+const bytesOf = (directory: string): number =>
+  walkLiveDirectory(() =>
+    readdirSync(directory, { recursive: true, encoding: 'utf8' }).reduce(
+      (sum, name) => sum + statSync(join(directory, name)).size,
+      0,
+    ),
+  )
 
 it("a worker cannot fill the manager's state log or disk by repeating a task status report", async () => {
   const task = await manager.call<TaskAnswer>('task/run', { node: worker.nodeId, command: ['sleep', '9'], secrets: [] })

@@ -1,7 +1,7 @@
 // The scenarios of eviction lists, delivery and storage.
-import { rmSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { generateUnlockKey } from '@leastwise/tokens/node'
-import { filesBelow } from '../support/files-below.ts'
+import { walkLiveDirectory } from '../support/files-below.ts'
 import { collectWarnings } from '../support/warnings.ts'
 import { eventually, HOUR, MINUTE, type Side, type Worker } from './side.ts'
 import {
@@ -153,7 +153,11 @@ export const delivery: readonly Scenario[] = [
 /** Whether a file below the directory has this text, plain or in base64 or hex. */
 function holds(directory: string, text: string): boolean {
   const forms = (['utf8', 'base64', 'hex'] as const).map((encoding) => Buffer.from(text).toString(encoding))
-  return filesBelow(directory).some(({ bytes }) => forms.some((form) => bytes.includes(form)))
+  return walkLiveDirectory(() =>
+    readdirSync(directory, { recursive: true, encoding: 'utf8' })
+      .map((name) => `${directory}/${name}`)
+      .some((path) => statSync(path).isFile() && forms.some((form) => readFileSync(path).includes(form))),
+  )
 }
 
 export const storage: readonly Scenario[] = [
