@@ -1,6 +1,6 @@
 import { checkOption, isZoneName, OPTION_TYPES } from '@leastwise/base'
 import { describe, expect, it } from 'vitest'
-import { checkNodeId, checkSpiffeId, checkZone } from '../../packages/identity/src/argument-checks.ts'
+import { checkNodeId, checkSpiffeId, checkZone } from '../../packages/identity/src/helpers/argument-checks.ts'
 
 const isZone = (value: unknown): boolean => typeof value === 'string' && isZoneName(value)
 const TYPES = {

@@ -12,9 +12,9 @@ import {
   encodeSigned,
   encodeText,
 } from '../../../packages/identity/src/der/writer.ts'
-import { parseCsr, verifyCsr } from '../../../packages/identity/src/issuing/csr.ts'
 import { systemVerifier as verifier } from '../../../packages/identity/src/node/keys/signer.ts'
-import { pemInFile } from '../../../packages/identity/src/pem-file.ts'
+import { pemInFile } from '../../../packages/identity/src/pem/pem-file.ts'
+import { parseCsr, verifyCsr } from '../../../packages/identity/src/request/csr.ts'
 import { parseCertificateChain } from '../../../packages/identity/src/verifying/chain.ts'
 import { parseTrustBundle } from '../../../packages/identity/src/verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../../../packages/identity/src/verifying/verify.ts'

@@ -1,10 +1,10 @@
 import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
 import { type Ca, createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { createListHistory, isSignedSince, markOf } from '../../../packages/identity/src/blocks/ca/list-history.ts'
+import { parseNodeId } from '../../../packages/identity/src/certificate/node-identity.ts'
 import { type EvictionBook, evictionBook } from '../../../packages/identity/src/eviction/eviction-book.ts'
 import { readEntries, readSignedList } from '../../../packages/identity/src/eviction/list-codec.ts'
-import { parseNodeId } from '../../../packages/identity/src/membership/node-identity.ts'
+import { createListHistory, isSignedSince, markOf } from '../../../packages/identity/src/node/blocks/ca/list-history.ts'
 import { closedAtEnd, memoryCa, newCsr, newGrant } from './support.ts'
 
 const [HOUR, DAY] = [3_600_000, 86_400_000]

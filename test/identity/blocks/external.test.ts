@@ -10,7 +10,7 @@ import {
 } from '@leastwise/identity/node'
 import { localAuthority, parseZone, type SigningAuthority, selfSignedRoot } from '@leastwise/identity/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { listSignerId } from '../../../packages/identity/src/blocks/list-roots.ts'
+import { listSignerId } from '../../../packages/identity/src/node/blocks/list-roots.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { ask, followUntil, memoryCa, newCsr, newGrant, renewingManager, serve, wrong } from './support.ts'
 

@@ -1,6 +1,9 @@
 import { createManualClock, memoryStore, openCa } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { createLostReports, watchLostEvictions } from '../../../packages/identity/src/blocks/identity/lost-evictions.ts'
+import {
+  createLostReports,
+  watchLostEvictions,
+} from '../../../packages/identity/src/node/blocks/identity/lost-evictions.ts'
 import { until } from '../../support/until.ts'
 import { call, openServer } from './protocol/support.ts'
 import { copyOf, restoreWarnings } from './return-support.ts'

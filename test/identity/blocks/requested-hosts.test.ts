@@ -1,7 +1,6 @@
 import { createNodeKey } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
 import { encodeSignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
-import { encodeCommonName } from '../../../packages/identity/src/blocks/request-subject.ts'
 import { BOOLEAN, explicit, implicit, OCTET_STRING, SET, UTF8_STRING } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,
@@ -10,6 +9,7 @@ import {
   encodeSigned,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
+import { encodeCommonName } from '../../../packages/identity/src/node/blocks/request-subject.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { noPeer } from './return-support.ts'
 import { memoryCa, newGrant } from './support.ts'

@@ -13,7 +13,7 @@ import {
 } from '@leastwise/identity/node'
 import { createCsr, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { createReturnRequest, returnClaimOf } from '../../../packages/identity/src/blocks/return-request.ts'
+import { createReturnRequest, returnClaimOf } from '../../../packages/identity/src/node/blocks/return-request.ts'
 import { addKeyLink } from '../../../packages/identity/src/recovery/key-links.ts'
 import { askGrpc, clientOn, serveCalls } from './grpc-support.ts'
 import { post } from './host.ts'

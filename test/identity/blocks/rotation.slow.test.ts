@@ -26,7 +26,7 @@ import {
 } from '@leastwise/identity/parts'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeListRoots } from '../../../packages/identity/src/blocks/list-roots.ts'
+import { encodeListRoots } from '../../../packages/identity/src/node/blocks/list-roots.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -7,7 +7,6 @@ import { generateUnlockKey, memoryStore, openCa, openIdentity, systemVerifier } 
 import { IdentityError, openExternalAuthority, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { encodeSignatureAlgorithm, type SignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
-import { readRequest } from '../../../packages/identity/src/blocks/ca/read-request.ts'
 import { explicit, PRINTABLE_STRING, SET } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
@@ -16,6 +15,7 @@ import {
   encodeSequence,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
+import { readRequest } from '../../../packages/identity/src/node/blocks/ca/read-request.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { askedOf, asking, fakeCa, fakeServer, goodAnswer, grantOf, URL_1 } from '../support/external-support.ts'
 import { ask, closedAtEnd, listen, newCsr, newGrant, serve, testCa, wrong } from './support.ts'

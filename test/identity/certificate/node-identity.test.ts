@@ -2,8 +2,8 @@ import { parseCertificate, parseClusterId, parseNodeId, parseNodeSubject } from 
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readName } from '../../../packages/identity/src/certificate/name.ts'
+import { encodeNodeSubject } from '../../../packages/identity/src/certificate/node-identity.ts'
 import { openDer } from '../../../packages/identity/src/der/reader.ts'
-import { encodeNodeSubject } from '../../../packages/identity/src/membership/node-identity.ts'
 import { codeOf, ENGINES } from '../support/forge.ts'
 
 const id = fc.string({

@@ -17,7 +17,7 @@ import {
   encodeTime,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
-import { formatPem, parsePem } from '../../../packages/identity/src/pem.ts'
+import { formatPem, parsePem } from '../../../packages/identity/src/pem/pem.ts'
 import { codeOf } from '../support/forge.ts'
 
 const refusal = { code: 'CERTIFICATE_MALFORMED', document: 'sample' } as const

@@ -1,7 +1,7 @@
 import { systemDigest as digest, openSigner, systemVerifier as verifier } from '@leastwise/identity/node'
 import { holdEvictions, isNodeEvicted, MAX_EVICTIONS, noEvictions, signEvictionList } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { BUCKETS, withBuckets } from '../../../packages/identity/src/buckets.ts'
+import { BUCKETS, withBuckets } from '../../../packages/identity/src/collections/buckets.ts'
 import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
 import { readEntries } from '../../../packages/identity/src/eviction/list-codec.ts'
 import { testCluster, testNodeId } from '../../support/test-authority.ts'

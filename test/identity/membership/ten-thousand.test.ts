@@ -13,7 +13,7 @@ import {
   rootIdOf,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { withEntry } from '../../../packages/identity/src/sharded-map.ts'
+import { withEntry } from '../../../packages/identity/src/collections/sharded-map.ts'
 import { testCluster, testNodeId } from '../../support/test-authority.ts'
 import {
   apply,

@@ -1,4 +1,4 @@
-import type { ClusterId } from '../membership/node-identity.ts'
+import type { ClusterId } from '../certificate/node-identity.ts'
 import type { Clock, Digest, RandomSource } from '../ports.ts'
 import type { Eviction } from './eviction.ts'
 import { type EvictionBook, evictionsSince, packedIn, RESTORED_LEAP } from './eviction-book.ts'

@@ -1,5 +1,5 @@
 import { checkString } from '@leastwise/base'
-import { BUCKETS } from '../buckets.ts'
+import { BUCKETS } from '../collections/buckets.ts'
 
 /**
  * The hash of a node id or serial number: a bucket number, and 64 more bits that identify the key within the bucket.

@@ -1,7 +1,7 @@
 import type { Certificate } from '../certificate/certificate.ts'
 import { holderOf } from '../certificate/name.ts'
+import { isNodeId, type NodeId } from '../certificate/node-identity.ts'
 import { isEvicted, type Membership } from '../membership/membership-state.ts'
-import { isNodeId, type NodeId } from '../membership/node-identity.ts'
 import { INTERMEDIATE_UNIT } from './intermediate-profile.ts'
 
 /** Returns the id of the manager to which an intermediate CA was issued. Returns `null` for any other certificate. */

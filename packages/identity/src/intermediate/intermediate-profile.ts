@@ -9,6 +9,8 @@ import {
   SERVER_AUTH,
   SUBJECT_KEY_ID,
 } from '../certificate/extensions.ts'
+import { type ClusterId, type Role, roleName } from '../certificate/node-identity.ts'
+import type { Zone } from '../certificate/zone.ts'
 import { explicit, implicit } from '../der/tags.ts'
 import {
   encodeElement,
@@ -21,10 +23,8 @@ import {
 } from '../der/writer.ts'
 import { encodeCritical, encodeExtension } from '../issuing/leaf-profile.ts'
 import { CA_KEY_USAGE } from '../issuing/new-certificate.ts'
-import { type ClusterId, type Role, roleName } from '../membership/node-identity.ts'
 import { CA_NAME, nodeDomain } from '../membership/node-names.ts'
 import type { TrustDomain } from '../spiffe/spiffe-id.ts'
-import type { Zone } from '../zone.ts'
 
 // Table (certificate of an intermediate):
 // - subject | `O` = cluster id, `OU` = `swarm-issuer`, `CN` = id of the manager

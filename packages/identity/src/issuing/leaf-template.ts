@@ -1,7 +1,9 @@
 import type { NodeKeyType } from '../algorithms.ts'
 import type { AltName } from '../certificate/alt-names.ts'
 import type { NameConstraints } from '../certificate/name-constraints.ts'
+import { encodeNodeSubject, type NodeSubject, nodeName } from '../certificate/node-identity.ts'
 import type { Validity } from '../certificate/validity.ts'
+import type { Zone } from '../certificate/zone.ts'
 import { allocate } from '../der/page.ts'
 import { explicit, SEQUENCE } from '../der/tags.ts'
 import {
@@ -15,11 +17,9 @@ import {
   writeText,
 } from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
-import { encodeNodeSubject, type NodeSubject, nodeName } from '../membership/node-identity.ts'
 import { nodeDomain, nodeNames } from '../membership/node-names.ts'
 import type { SpiffeId } from '../spiffe/spiffe-id.ts'
 import { isNamePermitted } from '../verifying/name-constraints-match.ts'
-import type { Zone } from '../zone.ts'
 import {
   CONSTANT_EXTENSIONS,
   encodeAltNames,

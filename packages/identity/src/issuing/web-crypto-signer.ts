@@ -1,5 +1,5 @@
 import { toBytes } from '@leastwise/base'
-import { type KeyType, skipPublicKey } from '../algorithms.ts'
+import { type KeyType, SCALAR_BYTES, skipPublicKey } from '../algorithms.ts'
 import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
 import { finish, openDer } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
@@ -35,9 +35,6 @@ const ALGORITHMS: Readonly<Record<KeyType, SubtleSigningAlgorithm>> = {
   rsa: { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' },
 }
 
-// The size in bytes of r and of s for each curve. Web Crypto returns an ECDSA signature as r followed by s (IEEE
-// P1363).
-export const SCALAR_BYTES = { p256: 32, p384: 48, p521: 66 } as const
 const ED25519_BYTES = 64
 const MIN_RSA_BYTES = 256
 const MAX_RSA_BYTES = 1024

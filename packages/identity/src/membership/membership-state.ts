@@ -1,5 +1,5 @@
 import { checkStringOrNumber } from '@leastwise/base'
-import { changedKeys, emptyShardedMap, lookUp, perRow, type ShardedMap, valuesOf } from '../sharded-map.ts'
+import { changedKeys, emptyShardedMap, lookUp, perRow, type ShardedMap, valuesOf } from '../collections/sharded-map.ts'
 import type { EvictionRecord, NodeRecord } from './node-record.ts'
 
 /**

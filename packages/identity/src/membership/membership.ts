@@ -6,10 +6,17 @@ import {
   checkString,
   checkStringOrNumber,
 } from '@leastwise/base'
-import { type CommandChecks, checkCommand, checkNodeId, checkRole, checkZone, optional } from '../argument-checks.ts'
+import { valuesOf, withEntry, withoutEntry } from '../collections/sharded-map.ts'
 import { IdentityError } from '../errors.ts'
+import {
+  type CommandChecks,
+  checkCommand,
+  checkNodeId,
+  checkRole,
+  checkZone,
+  optional,
+} from '../helpers/argument-checks.ts'
 import type { Decider } from '../ports.ts'
-import { valuesOf, withEntry, withoutEntry } from '../sharded-map.ts'
 import { evictedNode, knownNode } from './known-node.ts'
 import type { MembershipCommand, MembershipEvent } from './membership-events.ts'
 import { isEvicted, listEvictions, listNodes, type Membership, nodeOf, noMembers } from './membership-state.ts'

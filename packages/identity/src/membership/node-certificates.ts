@@ -1,6 +1,6 @@
 import { isStoredTrue } from '@leastwise/base'
+import { perRow, valuesOf } from '../collections/sharded-map.ts'
 import { IdentityError } from '../errors.ts'
-import { perRow, valuesOf } from '../sharded-map.ts'
 import {
   acceptedCertificate,
   acceptedIn,

@@ -1,5 +1,5 @@
-import { isZone, type Zone } from '../zone.ts'
-import { type NodeSubject, roleName } from './node-identity.ts'
+import { type NodeSubject, roleName } from '../certificate/node-identity.ts'
+import { isZone, type Zone } from '../certificate/zone.ts'
 
 /**
  * An additional DNS name in a manager's certificate. A node that has no certificate yet connects to the CA under this

@@ -1,7 +1,7 @@
-import { checkClusterId, checkNodeId } from '../argument-checks.ts'
 import { type DistinguishedName, encodeHolder, holderOf } from '../certificate/name.ts'
+import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from '../certificate/node-identity.ts'
 import { IdentityError } from '../errors.ts'
-import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from '../membership/node-identity.ts'
+import { checkClusterId, checkNodeId } from '../helpers/argument-checks.ts'
 
 /** The identity in the subject of an operator's certificate: `O=cluster, OU=leastwise-operator, CN=operator`. */
 export interface OperatorSubject {

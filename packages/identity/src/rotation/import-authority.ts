@@ -1,5 +1,4 @@
 import { checkComparableTime, equalBytes } from '@leastwise/base'
-import { checkRootKey } from '../argument-checks.ts'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import {
   authorityProblem,
@@ -10,8 +9,9 @@ import {
   SIGN_ROOT_AGAIN,
 } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
-import { atTime, inWords } from '../duration.ts'
 import { IdentityError } from '../errors.ts'
+import { checkRootKey } from '../helpers/argument-checks.ts'
+import { atTime, inWords } from '../helpers/duration.ts'
 import { isKeyOf } from '../issuing/authority.ts'
 import { keyMismatch } from '../issuing/signer-check.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'

@@ -1,5 +1,5 @@
 import { parseCertificate } from '../certificate/certificate.ts'
-import { lookUp } from '../sharded-map.ts'
+import { lookUp } from '../collections/sharded-map.ts'
 import { rootIdOf } from './root-id.ts'
 import type { AuthorityRoot, NodeProgress, Rotation } from './rotation-state.ts'
 

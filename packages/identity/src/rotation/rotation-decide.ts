@@ -1,7 +1,7 @@
 import { checkNumberType, checkString } from '@leastwise/base'
-import { checkRootKey } from '../argument-checks.ts'
 import { parseCertificate } from '../certificate/certificate.ts'
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
+import { checkRootKey } from '../helpers/argument-checks.ts'
 import { checkTarget } from './check-target.ts'
 import type { FoundedAuthority } from './founded.ts'
 import { memberList, membersOf } from './members-behind.ts'

@@ -1,4 +1,4 @@
-import { emptyShardedMap, withEntry } from '../sharded-map.ts'
+import { emptyShardedMap, withEntry } from '../collections/sharded-map.ts'
 import { type FoundedAuthority, withRotation } from './founded.ts'
 import { DEFAULT_ROTATION_POLICY, type RotationPolicy } from './policy.ts'
 import { aimOf, hasCome, progressOf } from './progress.ts'

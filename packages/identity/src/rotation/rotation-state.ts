@@ -1,4 +1,4 @@
-import type { ShardedMap } from '../sharded-map.ts'
+import type { ShardedMap } from '../collections/sharded-map.ts'
 import type { RotationPolicy } from './policy.ts'
 
 /** A root certificate of the cluster, with the key that issues certificates under it. */

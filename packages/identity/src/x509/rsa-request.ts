@@ -2,8 +2,8 @@ import { canSign, readSignatureAlgorithm, skipPublicKey } from '../algorithms.ts
 import { descend, openDer, skipContent } from '../der/reader.ts'
 import { SEQUENCE } from '../der/tags.ts'
 import { IdentityError } from '../errors.ts'
-import { CSR_DOCUMENT, type Csr } from '../issuing/csr.ts'
-import { formatPem } from '../pem.ts'
+import { formatPem } from '../pem/pem.ts'
+import { CSR_DOCUMENT, type Csr } from '../request/csr.ts'
 
 /** The fields of a {@link Csr}. Its declared `keyType` has only the keys of a manager's nodes. */
 type RsaCsr = Omit<Pick<Csr, keyof Csr & string>, 'keyType'> & { readonly keyType: 'rsa' }

@@ -1,5 +1,5 @@
 import type { Certificate } from '../certificate/certificate.ts'
-import type { Csr } from '../issuing/csr.ts'
+import type { Csr } from '../request/csr.ts'
 import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
 
 /**

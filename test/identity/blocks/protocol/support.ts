@@ -18,7 +18,7 @@ import {
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { onTestFinished, vi } from 'vitest'
-import type { FetchedTokenOptions } from '../../../../packages/identity/src/blocks/identity/identity-types.ts'
+import type { FetchedTokenOptions } from '../../../../packages/identity/src/node/blocks/identity/identity-types.ts'
 import { closedAtEnd, listen, newGrant } from '../support.ts'
 
 export const V1 = '/.leastwise/v1/'

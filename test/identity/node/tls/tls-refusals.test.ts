@@ -1,6 +1,6 @@
 import { createServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { followingServerOptions } from '../../../../packages/identity/src/blocks/identity/following-server-options.ts'
+import { followingServerOptions } from '../../../../packages/identity/src/node/blocks/identity/following-server-options.ts'
 import { managerBehind } from '../../../../packages/identity/src/node/tls/manager-check.ts'
 import { certificateOf } from '../../../../packages/identity/src/node/tls/peer-of.ts'
 import { watchGrpcCall } from '../../../../packages/identity/src/node/tls/private-fields.ts'

@@ -1,7 +1,7 @@
 import type { Certificate } from '../../certificate/certificate.ts'
-import type { Role } from '../../membership/node-identity.ts'
+import type { Role } from '../../certificate/node-identity.ts'
+import type { Zone } from '../../certificate/zone.ts'
 import type { TrustDomain } from '../../spiffe/spiffe-id.ts'
-import type { Zone } from '../../zone.ts'
 
 /**
  * **Warning**: lets an intermediate issue the certificates of managers. Any holder of its key can then create managers.

@@ -1,7 +1,7 @@
 import type { Certificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
+import type { ClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
-import type { ClusterId } from '../../membership/node-identity.ts'
 import type { SyncSignatureVerifier } from '../../ports.ts'
 import { rootIdOf } from '../../rotation/root-id.ts'
 import type { RootObservation } from '../../rotation/rotation-messages.ts'

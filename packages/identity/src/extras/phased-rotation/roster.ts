@@ -1,9 +1,9 @@
+import { changedKeys, emptyShardedMap, lookUp, type ShardedMap } from '../../collections/sharded-map.ts'
 import type { Membership } from '../../membership/membership-state.ts'
 import type { NodeRecord } from '../../membership/node-record.ts'
 import { inTurn, type MembersBehind, type RotationMembers } from '../../rotation/members-behind.ts'
 import { hasCome, lastAsked, mayAnswer, progressOf } from '../../rotation/progress.ts'
 import type { NodeProgress, Rotation } from '../../rotation/rotation-state.ts'
-import { changedKeys, emptyShardedMap, lookUp, type ShardedMap } from '../../sharded-map.ts'
 import { createSortedSet } from './sorted-set.ts'
 
 /** Options of {@link createRotationRoster}. */

@@ -1,9 +1,9 @@
 import type { ConnectionOptions } from 'node:tls'
 import { asError, createDeadline } from '@leastwise/base'
 import { sendHttpRequest, systemClock } from '@leastwise/base/node'
-import { inWords } from '../../duration.ts'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
+import { inWords } from '../../helpers/duration.ts'
 import { anonymousContextOptions, patientConnect, secureContextOptions } from '../tls/tls-options.ts'
 
 /** The private key and the certificate chain that a TLS client presents. */

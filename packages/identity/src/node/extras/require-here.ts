@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
-import { FILE_OF_CALLER } from '../../file-of-caller.ts'
+import { FILE_OF_CALLER } from '../../helpers/file-of-caller.ts'
 
 /**
  * Returns a `require` that resolves from this package. It does without `import.meta`, which is a syntax error once Jest

@@ -1,5 +1,5 @@
 import { equalBytes, errorCodeOf } from '@leastwise/base'
-import { createCsr } from '../../issuing/csr.ts'
+import { createCsr } from '../../request/csr.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { createNodeKey, exportPrivateKey } from './signer.ts'
 

@@ -1,5 +1,5 @@
 import { decodeText, warnUnchecked } from '@leastwise/base'
-import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem-file.ts'
+import { fileOf, isLongDer, isX509Input, pemInFile, type X509Input } from '../../pem/pem-file.ts'
 import type { GivenKey } from '../keys/given-key.ts'
 
 /** The content of a file, a parsed certificate or trust bundle, or a list of these. */

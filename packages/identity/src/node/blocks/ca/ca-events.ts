@@ -1,0 +1,252 @@
+// The stored events of `openCa`. They feed the state machines that a manager has too: `clusterAuthority`, `membership`
+// and `evictionBook`.
+
+import { parseCertificate } from '../../../certificate/certificate.ts'
+import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
+import { valuesOf } from '../../../collections/sharded-map.ts'
+import type { Eviction } from '../../../eviction/eviction.ts'
+import {
+  type EvictionBook,
+  type EvictionEvent,
+  evictionBook,
+  evictionBookEvents,
+  withoutEvictions,
+} from '../../../eviction/eviction-book.ts'
+import { evictionsFrom } from '../../../eviction/evictions-from.ts'
+import { DEFAULT_LIFETIME_MS } from '../../../issuing/lifetime.ts'
+import { EVICTION_MARGIN_MS, membership } from '../../../membership/membership.ts'
+import type { MembershipEvent } from '../../../membership/membership-events.ts'
+import { listNodes, type Membership, nodeOf } from '../../../membership/membership-state.ts'
+import type { NodeRecord } from '../../../membership/node-record.ts'
+import { type AuthorityState, authorityEvents, clusterAuthority } from '../../../rotation/authority-state.ts'
+import type { FoundedAuthority } from '../../../rotation/founded.ts'
+import type { RotationEvent } from '../../../rotation/rotation-messages.ts'
+
+/** A root in PEM, with its key as PKCS #8 in base64. The key is null if it is not stored. */
+export interface StoredRoot {
+  readonly certificate: string
+  readonly privateKey: string | null
+}
+
+/** The key that signs the lists of an external CA, as PKCS #8 in base64, with its certificate chain in PEM. */
+export interface ListKey {
+  readonly root: string
+  readonly privateKey: string
+  readonly chain: string
+}
+
+/** The times and numbers of a CA. The numbers only rise. */
+interface Counters {
+  /** The last stored result of `trustedTime`. It is 0 in a state of release 0.4. */
+  readonly past: number
+  /** By how much the clock has been ahead of `past`, at least, since `past` was `since`. Release 0.7 ignores it. */
+  readonly lead: { readonly ms: number; readonly since: number } | null
+  readonly listNumber: number
+  readonly crlNumber: number
+  /** Until this `past`, a server that lags may accept an exposed former root. Release 0.9 ignores it. */
+  readonly exposedUntil?: number | undefined
+}
+
+/** The event that records an issued certificate. Release 0.4 stores neither `request` nor `chain`. */
+export interface CertificateIssued {
+  readonly type: 'certificate-issued'
+  readonly nodeId: NodeId
+  readonly role: Role
+  readonly serial: string
+  readonly notAfter: number
+  readonly at: number
+  /** The hash of the public key, and the wanted lifetime. */
+  readonly request?: string
+  readonly chain?: string
+  /** These two count only in the first event of a node. Release 0.8 ignores them, and its snapshot drops them. */
+  readonly tokenId?: string
+  readonly admittedAt?: number
+}
+
+/** Returns how a node has joined, if that is known. Without a token's id, `admittedAt` may be the time of a renewal. */
+export const originOf = ({ tokenId, admittedAt }: NodeRecord): Pick<CertificateIssued, 'admittedAt' | 'tokenId'> =>
+  tokenId === undefined ? {} : { tokenId, admittedAt }
+
+export type CaEvent =
+  | (StoredRoot & {
+      readonly type: 'ca-founded'
+      readonly clusterId: ClusterId
+      readonly formerRoots?: readonly string[]
+    })
+  | (StoredRoot & { readonly type: 'next-key-stored' })
+  | (ListKey & { readonly type: 'list-key-stored' })
+  | (Partial<Counters> & { readonly type: 'counters-raised' })
+  | { readonly type: 'node-evicted'; readonly nodeId: NodeId }
+  | Extract<MembershipEvent, { readonly type: 'node-restored' | 'role-changed' }>
+  | CertificateIssued
+  | (EvictionEvent & { readonly dropsNeedless?: true })
+  | RotationEvent
+
+export interface CaState extends Counters {
+  /** It holds no private key, because events are stored as JSON. */
+  readonly authority: AuthorityState
+  /** The current root, and during a rotation also the new root. */
+  readonly roots: readonly StoredRoot[]
+  readonly formerRoots: readonly string[]
+  readonly listKey: ListKey | null
+  /** Its evictions are never pruned, so the CA never signs for those ids again. */
+  readonly members: Membership
+  readonly book: EvictionBook
+}
+
+/** The times of one decision. */
+export interface CaTimes {
+  /** The time of the clock. */
+  readonly now: number
+  /** A time that has certainly passed. Only this time lets the CA forget anything. */
+  readonly past: number
+}
+
+/** The call lets a host's bundler leave the deciders out of a worker. */
+export const NO_CA: CaState = /* @__PURE__ */ (() => ({
+  authority: clusterAuthority.initial,
+  roots: [],
+  formerRoots: [],
+  listKey: null,
+  members: membership.initial,
+  book: evictionBook.initial,
+  past: 0,
+  lead: null,
+  listNumber: 0,
+  crlNumber: 0,
+}))()
+
+/** `openCa` refuses a state without a root, so the authority is founded. */
+export const authorityOf = ({ authority }: CaState): FoundedAuthority => authority as FoundedAuthority
+
+/** Returns the lifetime that the host has granted for a node's last certificate. */
+export const grantedLifetimeOf = ({ csr: request }: NodeRecord): number => Number(request.split(' ')[1])
+
+/** Whether a certificate had expired already when a renewal evicted it. Release 0.7 adds those after an outage. */
+export const isNeedless = ({ reason, at, until }: Eviction): boolean =>
+  reason === 'superseded' && until - EVICTION_MARGIN_MS < at
+
+/** The event is durable already, so the size of the book must not refuse it. */
+const withEvictions = (state: CaState, evictions: readonly Eviction[]): CaState =>
+  evictionBook.decide({ ...state.book, size: 0 }, { type: 'add', evictions }).reduce(evolveCa, state)
+
+/** Applies an event of the membership, and evicts the certificates that the event withdraws. */
+function withMembership(state: CaState, event: MembershipEvent, at: number): CaState {
+  const withdrawn = evictionsFrom(state.members, event, at).filter(
+    ({ until }) => until - EVICTION_MARGIN_MS >= state.past,
+  )
+  const next = { ...state, members: membership.evolve(state.members, event) }
+  return withdrawn.length === 0 ? next : withEvictions(next, withdrawn)
+}
+
+function withCertificate(state: CaState, event: CertificateIssued): CaState {
+  const { nodeId, role, serial, notAfter, at, request: csr = '', chain: certificate = '' } = event
+  const request = { nodeId, csr, publicKeyHash: '' }
+  const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
+  // A node that was forgotten may return with another role.
+  const received: MembershipEvent =
+    nodeOf(state.members, nodeId)?.role === role
+      ? { type: 'renewal-received', ...request }
+      : { type: 'node-admitted', ...request, role, availability: 'active', ...origin }
+  const recorded = { type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, at } as const
+  return withMembership({ ...state, members: membership.evolve(state.members, received) }, recorded, at)
+}
+
+function withRotationEvent(state: CaState, event: RotationEvent): CaState {
+  const next = { ...state, authority: clusterAuthority.evolve(state.authority, event) }
+  if (event.type === 'rotation-started') return { ...next, listNumber: state.listNumber + 1 }
+  if (event.type !== 'rotation-finished') return next
+  const formerRoots = [...state.formerRoots, authorityOf(state).roots[0].certificate]
+  return { ...next, roots: state.roots.slice(1), formerRoots, listKey: null, listNumber: state.listNumber + 1 }
+}
+
+export function evolveCa(state: CaState, event: CaEvent): CaState {
+  switch (event.type) {
+    case 'ca-founded': {
+      const { clusterId, certificate, privateKey, formerRoots = [] } = event
+      const founded = { clusterId, certificate, privateKey: null, lifetimeMs: DEFAULT_LIFETIME_MS, at: 0 }
+      const authority = clusterAuthority.evolve(state.authority, { type: 'authority-founded', ...founded })
+      return { ...state, authority, roots: [{ certificate, privateKey }], formerRoots }
+    }
+    case 'next-key-stored':
+      return { ...state, roots: [...state.roots, { certificate: event.certificate, privateKey: event.privateKey }] }
+    case 'list-key-stored':
+      return { ...state, listKey: event }
+    case 'counters-raised': {
+      const { past = state.past, lead = state.lead, listNumber = state.listNumber, crlNumber = state.crlNumber } = event
+      return { ...state, past, lead, listNumber, crlNumber, exposedUntil: event.exposedUntil ?? state.exposedUntil }
+    }
+    case 'certificate-issued':
+      return withCertificate(state, event)
+    case 'node-evicted': {
+      const evicted = { type: 'node-evicted', nodeId: event.nodeId, reason: '', at: 0, until: 0 } as const
+      return { ...state, members: membership.evolve(state.members, evicted) }
+    }
+    case 'role-changed':
+      // The snapshot before this event may have dropped the node as expired.
+      return nodeOf(state.members, event.nodeId) === null ? state : withMembership(state, event, event.at)
+    case 'node-restored':
+      return withMembership(state, event, 0)
+    case 'evictions-added':
+    case 'ended-forgotten': {
+      const kept = event.dropsNeedless === true ? withoutEvictions(state.book, isNeedless) : state.book
+      return { ...state, book: evictionBook.evolve(kept, event), listNumber: state.listNumber + 1 }
+    }
+    case 'rotation-planned':
+    case 'rotation-started':
+    case 'reissue-begun':
+    case 'batch-asked':
+    case 'nodes-observed':
+    case 'rotation-aborted':
+    case 'rotation-finished':
+    case 'rotation-reverted':
+    case 'rotation-closed':
+    case 'rotation-restored':
+    case 'rotation-nodes-restored':
+      return withRotationEvent(state, event)
+  }
+}
+
+/** Release 0.4 skips unknown events. Without these events it would undo a demotion, or lose a key. */
+export const needsVersion2 = ({ type }: CaEvent): boolean =>
+  type === 'role-changed' || type === 'node-restored' || type === 'next-key-stored' || type === 'list-key-stored'
+
+function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
+  const { nodeId, role, admittedAt } = node
+  // The last certificate holds the node's zone, so it stays even if an earlier one lasts longer.
+  const certificates = node.certificates.filter(
+    ({ serial, notAfter }) => serial === node.serial || notAfter + EVICTION_MARGIN_MS >= past,
+  )
+  if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < past) return []
+  if (node.roleEpoch > 0) return [{ type: 'node-restored', node }]
+  return certificates.map(({ serial, notAfter, at = admittedAt }, place) => ({
+    ...({ type: 'certificate-issued', nodeId, role, serial, notAfter, at } as const),
+    ...(place === 0 ? originOf(node) : {}),
+    ...(serial === node.serial ? { request: node.csr, chain: node.certificate ?? '' } : {}),
+  }))
+}
+
+/** Yields the events that rebuild the state, without the certificates that expired long ago. */
+export function* snapshotOfCa(state: CaState): Generator<CaEvent, void, void> {
+  const { roots, formerRoots, listKey, members, past, listNumber, crlNumber } = state
+  const { clusterId } = authorityOf(state)
+  yield* [
+    ...roots.map(
+      (root, at): CaEvent =>
+        at === 0 ? { type: 'ca-founded', clusterId, ...root, formerRoots } : { type: 'next-key-stored', ...root },
+    ),
+    ...(authorityEvents(state.authority).slice(1) as readonly RotationEvent[]),
+    ...(listKey === null ? [] : [{ type: 'list-key-stored', ...listKey } as const]),
+  ]
+  for (const node of valuesOf(members.nodes)) yield* eventsOfNode(node, past)
+  for (const { nodeId } of valuesOf(members.evictions)) yield { type: 'node-evicted', nodeId }
+  yield* evictionBookEvents(state.book)
+  yield { type: 'counters-raised', past, lead: state.lead, listNumber, crlNumber, exposedUntil: state.exposedUntil }
+}
+
+/** Returns the latest time that a state of release 0.4 has recorded. */
+export const latestRecordedTime = (state: CaState): number =>
+  listNodes(state.members).reduce(
+    (latest, { certificates }) => Math.max(latest, certificates.at(-1)?.at ?? 0),
+    parseCertificate(authorityOf(state).roots[0].certificate).notBefore,
+  )

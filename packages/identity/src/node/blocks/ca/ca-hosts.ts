@@ -1,0 +1,100 @@
+// Certificates for host names. The CA stores nothing about them, so they cannot be revoked.
+
+import { checkOption, checkOptions } from '@leastwise/base'
+import { type Emit, systemDigest, systemRandom } from '@leastwise/base/node'
+import type { Certificate } from '../../../certificate/certificate.ts'
+import { IdentityError } from '../../../errors.ts'
+import { longestLifetimeMs } from '../../../issuing/issue.ts'
+import { type HostGrant, issueHostCertificate } from '../../../issuing/issue-host.ts'
+import { knownNode } from '../../../membership/known-node.ts'
+import type { Csr } from '../../../request/csr.ts'
+import { formatCertificateChain, parseCertificateChain } from '../../../verifying/chain.ts'
+import type { PeerIdentity } from '../../../verifying/verify.ts'
+import { systemVerifier } from '../../keys/signer.ts'
+import { TYPES } from '../given-files.ts'
+import type { CaState, CaTimes } from './ca-events.ts'
+import { type Issuers, MIN_CA_LIFETIME_MS } from './ca-issuers.ts'
+import type { CaLog } from './ca-log.ts'
+import { describeNode } from './ca-nodes.ts'
+import { targetOf } from './ca-rotation.ts'
+import { checkLifetime, issuingRootOf } from './ca-sign.ts'
+import type { CaOptions, OpenCa } from './ca-types.ts'
+import { parseRequest, requestIn } from './read-request.ts'
+import { checkExposedPeer } from './renew-peer.ts'
+
+/** An evicted node keeps its host names for this long. Web servers outlast an outage of almost half of it. */
+// Limit (Certificates): longest lifetime of a certificate of `watchHostCertificate` | $ |
+const HOST_LIFETIME_MS = 7 * 86_400_000
+const GRANT = { hosts: 'anything', lifetimeMs: 'a whole number?' } as const
+
+/** A verified peer, or the identity of this process. */
+type Requester = PeerIdentity | Pick<PeerIdentity, 'nodeId' | 'notAfter' | 'role'>
+
+export interface HostSigning extends Pick<OpenCa, 'signHost'> {
+  /** Signs for the names that the option `hosts` gives to a node. */
+  readonly signHostOf: (csr: string, requester: Requester) => Promise<string>
+}
+
+/** Refuses an evicted node, a certificate with a former role, and one that the thief of a root may have made. */
+function checkRequester(state: CaState, requester: Requester, csr: Csr, times: CaTimes): void {
+  const { role } = knownNode(state.members, requester.nodeId)
+  if ('serial' in requester) checkExposedPeer(state, requester, csr, times)
+  // `peerOf()` admits a certificate that a change of role has withdrawn, so that its node can renew.
+  if (role !== requester.role)
+    throw new IdentityError('PEER_WRONG_ROLE', 'the role of this node has changed; renew its certificate first')
+}
+
+/** A node's chain has the cross-signed root until its next renewal. Clients with the old root get that time too. */
+function crossSignedFor(state: CaState, requester?: Requester): string {
+  const chain = (requester && knownNode(state.members, requester.nodeId).certificate) ?? ''
+  return targetOf(state)?.crossSigned ?? (chain && formatCertificateChain(parseCertificateChain(chain).slice(1)))
+}
+
+export function createHostSigning(
+  log: CaLog,
+  issuers: Issuers,
+  options: Pick<CaOptions, 'hosts' | 'rsa'>,
+  emit: Emit | undefined,
+): HostSigning {
+  const issue = async (state: CaState, csr: Csr, grant: HostGrant, endsBy = Infinity): Promise<Certificate> => {
+    const { local } = await issuers.of(state, issuingRootOf(state))
+    if (local === null)
+      throw new IdentityError('AUTHORITY_UNFIT', 'an external CA has the key of the root; get host certificates there')
+    const ports = { now: log.times().now, random: systemRandom, digest: systemDigest, verifier: systemVerifier }
+    const longestMs = Math.min(endsBy - ports.now, longestLifetimeMs(local, ports.now))
+    const lifetimeMs = Math.max(MIN_CA_LIFETIME_MS, Math.min(grant.lifetimeMs, longestMs))
+    return await issueHostCertificate(local, csr, { ...grant, lifetimeMs }, ports)
+  }
+  const sign = async (before: CaState, csr: Csr, grant: HostGrant, requester?: Requester): Promise<string> => {
+    // The expiry of the node comes from its certificate, because the one in a restored record may be over.
+    const { pem, serial, notAfter } = await issue(before, csr, grant, requester?.notAfter)
+    // The option `hosts` and a key service take time. After an eviction, a change of role or a rotation in that time,
+    // the certificate never leaves this function.
+    const state = await log.sync()
+    if (requester !== undefined) checkRequester(state, requester, csr, log.times())
+    if (issuingRootOf(state) !== issuingRootOf(before)) return await sign(state, csr, grant, requester)
+    emit?.({ event: 'host-certificate-issued', nodeId: requester?.nodeId, hosts: [...grant.hosts], serial, notAfter })
+    return pem + crossSignedFor(state, requester)
+  }
+  return {
+    signHost: async (given, grant) => {
+      const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions('ca.signHost', grant, GRANT, TYPES)
+      checkLifetime(lifetimeMs)
+      checkOption('ca.signHost', 'csr', requestIn(given), 'PEM, DER or an object of @peculiar/x509', TYPES)
+      const csr = await parseRequest(given, options)
+      return await sign(await log.sync(), csr, { hosts, lifetimeMs })
+    },
+    signHostOf: async (given, requester) => {
+      const [csr, state, times] = [await parseRequest(given, {}), await log.sync(), log.times()]
+      checkRequester(state, requester, csr, times)
+      const node = describeNode(state, knownNode(state.members, requester.nodeId), times)
+      const hosts = (node && (await options.hosts?.(node))) ?? []
+      if (hosts.length === 0)
+        throw new IdentityError(
+          'NODE_HAS_NO_HOSTS',
+          'this node has no host names; give it some in the option hosts of openCa',
+        )
+      return await sign(log.state(), csr, { hosts, lifetimeMs: HOST_LIFETIME_MS }, requester)
+    },
+  }
+}

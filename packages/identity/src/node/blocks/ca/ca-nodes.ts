@@ -1,0 +1,139 @@
+// The decisions of `openCa` about its nodes.
+
+import type { NodeId, Role } from '../../../certificate/node-identity.ts'
+import type { Zone } from '../../../certificate/zone.ts'
+import { IdentityError } from '../../../errors.ts'
+import type { Eviction } from '../../../eviction/eviction.ts'
+import { evictionBook } from '../../../eviction/eviction-book.ts'
+import { ofCertificates } from '../../../eviction/evictions-from.ts'
+import { backdateFor } from '../../../issuing/lifetime.ts'
+import { renewsTooOften } from '../../../membership/accepted-certificates.ts'
+import { evictedNode, knownNode } from '../../../membership/known-node.ts'
+import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
+import { isEvicted, listNodes, nodeOf } from '../../../membership/membership-state.ts'
+import { MAX_LIVE_CERTIFICATES, type NodeRecord } from '../../../membership/node-record.ts'
+import { parseCertificateChain } from '../../../verifying/chain.ts'
+import { certifiedZone } from '../certified-zone.ts'
+import { type CaEvent, type CaState, type CaTimes, originOf } from './ca-events.ts'
+import { delaysRotation, hasCurrentIssuer } from './ca-rotation.ts'
+import type { CaNode } from './ca-types.ts'
+import { decideWithdrawal } from './withdrawn-certificates.ts'
+
+/** What `ca.sign` was asked for. `request` identifies the key and the lifetime. */
+export interface WantedCertificate {
+  readonly nodeId: NodeId
+  readonly role: Role
+  readonly zone: Zone | undefined
+  readonly request: string
+  /** Throws if this state does not admit the request. Returns true if it may only get the last certificate again. */
+  readonly check?: ((state: CaState, times: CaTimes) => boolean | undefined) | undefined
+}
+
+/** The role and the zone of a node's next certificate. `repeated` is the last one, if it answers the request too. */
+interface CertificatePlan extends Pick<WantedCertificate, 'role' | 'zone'> {
+  readonly repeated: string | null
+}
+
+const zones = new WeakMap<NodeRecord, Zone | undefined>()
+
+/** A name with a zone has a dot after the id. This search is much quicker than parsing the certificate. */
+const mayHaveZone = (chain: string, nodeId: string): boolean =>
+  Buffer.from(chain.slice(chain.indexOf('\n'), chain.indexOf('-----END')), 'base64').includes(`${nodeId}.`)
+
+/** Reads the zone from the node's last certificate. A field of an event would be lost in a snapshot of release 0.6. */
+export function zoneOf(node: NodeRecord): Zone | undefined {
+  if (!zones.has(node)) {
+    const chain = node.certificate ?? ''
+    const [leaf] = mayHaveZone(chain, node.nodeId) ? parseCertificateChain(chain) : []
+    zones.set(node, leaf && certifiedZone(leaf).zone)
+  }
+  return zones.get(node)
+}
+
+export const isRemembered = ({ latestNotAfter }: NodeRecord, { past }: CaTimes): boolean =>
+  (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= past
+
+/**
+ * Plans the node's next certificate. A node that the CA knows keeps its zone.
+ *
+ * @throws IdentityError if the node may not get a certificate now.
+ */
+export function planCertificate(state: CaState, wanted: WantedCertificate, times: CaTimes): CertificatePlan {
+  const { nodeId, role, request } = wanted
+  const { now } = times
+  if (isEvicted(state.members, nodeId)) throw evictedNode()
+  const repeats = wanted.check?.(state, times)
+  const node = nodeOf(state.members, nodeId)
+  if (node === null || !isRemembered(node, times)) return { role, zone: wanted.zone, repeated: null }
+  const kept = { role: node.role, zone: zoneOf(node) }
+  if (wanted.zone !== undefined && wanted.zone !== kept.zone)
+    throw new IdentityError('NODE_EXISTS', 'this node is not in that zone; let the machine join as a new node')
+  if (node.roleEpoch === 0 && node.role !== role)
+    throw new IdentityError('NODE_EXISTS', 'this node has another role; change it with setRole')
+  if (repeats === true) return { ...kept, repeated: node.certificate }
+  if (!hasCurrentIssuer(state, node)) return { ...kept, repeated: null }
+  // A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted.
+  const certificates = node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
+  const { serial, at = 0, notAfter = 0 } = certificates.at(-1) ?? {}
+  if (node.csr === request && serial === node.serial && now < (at + notAfter) / 2)
+    return { ...kept, repeated: node.certificate }
+  if (renewsTooOften({ certificates }, now))
+    throw new IdentityError(
+      'RENEWALS_TOO_MANY',
+      `the node has ${MAX_LIVE_CERTIFICATES} certificates in the first half of their lifetime; use the last one, or evict the node`,
+    )
+  return { ...kept, repeated: null }
+}
+
+const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
+
+/**
+ * Returns the events that evict a node, and the number of its revoked certificates. Unlike a manager, the CA evicts
+ * any id, and also its last manager.
+ *
+ * @param lifetimeMs - The lifetime of a certificate that is missing in the state, as after a restore from a backup.
+ */
+export function decideEviction(
+  state: CaState,
+  nodeId: NodeId,
+  { now, past }: CaTimes,
+  lifetimeMs: number,
+): { readonly events: readonly CaEvent[]; readonly revoked: number } {
+  if (isEvicted(state.members, nodeId)) return { events: [], revoked: 0 }
+  const node = nodeOf(state.members, nodeId)
+  const lastIssuedAt = Math.min(past, node?.certificates.at(-1)?.at ?? 0)
+  const certificates = node?.certificates.filter(({ notAfter }) => notAfter >= lastIssuedAt) ?? []
+  const [at, reason] = [wholeSeconds(now), 'privilege-withdrawn'] as const
+  const end = wholeSeconds(Math.max(Math.max(now, state.past) + lifetimeMs + 999, node?.latestNotAfter ?? 0))
+  const evictions: Eviction[] = [
+    { kind: 'node', nodeId, reason, at, until: end + EVICTION_MARGIN_MS },
+    ...ofCertificates(certificates, reason, at),
+  ]
+  const events = evictionBook.decide(state.book, { type: 'add', evictions })
+  return { events: [{ type: 'node-evicted', nodeId }, ...events], revoked: certificates.length }
+}
+
+export function decideRole(state: CaState, nodeId: NodeId, role: Role, times: CaTimes): readonly CaEvent[] {
+  const node = knownNode(state.members, nodeId)
+  const changed = { type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: times.now } as const
+  if (node.role !== role) return [...decideWithdrawal(state, node.certificates, 'affiliation-changed', times), changed]
+  // After a restore, the node may have another role than the CA knows. The epoch lets this role replace its grant.
+  return node.roleEpoch > 0 ? [] : [{ type: 'node-restored', node: { ...node, roleEpoch: 1 } }]
+}
+
+export function describeNode(state: CaState, node: NodeRecord | null, times: CaTimes): CaNode | null {
+  if (node === null || !isRemembered(node, times)) return null
+  const zone = zoneOf(node)
+  return {
+    nodeId: node.nodeId,
+    role: node.role,
+    ...(zone === undefined ? {} : { zone }),
+    ...originOf(node),
+    expiresAt: node.latestNotAfter ?? 0,
+    awaitsRole: node.status === 'rotate',
+    delaysRotation: delaysRotation(state, node, times),
+  }
+}
+
+export const describeNodes = (state: CaState, times: CaTimes): readonly CaNode[] =>
+  listNodes(state.members).flatMap((node) => describeNode(state, node, times) ?? [])

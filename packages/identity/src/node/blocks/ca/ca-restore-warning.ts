@@ -1,0 +1,56 @@
+import { isSerialEvicted } from '../../../eviction/eviction-set.ts'
+import { viewOf } from '../../../eviction/eviction-view.ts'
+import { MAX_BACKDATE_MS } from '../../../issuing/lifetime.ts'
+import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
+import { isEvicted, nodeOf } from '../../../membership/membership-state.ts'
+import { MAX_LIVE_CERTIFICATES } from '../../../membership/node-record.ts'
+import type { PeerIdentity } from '../../../verifying/verify.ts'
+import type { CaState, CaTimes } from './ca-events.ts'
+import type { CaLog } from './ca-log.ts'
+
+/** A verified certificate of a node. */
+export type ShownToCa = Pick<PeerIdentity, 'nodeId' | 'notAfter' | 'notBefore' | 'serial'>
+
+/** Tells the operator that the CA's state has gone back in time. It warns once. */
+export interface RestoreWarning {
+  /** Warns if the CA has no record of this certificate. It never rejects. */
+  readonly notice: (shown: ShownToCa) => Promise<void>
+  /** Warns of a node that has proven a renewal which the CA lacks. */
+  readonly warn: (nodeId: string) => void
+}
+
+/** Returns when a certificate was issued, at the latest. Its times are whole seconds. */
+const issuedAt = ({ notBefore, notAfter }: ShownToCa): number =>
+  notBefore + Math.min(MAX_BACKDATE_MS, (notAfter - notBefore) / 5) + 1000
+
+/** Whether the state lacks a certificate that it would still hold without a restore. */
+function hasLost({ members, book }: CaState, shown: ShownToCa, { past }: CaTimes): boolean {
+  const { nodeId, serial, notAfter } = shown
+  if (notAfter + EVICTION_MARGIN_MS < past || isEvicted(members, nodeId)) return false
+  const { certificates = [] } = nodeOf(members, nodeId) ?? {}
+  if (certificates.some((each) => each.serial === serial)) return false
+  // A change of role moves a node's certificates into the evictions, and newer certificates push older ones out.
+  if (isSerialEvicted(viewOf(book).set, serial, past)) return false
+  return certificates.length < MAX_LIVE_CERTIFICATES || issuedAt(shown) > (certificates.at(-1)?.at ?? 0)
+}
+
+export function createRestoreWarning(log: CaLog): RestoreWarning {
+  let hasWarned = false
+  const warn: RestoreWarning['warn'] = (nodeId) => {
+    if (hasWarned) return
+    hasWarned = true
+    process.emitWarning(
+      `the node ${nodeId} has a certificate that this CA has no record of, so the CA was probably restored from a backup, and has forgotten each later eviction; repeat the calls of ca.evict and ca.setRole since that backup; if there was no restore or failover, treat the root's key as leaked`,
+      { code: 'LEASTWISE_CA_RESTORED' },
+    )
+  }
+  return {
+    warn,
+    notice: async (shown) => {
+      if (hasWarned || !hasLost(log.state(), shown, log.times())) return
+      // Another process on the same store may have signed it.
+      const newest = await log.sync().catch(() => null)
+      if (newest !== null && hasLost(newest, shown, log.times())) warn(shown.nodeId)
+    },
+  }
+}

@@ -1,0 +1,133 @@
+import { checkOption, equalBytes, isBytes } from '@leastwise/base'
+import { systemRandom } from '@leastwise/base/node'
+import { type Certificate } from '../../../certificate/certificate.ts'
+import { isSelfIssued } from '../../../certificate/issuer-rules.ts'
+import { IdentityError } from '../../../errors.ts'
+import type { SigningAuthority } from '../../../external/signing-authority.ts'
+import { selfSignedRoot } from '../../../issuing/self-signed-root.ts'
+import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
+import type { Signer } from '../../../ports.ts'
+import { importAuthority } from '../../../rotation/import-authority.ts'
+import { MAX_CHAIN_CERTIFICATES, parseCertificateChain } from '../../../verifying/chain.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '../../../verifying/trust-bundle.ts'
+import type { ExternalCaOptions } from '../../external/connect-external-ca.ts'
+import { openSigner } from '../../keys/given-key.ts'
+import { createNodeKey, exportPrivateKey, systemVerifier } from '../../keys/signer.ts'
+import { readPem, TYPES, type X509Input } from '../given-files.ts'
+import type { StoredRoot } from './ca-events.ts'
+
+/** A `CryptoKey` of any Web Crypto provider. */
+export interface WebCryptoKey {
+  readonly type: string
+  readonly algorithm: object
+}
+
+type RootKey =
+  | string
+  | Uint8Array
+  | Signer
+  | WebCryptoKey
+  | { readonly privateKey: WebCryptoKey; readonly publicKey: WebCryptoKey }
+
+/** The options of `openCa` that choose its root. */
+export interface CaRootOptions {
+  /** An existing self-signed root certificate. It needs `key` or `external`. Without it, the CA makes a root. */
+  readonly root?: X509Input
+  /**
+   * The root's private key. Without it, the CA makes a key.
+   *
+   * - PEM or DER is copied into the directory, so only the first call needs it.
+   * - A `CryptoKeyPair`, a private `CryptoKey` together with `root`, or a `Signer` is not stored. Every call needs it.
+   */
+  readonly key?: RootKey
+  /** The key of the new root of a rotation, if that key is not stored. */
+  readonly nextKey?: RootKey
+  /**
+   * An external CA that has the key of `root`: the addresses of a cfssl server, or any `SigningAuthority`. Every call
+   * needs it.
+   */
+  readonly external?:
+    | (ExternalCaOptions & {
+        /** The certificate with which the server signs, if that is not `root`, and the one above it, if any. */
+        readonly intermediates?: X509Input | readonly X509Input[] | undefined
+      })
+    | SigningAuthority
+  /** The Web Crypto provider of `key`, such as that of `@peculiar/webcrypto`. The default is Node's provider. */
+  readonly crypto?: { readonly subtle: object }
+}
+
+interface Subtle extends SubtleSigning<WebCryptoKey> {
+  readonly exportKey: (format: 'spki', key: WebCryptoKey) => Promise<ArrayBuffer>
+}
+
+export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
+
+export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
+  if (key === undefined) return null
+  if (isKeyFile(key)) return openSigner(key)
+  const given = Object(key) as typeof key
+  if ('sign' in given) return given
+  const subtle = (crypto ?? globalThis.crypto).subtle as Subtle
+  if ('privateKey' in given) {
+    const spki = await subtle.exportKey('spki', given.publicKey).catch((cause: unknown) => {
+      throw new TypeError('openCa: the provider does not accept key.publicKey; give its provider as crypto', { cause })
+    })
+    return webCryptoSigner({ subtle, privateKey: given.privateKey, publicKey: new Uint8Array(spki) })
+  }
+  if (given.type !== 'private' || root === null)
+    throw new TypeError('openCa: key must be PEM, DER, a Signer, a CryptoKeyPair, or a private CryptoKey with root')
+  return webCryptoSigner({ subtle, privateKey: given, publicKey: root.publicKey })
+}
+
+export function readRoot(given: X509Input): Certificate {
+  const [root, ...more] = parseCertificateChain(readPem('certificate', given, 'root'))
+  if (root !== undefined && more.length === 0 && isSelfIssued(root)) return root
+  throw new IdentityError(
+    'AUTHORITY_UNFIT',
+    'root is not exactly one self-signed certificate; give only the root, and the intermediate of an external CA as external.intermediates',
+  )
+}
+
+/** Reads `external.intermediates`, and returns the signing certificate first. A root among them is left out. */
+export function readIntermediates(given: X509Input | readonly X509Input[]): readonly Certificate[] {
+  const found = [given].flat().flatMap((file) => {
+    checkOption('openCa', 'external.intermediates', file, 'PEM, DER or an object of @peculiar/x509', TYPES)
+    return parseCertificateChain(readPem('certificate', file, 'external.intermediates'))
+  })
+  const chain = [...new Map(found.map((each) => [each.pem, each])).values()].filter((each) => !isSelfIssued(each))
+  if (chain.length >= MAX_CHAIN_CERTIFICATES)
+    throw new IdentityError(
+      'AUTHORITY_CHAIN_INVALID',
+      `external.intermediates has more than ${MAX_CHAIN_CERTIFICATES - 1} intermediates; give only those above the signing key`,
+    )
+  const [first, second] = chain
+  return first && second && equalBytes(second.issuer.der, first.subject.der) ? [second, first] : chain
+}
+
+/** A root that was created or imported. `signer` is null if an external CA has the key. */
+export interface NewRoot extends StoredRoot {
+  readonly signer: Signer | null
+}
+
+/** Creates or imports a root: the first one, or that of a rotation. */
+export async function prepareRoot(
+  options: CaRootOptions,
+  { now, lifetimeMs, ...naming }: { readonly now: number; readonly lifetimeMs: number; readonly commonName?: string },
+): Promise<NewRoot> {
+  const given = options.root === undefined ? null : readRoot(options.root)
+  const verifier = systemVerifier
+  if (given !== null && options.key === undefined) {
+    if (options.external === undefined) throw new TypeError('openCa: root needs key or external')
+    await verifyTrustBundleRoots(parseTrustBundle(given.pem), { verifier, now })
+    return { certificate: given.pem, privateKey: null, signer: null }
+  }
+  const signer = (await openGivenKey(options, given)) ?? createNodeKey()
+  const { pem } = given ?? (await selfSignedRoot(signer, { now, random: systemRandom, verifier, ...naming }))
+  await importAuthority({ chain: [pem], signer, privateKey: null, now, lifetimeMs, verifier })
+  const isStored = options.key === undefined || isKeyFile(options.key)
+  return {
+    certificate: pem,
+    privateKey: isStored ? Buffer.from(exportPrivateKey(signer)).toString('base64') : null,
+    signer,
+  }
+}

@@ -1,0 +1,104 @@
+// The decisions of a root rotation of `openCa`. The new root issues at once. Each machine renews when it gets the next
+// list, and then confirms the new root. The rotation ends with the last confirmation.
+
+import type { Certificate } from '../../../certificate/certificate.ts'
+import { valuesOf } from '../../../collections/sharded-map.ts'
+import { IdentityError } from '../../../errors.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/eviction-publisher.ts'
+import { nodeOf } from '../../../membership/membership-state.ts'
+import type { NodeRecord } from '../../../membership/node-record.ts'
+import { clusterAuthority } from '../../../rotation/authority-state.ts'
+import { DEFAULT_ROTATION_POLICY } from '../../../rotation/policy.ts'
+import { hasCome, progressOf } from '../../../rotation/progress.ts'
+import type { RotationCommand, RotationEvent } from '../../../rotation/rotation-messages.ts'
+import type { RotationTarget } from '../../../rotation/rotation-state.ts'
+import { authorityOf, type CaEvent, type CaState, type CaTimes, type StoredRoot } from './ca-events.ts'
+
+export const targetOf = (state: CaState): RotationTarget | null => authorityOf(state).rotation?.target ?? null
+
+/** Whether a rotation with the option `exposed` is under way. */
+export const isExposed = (state: CaState): boolean => authorityOf(state).rotation?.policy.isExposed === true
+
+/** Whether a verified peer may have a certificate of an exposed root. */
+export const distrustsOldRoot = (state: CaState, { past }: CaTimes): boolean =>
+  isExposed(state) || past < (state.exposedUntil ?? 0)
+
+/** Marks the rotation as exposed. A snapshot of release 0.9 keeps the policy. */
+export const markExposed = (at: number): CaEvent => ({
+  type: 'rotation-planned',
+  policy: { ...DEFAULT_ROTATION_POLICY, isExposed: true },
+  at,
+})
+
+/** `openCa` shortens a certificate to the end of its root, so a rotation needs no room for a whole lifetime. */
+const decide = (state: CaState, command: RotationCommand): readonly RotationEvent[] =>
+  clusterAuthority.decide({ ...authorityOf(state), lifetimeMs: 1 }, command) as readonly RotationEvent[]
+
+export function decideRotationStart(
+  state: CaState,
+  root: StoredRoot,
+  crossSigned: Certificate,
+  now: number,
+): readonly CaEvent[] {
+  const target = { certificate: root.certificate, privateKey: null }
+  return [
+    { type: 'next-key-stored', ...root },
+    ...decide(state, { type: 'start-rotation', root: target, crossSigned: crossSigned.pem, now }),
+    { type: 'reissue-begun', at: now },
+  ]
+}
+
+/** Records that a node trusts the new root, and uses a certificate from it. */
+export function decideConfirmation(state: CaState, nodeId: string, now: number): readonly CaEvent[] {
+  const { rootId = '' } = targetOf(state) ?? {}
+  return decide(state, { type: 'observe', nodes: [{ nodeId, rootId, notAfter: 0 }], now: Math.floor(now) })
+}
+
+/** Whether the node's last certificate is from the root that issues now. */
+export const hasCurrentIssuer = (state: CaState, { certificate }: NodeRecord): boolean =>
+  certificate?.endsWith(targetOf(state)?.crossSigned ?? '') === true
+
+/** Whether a rotation waits for this node. It does not wait for a node whose certificates have expired. */
+export function delaysRotation(state: CaState, node: NodeRecord, { past }: CaTimes): boolean {
+  const { rotation } = authorityOf(state)
+  if (!rotation?.target || (node.latestNotAfter ?? 0) < past) return false
+  return !hasCome(rotation, rotation.target.rootId, progressOf(rotation, node.nodeId))
+}
+
+/** No node needs the cross-signed root after the end, because each node trusts the new root. */
+const ending = (state: CaState, at: number): readonly CaEvent[] => [
+  // An identity that has not heard of the end accepts the old root until its list is stale.
+  ...(isExposed(state) ? [{ type: 'counters-raised', exposedUntil: at + EVICTION_LIST_LIFETIME_MS } as const] : []),
+  { type: 'rotation-finished', at, bridgeUntil: 0, tokensUntil: 0 },
+  { type: 'rotation-closed', at },
+]
+
+/** The node that has last delayed each rotation. It is checked first, so that a waiting rotation costs no search. */
+const stragglers = new WeakMap<RotationTarget, string>()
+
+/** Ends the rotation if it waits for no node. */
+export function decideRotationEnd(state: CaState, times: CaTimes): readonly CaEvent[] {
+  const target = targetOf(state)
+  if (target === null) return []
+  const known = nodeOf(state.members, stragglers.get(target) ?? '')
+  if (known !== null && delaysRotation(state, known, times)) return []
+  for (const node of valuesOf(state.members.nodes))
+    if (delaysRotation(state, node, times)) {
+      stragglers.set(target, node.nodeId)
+      return []
+    }
+  return ending(state, times.past)
+}
+
+/** Ends the rotation if the CA has signed a new certificate for each node. */
+export function decideManualEnd(state: CaState, times: CaTimes): readonly CaEvent[] {
+  if (targetOf(state) === null) return []
+  const late = [...valuesOf(state.members.nodes)].filter(
+    (node) => delaysRotation(state, node, times) && !hasCurrentIssuer(state, node),
+  )
+  if (late.length === 0) return ending(state, times.past)
+  throw new IdentityError(
+    'ROTATION_INCOMPLETE',
+    `${late.length} of the nodes have no certificate from the new root, such as ${late[0]?.nodeId}; let them renew, or evict them`,
+  )
+}

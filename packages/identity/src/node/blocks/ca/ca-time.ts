@@ -1,0 +1,65 @@
+// The time by which `openCa` forgets evictions and nodes. An outage looks like a step of the clock, so this time falls
+// behind with each long outage, and catches up later.
+
+import type { Clock } from '@leastwise/base'
+import { valuesOf } from '../../../collections/sharded-map.ts'
+import { evictionsIn } from '../../../eviction/eviction-book.ts'
+import { trustedTime } from '../../../eviction/trusted-time.ts'
+import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
+import { type CaEvent, type CaState, type CaTimes, grantedLifetimeOf, latestRecordedTime } from './ca-events.ts'
+
+/** The trusted time is stored this often. A smaller lead of the clock is not worth a record. */
+export const STORE_TIME_EVERY_MS = 3_600_000
+
+/** Returns a function that reads the clock and the trusted time. */
+export function createCaTimes(clock: Clock, readState: () => CaState): () => CaTimes {
+  let stored = readState().past
+  let proven = { time: stored > 0 ? stored : latestRecordedTime(readState()), uptime: performance.now() }
+  return () => {
+    const [now, uptime, before] = [clock.now(), performance.now(), stored]
+    stored = readState().past
+    const elapsed = stored < before ? stored : Math.max(stored, proven.time + uptime - proven.uptime)
+    const past = trustedTime(elapsed, now)
+    proven = { time: Math.max(past, elapsed), uptime }
+    return { now, past: Math.floor(past) }
+  }
+}
+
+/** Returns the longest time for which the state has to keep one of its evictions or nodes. */
+function longestStayOf({ book, members }: CaState): number {
+  let longest = 0
+  for (const { at, until } of evictionsIn(book)) longest = Math.max(longest, until - at)
+  for (const node of valuesOf(members.nodes)) {
+    const lifetimes = node.certificates.map(({ at = node.admittedAt, notAfter }) => notAfter - at)
+    longest = Math.max(longest, Math.max(grantedLifetimeOf(node) || 0, ...lifetimes) + EVICTION_MARGIN_MS)
+  }
+  return longest
+}
+
+/**
+ * Stores the trusted time. A lead of the clock is believed when the CA has run with it for so long that all older
+ * entries have expired anyway. So a wrong clock still undoes no eviction.
+ */
+export function decideStoredTime(state: CaState, { now, past }: CaTimes): CaEvent {
+  const [type, leadMs] = ['counters-raised', Math.floor(now) - past] as const
+  if (leadMs < STORE_TIME_EVERY_MS) return { type, past }
+  const { ms, since } = state.lead ?? { ms: leadMs, since: past }
+  const hasRunFor = (spanMs: number): boolean => past - since >= spanMs
+  return leadMs > ms - STORE_TIME_EVERY_MS && hasRunFor(EVICTION_MARGIN_MS) && hasRunFor(longestStayOf(state))
+    ? { type, past: past + Math.min(ms, leadMs), lead: null }
+    : { type, past, lead: { ms, since } }
+}
+
+/** Shortens the stored lead at once if the clock was set back, because new entries have that earlier time. */
+export function decideShorterLead({ lead }: CaState, { now, past }: CaTimes): readonly CaEvent[] {
+  const ms = Math.floor(now) - past
+  if (lead === null || ms > lead.ms - STORE_TIME_EVERY_MS) return []
+  return [{ type: 'counters-raised', lead: ms < STORE_TIME_EVERY_MS ? null : { ms, since: lead.since } }]
+}
+
+/**
+ * Takes back a stored time that a wrong clock has left, before a certificate is issued. A snapshot would else drop the
+ * node as expired, and with it its role.
+ */
+export const decideEarlierTime = (state: CaState, { now, past }: CaTimes): readonly CaEvent[] =>
+  state.past - now > EVICTION_MARGIN_MS / 2 ? [{ type: 'counters-raised', past }] : []

@@ -1,0 +1,153 @@
+import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
+import type { Role } from '../../../certificate/node-identity.ts'
+import type { Csr } from '../../../request/csr.ts'
+import type { X509Input } from '../given-files.ts'
+import type { CaRootOptions } from './ca-root.ts'
+
+/** Options of {@link openCa}. */
+export interface CaOptions extends BlockOptions, CaRootOptions {
+  /**
+   * The {@link Ca.clusterId} that the directory or the store must hold. Set it after the first start. An empty directory
+   * or store is then refused, and gets no new CA.
+   */
+  readonly clusterId?: string | undefined
+  /** The lifetime of the certificates, from 10 seconds up. The default is 90 days. */
+  readonly lifetimeMs?: number
+  /** How long after its expiry a worker may still return through `renew`. The default and the limit is a week. */
+  readonly graceMs?: number
+  /**
+   * The zones of autoscaled machines and CI jobs. The certificates of their workers last at most `lifetimeMs`, by default
+   * an hour. `openSecrets` releases the grants of such a node five minutes after its expiry. It needs no eviction.
+   */
+  readonly temporary?: { readonly zones: readonly string[]; readonly lifetimeMs?: number | undefined } | undefined
+  /** If true, `sign` also accepts requests with an RSA key of 2,048 to 8,192 bits. The default is false. */
+  readonly rsa?: boolean
+  /**
+   * Returns the DNS names and IP addresses of a node, for `identity.watchHostCertificate`. It is called for each such
+   * certificate. Never return a name that the node has chosen.
+   */
+  readonly hosts?:
+    | ((node: CaNode) => readonly string[] | undefined | Promise<readonly string[] | undefined>)
+    | undefined
+}
+
+/**
+ * The identity and the lifetime that `ca.sign` puts into a certificate. You can pass the result of `tokens.redeem` or
+ * of `identity.peerOf`.
+ */
+export interface CaGrant {
+  readonly nodeId: string
+  readonly role: Role
+  /** The zone of a new node. A node keeps its zone, so a later grant may leave it out, and must not name another. */
+  readonly zone?: string | undefined
+  /** The lifetime of this certificate. The default is the CA's `lifetimeMs`. */
+  readonly lifetimeMs?: number
+}
+
+/** A node that has a certificate of the CA. */
+export interface CaNode {
+  readonly nodeId: string
+  /** The role of the node's next certificate. */
+  readonly role: Role
+  /** Absent if the node has no zone. */
+  readonly zone?: string
+  /** The id of the node's join token. It is absent if it is unknown, as after a restore or a downgrade. */
+  readonly tokenId?: string
+  /** The time of the join, in epoch milliseconds. It is present only with `tokenId`. */
+  readonly admittedAt?: number
+  /** The latest expiry of the node's certificates, in epoch milliseconds. */
+  readonly expiresAt: number
+  /** Whether the role has changed since the node's last certificate. */
+  readonly awaitsRole: boolean
+  /** Whether a root rotation waits for this node. */
+  readonly delaysRotation: boolean
+}
+
+/** A certificate authority. Each change is durable when its promise resolves. */
+export interface Ca extends BlockMethods {
+  /** The root certificate in PEM. It is public. It changes at the end of a root rotation. */
+  readonly trustBundle: string
+  /** The new root in PEM during a root rotation, and otherwise null. */
+  readonly nextRoot: string | null
+  /** A random id that each certificate of this CA contains. */
+  readonly clusterId: string
+  /**
+   * Issues a certificate, and returns it in PEM. Only the public key is taken from the CSR. The certificate never
+   * expires later than the root. A retry with the same key gets the same certificate, until half of its
+   * lifetime is over. After `setRole`, that role replaces the role of the grant.
+   *
+   * @throws IdentityError `CSR_MALFORMED`, `CSR_SIGNATURE_INVALID`, `NODE_EVICTED`, `RENEWALS_TOO_MANY`,
+   *   `NODE_EXISTS` if the node has another role or zone, `PEER_WRONG_CLUSTER` for a peer of another CA, or
+   *   `TRUST_BUNDLE_ROOT_INVALID` if the root is not valid yet.
+   * @throws TypeError for a field that a grant does not have.
+   */
+  readonly sign: (csr: X509Input | Csr, grant: CaGrant) => Promise<string>
+  /**
+   * Handles the renewal request of a machine, also after an outage. A worker whose certificate has expired proves in
+   * the request that it has its last key. For any other request, `peerOf` gives the grant.
+   *
+   * @param peerOf - `() => identity.peerOf(request)`
+   * @throws IdentityError with the codes of `sign` and `peerOf`. For an expired node also `NODE_UNKNOWN`,
+   *   `RECOVERY_KEY_SUPERSEDED`, `RECOVERY_CHALLENGE_EXPIRED`, or `IDENTITY_EXPIRED` for a manager and after the grace
+   *   period. While a root is exposed, a peer can get `NODE_UNKNOWN`, `RECOVERY_KEY_SUPERSEDED` or `PEER_WRONG_ROLE`.
+   */
+  readonly renew: (csr: X509Input | Csr, peerOf: () => CaGrant | Promise<CaGrant>) => Promise<string>
+  /**
+   * Evicts a node, which revokes its certificates. The CA never signs for its id again. An unknown id is evicted too.
+   * Its host certificates stay valid until they expire, so also remove the machine from DNS and load balancers.
+   *
+   * @returns `revoked`, the number of the node's certificates that this call has added to the CRL.
+   */
+  readonly evict: (nodeId: string) => Promise<{ readonly revoked: number }>
+  /**
+   * Promotes or demotes a node. The node renews when it gets the next list. Until then it counts as a worker.
+   *
+   * @throws IdentityError `NODE_UNKNOWN`, `NODE_EVICTED`.
+   */
+  readonly setRole: (nodeId: string, role: Role) => Promise<void>
+  /** Returns the nodes that are not evicted, the oldest first. */
+  readonly nodes: () => Promise<readonly CaNode[]>
+  /** Returns one of {@link Ca.nodes}, or null. */
+  readonly node: (nodeId: string) => Promise<CaNode | null>
+  /**
+   * Starts a root rotation, by default to a new root. The rotation ends when each node uses a certificate of the
+   * new root, has expired, or is evicted. During a rotation, another call changes nothing.
+   *
+   * Set `exposed` if the old key has leaked. Until a day after the rotation, the CA then renews only the last recorded
+   * certificate of each node, and no manager's certificate of the old root. The new root needs a new key.
+   *
+   * @throws IdentityError `ROTATION_PHASE` if a rotation to another root or without `exposed` is under way,
+   *   `ROTATION_TARGET_UNFIT`, and the `AUTHORITY_` codes of {@link openCa}.
+   */
+  readonly rotateRoot: (options?: Pick<CaRootOptions, 'key' | 'root'> & { readonly exposed?: boolean }) => Promise<void>
+  /**
+   * Ends a root rotation without the confirmation of each node. Use it after you have installed `nextRoot` in software
+   * that does not use `openIdentity`.
+   *
+   * @throws IdentityError `ROTATION_INCOMPLETE` if the CA has not signed a new certificate for each node.
+   */
+  readonly finishRotation: () => Promise<void>
+  /**
+   * Returns the signed revocation list, with role changes and roots, in base64 for `identity.updateEvictions`.
+   * It is valid for a day.
+   */
+  readonly evictions: () => Promise<string>
+  /** Returns a certificate revocation list in PEM. It is valid for `lifetimeMs`, by default for a day. */
+  readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<string>
+}
+
+/** The result of {@link openCa}. Later releases add members here, so give a mock the type {@link Ca}. */
+export interface OpenCa extends Ca {
+  /**
+   * Issues a TLS server certificate for DNS names and IP addresses, and returns its chain in PEM. It names no node, and
+   * cannot be revoked. The default lifetime is that of the CA.
+   *
+   * @throws IdentityError with the codes of `issueHostCertificate`, or `AUTHORITY_UNFIT` for an external CA.
+   */
+  readonly signHost: (
+    csr: X509Input | Csr,
+    grant: { readonly hosts: readonly string[]; readonly lifetimeMs?: number | undefined },
+  ) => Promise<string>
+  /** Returns the nodes in the list of evictions, the oldest first. Evict them again after a restore. */
+  readonly evictedNodes: () => Promise<readonly { readonly nodeId: string; readonly evictedAt: number }[]>
+}

@@ -1,0 +1,47 @@
+import type { Emit } from '@leastwise/base/node'
+import type { NodeId } from '../../../certificate/node-identity.ts'
+import { evictionsIn } from '../../../eviction/eviction-book.ts'
+import { checkNodeId, checkRole } from '../../../helpers/argument-checks.ts'
+import { nodeOf } from '../../../membership/membership-state.ts'
+import type { CaEvent } from './ca-events.ts'
+import type { CaLog } from './ca-log.ts'
+import { decideEviction, decideRole, describeNode, describeNodes } from './ca-nodes.ts'
+import type { OpenCa } from './ca-types.ts'
+
+type NodeMethods = Pick<OpenCa, 'evict' | 'evictedNodes' | 'node' | 'nodes' | 'setRole'>
+
+/** Creates the methods of a CA that change and list its nodes. A call that changes nothing has no event. */
+export function createNodeMethods(log: CaLog, lifetimeMs: number, emit: Emit | undefined): NodeMethods {
+  return {
+    evict: async (nodeId) => {
+      checkNodeId('nodeId', nodeId)
+      let decision: ReturnType<typeof decideEviction> = { events: [], revoked: 0 }
+      await log.commit((state, times) => {
+        decision = decideEviction(state, nodeId as NodeId, times, lifetimeMs)
+        return decision.events
+      })
+      if (decision.events.length > 0)
+        emit?.({ event: 'changed', operation: 'node/rm', targets: [{ kind: 'node', id: nodeId }] })
+      return { revoked: decision.revoked }
+    },
+    setRole: async (nodeId, role) => {
+      checkNodeId('nodeId', nodeId)
+      checkRole('role', role)
+      let events: readonly CaEvent[] = []
+      await log.commit((state, times) => (events = decideRole(state, nodeId as NodeId, role, times)))
+      const operation = role === 'manager' ? 'node/promote' : 'node/demote'
+      if (events.some(({ type }) => type === 'role-changed'))
+        emit?.({ event: 'changed', operation, targets: [{ kind: 'node', id: nodeId }] })
+    },
+    nodes: async () => describeNodes(await log.sync(), log.times()),
+    evictedNodes: async () =>
+      [...evictionsIn((await log.sync()).book)]
+        .flatMap((entry) => (entry.kind === 'node' ? [{ nodeId: entry.nodeId, evictedAt: entry.at }] : []))
+        .sort((a, b) => a.evictedAt - b.evictedAt),
+    node: async (nodeId) => {
+      checkNodeId('nodeId', nodeId)
+      const state = await log.sync()
+      return describeNode(state, nodeOf(state.members, nodeId), log.times())
+    },
+  }
+}

@@ -1,0 +1,77 @@
+import { webcrypto } from 'node:crypto'
+import { checkOption } from '@leastwise/base'
+import { readDocument } from '../../../certificate/document.ts'
+import { encodeOid } from '../../../der/writer.ts'
+import { IdentityError } from '../../../errors.ts'
+import { isX509Input } from '../../../pem/pem-file.ts'
+import { agreeingCsr, CSR_DOCUMENT, type Csr, parseCsr } from '../../../request/csr.ts'
+import { readPem, TYPES, type X509Input } from '../given-files.ts'
+import { hasHostName } from './requested-hosts.ts'
+
+/** The bytes with which the identifier of each RSA key and RSA signature begins (RFC 8017 appendix C). */
+const PKCS1 = Buffer.from(encodeOid('1.2.840.113549.1.1').subarray(2))
+
+interface RequestOptions {
+  readonly rsa?: boolean | undefined
+}
+
+/** The options of each CA that has warned of host names. */
+const warned = new WeakSet<RequestOptions>()
+
+/** `serveHttps` checks a request before `ca.sign` does. With the same object, its signature is verified once. */
+const parsed = new WeakSet<object>()
+
+/** Reads a request that the host has granted. It warns of the first request with host names, which the CA drops. */
+export async function readRequest(given: X509Input | Csr, options: RequestOptions): Promise<Csr> {
+  const csr = await parseRequest(given, options)
+  if (!warned.has(options) && hasHostName(csr)) {
+    warned.add(options)
+    process.emitWarning(
+      'ca.sign drops the host names and IP addresses of a certificate request, because its certificates name nodes; curl and browsers refuse such a server, so connect with identity.clientOptions, or get a certificate for the host from ca.signHost',
+      { code: 'LEASTWISE_HOST_NAMES_DROPPED' },
+    )
+  }
+  return csr
+}
+
+/**
+ * Parses the certificate request that a host passes to `ca.sign` or `ca.renew`.
+ *
+ * @param options - With `rsa`, a request may have an RSA key. Only such a request loads `@peculiar/x509`.
+ * @throws {@link IdentityError} `CSR_MALFORMED`, `CSR_TOO_LARGE`, `CSR_KEY_UNSUPPORTED`, and for an RSA request
+ *   `CSR_SIGNATURE_INVALID`.
+ * @throws TypeError if `csr` has a wrong type.
+ */
+export async function parseRequest(csr: X509Input | Csr, { rsa }: RequestOptions): Promise<Csr> {
+  return await parseRequestWith(csr, rsa === true ? loadAndReadRsa : null)
+}
+
+const loadAndReadRsa = async (der: Uint8Array<ArrayBuffer>): Promise<Csr> =>
+  await (await import('../../../x509/rsa-request.ts')).readRsaRequest(der, webcrypto)
+
+/** Returns the bytes of a parsed request, and any other input unchanged. */
+export const requestIn = (csr: X509Input | Csr): X509Input =>
+  isX509Input(csr) ? csr : ((Reflect.get(Object(csr) as object, 'der') ?? csr) as X509Input)
+
+/** Like {@link parseRequest}. A caller that passes null keeps `@peculiar/x509` out of the host's bundle. */
+export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loadAndReadRsa | null): Promise<Csr> {
+  if (parsed.has(csr as Csr)) return csr as Csr
+  const given = requestIn(csr)
+  checkOption('ca.sign', 'csr', given, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  const pem = readPem('certificate request', given, 'csr')
+  try {
+    const request = agreeingCsr(csr, parseCsr(pem))
+    parsed.add(request)
+    return request
+  } catch (error) {
+    // The library accepts BER and trailing bytes. So it gets no request that the strict parser has found malformed.
+    if (!(error instanceof IdentityError && error.code === 'CSR_KEY_UNSUPPORTED')) throw error
+    const der = readDocument(pem, CSR_DOCUMENT)
+    if (!Buffer.from(der).includes(PKCS1)) throw error
+    if (readRsa !== null) return agreeingCsr(csr, await readRsa(der))
+    throw new IdentityError(
+      'CSR_KEY_UNSUPPORTED',
+      'certificate request uses RSA; open the CA with rsa: true, or make a P-256, P-384 or Ed25519 key',
+    )
+  }
+}

@@ -1,0 +1,25 @@
+import { AsyncResource } from 'node:async_hooks'
+import type { Emit } from '@leastwise/base/node'
+import { changedKeys } from '../../../collections/sharded-map.ts'
+import { isEvicted } from '../../../membership/membership-state.ts'
+import type { CaState } from './ca-events.ts'
+import type { CaLog } from './ca-log.ts'
+import { targetOf } from './ca-rotation.ts'
+
+/** Counts the starts and the ends of root rotations. One read of the store may bring several. */
+const countPhases = (state: CaState): number => 2 * state.formerRoots.length + (targetOf(state) === null ? 0 : 1)
+
+/** Reports the evictions and rotations of all processes, because an operator's script may have no `onEvent`. */
+export function reportChanges(log: CaLog, emit: Emit): void {
+  let seen = log.state()
+  const report = (): void => {
+    const [before, after] = [seen, log.state()]
+    seen = after
+    for (const nodeId of changedKeys(before.members.evictions, after.members.evictions))
+      if (!isEvicted(before.members, nodeId)) emit({ event: 'node-removed', nodeId })
+    for (let count = countPhases(before); count < countPhases(after); count += 1)
+      emit({ event: 'root-rotation', phase: count % 2 === 0 ? 'reissuing' : 'idle' })
+  }
+  // The caller whose call has read a change must not appear as its author.
+  log.listen(AsyncResource.bind(report))
+}

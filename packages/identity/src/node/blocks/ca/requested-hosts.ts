@@ -1,0 +1,38 @@
+import { type DerReader, enter, openDer, peekTag, readContent, skipAny } from '../../../der/reader.ts'
+import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '../../../der/tags.ts'
+import { CSR_DOCUMENT, type Csr } from '../../../request/csr.ts'
+
+/** The DER of the object identifiers 2.5.4.3 and 2.5.29.17. */
+const COMMON_NAME = Buffer.of(0x06, 0x03, 0x55, 0x04, 0x03)
+const SUBJECT_ALT_NAME = Buffer.of(0x06, 0x03, 0x55, 0x1d, 0x11)
+const [DNS_NAME, IP_ADDRESS] = [implicit(2), implicit(7)]
+
+/** A request that was made from a certificate of the CA has these names. */
+const NODE_NAME = /^(?:swarm-(?:ca|manager|worker)$|[0-9a-z]{25}(?:\.|$))/
+/** Tools need some common name, so a single word counts only as a subject alternative name. */
+const HOST_NAME = /^(?:localhost|[\w*-]+(?:\.[\w-]+)+)$/
+
+const readText = (reader: DerReader): string => Buffer.from(readContent(reader, peekTag(reader))).toString('latin1')
+
+function hasAlternativeHost(extension: DerReader): boolean {
+  if (peekTag(extension) === BOOLEAN) skipAny(extension)
+  const names = enter(enter(extension, OCTET_STRING), SEQUENCE)
+  for (let tag = peekTag(names); tag !== -1; tag = peekTag(names)) {
+    const name = readText(names)
+    if (tag === IP_ADDRESS || (tag === DNS_NAME && !NODE_NAME.test(name))) return true
+  }
+  return false
+}
+
+/** Whether a request asks for a host name or an IP address. This decides only a warning, so it never throws. */
+export function hasHostName({ tbs }: Csr): boolean {
+  const isAfter = (oid: Buffer, test: (reader: DerReader) => boolean): boolean => {
+    const at = Buffer.from(tbs).indexOf(oid)
+    try {
+      return at >= 0 && test(openDer(tbs.subarray(at + oid.length), CSR_DOCUMENT.refusal))
+    } catch {
+      return false
+    }
+  }
+  return isAfter(SUBJECT_ALT_NAME, hasAlternativeHost) || isAfter(COMMON_NAME, (name) => HOST_NAME.test(readText(name)))
+}

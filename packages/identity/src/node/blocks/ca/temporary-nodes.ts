@@ -1,0 +1,34 @@
+// The zone makes a node temporary. It is in each certificate, so neither a restore nor an older release loses it.
+
+import { checkOptions, OPTION_TYPES } from '@leastwise/base'
+import type { ListWatch } from '@leastwise/base/node'
+import { checkZone } from '../../../helpers/argument-checks.ts'
+import { nodeOf } from '../../../membership/membership-state.ts'
+import type { CaLog } from './ca-log.ts'
+import { zoneOf } from './ca-nodes.ts'
+import { checkLifetime, type TemporaryZones } from './ca-sign.ts'
+import type { CaOptions } from './ca-types.ts'
+
+const DEFAULT_LIFETIME_MS = 3_600_000
+/** A node that has asked for a certificate within this time is alive, although the issuer gives it none. */
+const ALIVE_MS = 60_000
+const TYPES = /* @__PURE__ */ (() => ({ ...OPTION_TYPES, 'a list of zones': Array.isArray }))()
+const OPTIONS = { zones: 'a list of zones', lifetimeMs: 'a whole number?' } as const
+
+/** Checks the option `temporary`. */
+export function readTemporary({ temporary = { zones: [] } }: Pick<CaOptions, 'temporary'>): TemporaryZones {
+  const { zones, lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa: temporary', temporary, OPTIONS, TYPES)
+  checkLifetime(lifetimeMs)
+  for (const zone of zones) checkZone('temporary.zones', zone)
+  return { zones: new Set(zones), lifetimeMs, askedAt: new WeakMap() }
+}
+
+/** Returns the test for an expired temporary node. A node that a restored CA only lacks has not expired. */
+export function createExpiryTest(log: CaLog, { zones, askedAt }: TemporaryZones): ListWatch['isExpired'] {
+  if (zones.size === 0) return undefined
+  return (nodeId) => {
+    const node = nodeOf(log.state().members, nodeId)
+    if (node === null || performance.now() - (askedAt.get(node) ?? -Infinity) < ALIVE_MS) return false
+    return (node.latestNotAfter ?? 0) < log.times().now && zones.has(zoneOf(node))
+  }
+}

@@ -1,0 +1,68 @@
+import { awaitUnlessAborted, checkOption, equalBytes } from '@leastwise/base'
+import type { Certificate } from '../../certificate/certificate.ts'
+import { type NodeSubject, parseNodeSubject } from '../../certificate/node-identity.ts'
+import type { Validity } from '../../certificate/validity.ts'
+import type { Zone } from '../../certificate/zone.ts'
+import { IdentityError } from '../../errors.ts'
+import { parseCertificateChain } from '../../verifying/chain.ts'
+import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
+import { verifyPeerSync } from '../../verifying/verify.ts'
+import type { PendingKey } from '../keys/next-key.ts'
+import { systemVerifier } from '../keys/signer.ts'
+import type { TlsIdentity } from '../tls/tls-options.ts'
+import { certifiedZone } from './certified-zone.ts'
+import { readPem, TYPES } from './given-files.ts'
+import type { IdentityRequestOptions, RequestCertificate } from './identity/identity-types.ts'
+
+/**
+ * A node's private key, certificate chain and trust bundle, with the identity and the validity period of the
+ * certificate.
+ */
+export interface Credentials extends TlsIdentity, NodeSubject, Validity {
+  readonly serial: string
+  readonly zone?: Zone
+}
+
+/** How long a download of the trust bundle, a join or a renewal may take. */
+export const REQUEST_TIMEOUT_MS = 60_000
+
+export function leafOf([leaf]: readonly Certificate[]): Certificate {
+  if (leaf === undefined) throw new TypeError('a parsed chain is never empty')
+  return leaf
+}
+
+export function credentialsOf({ privateKey, certificateChain, trustBundle }: TlsIdentity): Credentials {
+  const leaf = leafOf(parseCertificateChain(certificateChain))
+  const { subject, serial, notBefore, notAfter } = leaf
+  const names = { ...parseNodeSubject(subject), ...certifiedZone(leaf) }
+  return { privateKey, certificateChain, trustBundle, ...names, serial, notBefore, notAfter }
+}
+
+/** Options of {@link requestCredentials}. */
+export interface CertificateRequest extends IdentityRequestOptions {
+  /** The name of the option that holds `send`, for error messages. */
+  readonly name: 'join' | 'renew'
+  readonly send: RequestCertificate
+  readonly trustBundle: string
+  readonly now: () => number
+}
+
+/** Requests a certificate for a key. The answer must be for that key, lead to the trust bundle, and be valid now. */
+export async function requestCredentials(key: PendingKey, request: CertificateRequest): Promise<Credentials> {
+  const { name, send, trustBundle, agent, signal } = request
+  const answer = await awaitUnlessAborted(
+    Promise.resolve(send(Buffer.from(key.csr).toString(), { agent, signal })),
+    signal,
+  )
+  // The compiler does not check this result.
+  const result = `${name} has returned no certificate: the result of ${name}`
+  checkOption('openIdentity', result, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  const certificateChain = readPem('certificate', answer, result)
+  const chain = parseCertificateChain(certificateChain)
+  if (!equalBytes(leafOf(chain).publicKey, key.publicKey))
+    throw new IdentityError('ISSUED_KEY_MISMATCH', `${name} returned a certificate for another key; sign the given csr`)
+  const credentials = credentialsOf({ privateKey: key.privateKey, certificateChain, trustBundle })
+  const { roots } = parseTrustBundle(trustBundle)
+  verifyPeerSync(chain, { roots, clusterId: credentials.clusterId, now: request.now(), verifier: systemVerifier })
+  return credentials
+}

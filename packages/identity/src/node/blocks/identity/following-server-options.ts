@@ -1,0 +1,61 @@
+import { randomBytes } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { createSecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'
+import type { ClientChains } from '../../tls/client-chains.ts'
+import type { HotTls } from '../../tls/hot-tls-types.ts'
+import { serverOf, sessionIdContextOf } from '../../tls/private-fields.ts'
+
+/**
+ * Creates TLS options for servers that automatically use each new certificate of a {@link HotTls}, without a call of
+ * `serve`.
+ */
+export interface FollowingServerOptions extends Disposable {
+  readonly create: () => TlsOptions
+}
+
+const LISTEN_CHANNEL = 'tracing:net.server.listen:asyncStart'
+const HIDES_SERVERS = 'bun' in process.versions || 'deno' in process.versions
+
+/**
+ * Creates server options with which a server uses each new certificate of `hot`.
+ *
+ * A server copies its certificate from the options once. To change the certificate later, the server object is needed.
+ * So the options carry a random marker, by which the server is recognized when it begins to listen. A server that never
+ * listens, because it gets its connections from another server, is recognized in its first handshake with a server
+ * name.
+ */
+export function followingServerOptions(hot: HotTls, chains: ClientChains): FollowingServerOptions {
+  // Sessions are never resumed, so this setting has no other effect.
+  const sessionIdContext = randomBytes(16).toString('hex')
+  const served = new WeakSet<Server>()
+  /** Passes a server with the marker to `hot.serve`. Returns false for any other server, or if it is served already. */
+  const adopt = (server: unknown): boolean => {
+    if (!(server instanceof Server) || served.has(server)) return false
+    if (sessionIdContextOf(server) !== sessionIdContext) return false
+    served.add(server)
+    chains.watchServer(server)
+    const leave = hot.serve(server)
+    server.once('close', () => {
+      served.delete(server)
+      leave()
+    })
+    return true
+  }
+  const onListen = (message: unknown): void => void adopt((message as { readonly server?: unknown }).server)
+  subscribe(LISTEN_CHANNEL, onListen)
+  return {
+    create: () => ({
+      ...hot.serverOptions(['http/1.1']),
+      sessionIdContext,
+      SNICallback(this: object | undefined, _name, done) {
+        // This handshake may have begun before its server was recognized.
+        if (this instanceof TLSSocket) chains.watchSocket(this)
+        const server = serverOf(this ?? {})
+        // Bun and Deno may hide the server. Each handshake then gets the present certificate from here.
+        const isHidden = !(server instanceof Server) || sessionIdContextOf(server) === undefined
+        done(null, adopt(server) || (isHidden && HIDES_SERVERS) ? createSecureContext(hot.serverOptions()) : undefined)
+      },
+    }),
+    [Symbol.dispose]: () => void unsubscribe(LISTEN_CHANNEL, onListen),
+  }
+}

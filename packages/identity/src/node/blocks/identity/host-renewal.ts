@@ -1,0 +1,153 @@
+// Keeps the host certificate of an identity current. It has its own key, because a web server holds that key.
+
+import { awaitUnlessAborted, checkOption, createDeadline, equalBytes, errorCodeOf, OPTION_TYPES } from '@leastwise/base'
+import type { Certificate } from '../../../certificate/certificate.ts'
+import { isWithin, type Validity } from '../../../certificate/validity.ts'
+import { IdentityError } from '../../../errors.ts'
+import type { Clock } from '../../../ports.ts'
+import { renewals } from '../../../renewal/renewal.ts'
+import { createTrigger } from '../../../renewal/trigger.ts'
+import { parseCertificateChain } from '../../../verifying/chain.ts'
+import { createPendingKey } from '../../keys/next-key.ts'
+import { CLOCK_CHECK_MS } from '../../keys/renewer.ts'
+import { openPrivateKey } from '../../keys/signer.ts'
+import { unreachable } from '../../streams/stream-tunnel.ts'
+import { leafOf, REQUEST_TIMEOUT_MS } from '../credentials.ts'
+import type { HostPair, IdentityFile } from './identity-file.ts'
+import { spacingClockOf } from './identity-renewal.ts'
+
+/** Sends a certificate request to the CA, and returns the chain in PEM. */
+export type AskHost = (csr: string, signal: AbortSignal) => Promise<string>
+
+type Listener = (pair: HostPair) => unknown
+
+interface HostParts {
+  readonly file: IdentityFile
+  readonly clock: Clock
+  /** Aborts when the identity closes. */
+  readonly closed: AbortSignal
+  readonly renewNode: () => Promise<void>
+  /** Gets the errors that have no caller. */
+  readonly report: (error: unknown) => void
+}
+
+interface HostRenewal {
+  /** Resolves after the first call of the listener, and goes on until the identity closes. */
+  readonly watch: (ask: AskHost, listener: Listener) => Promise<void>
+  /** Does nothing without a listener. */
+  readonly renewSoon: () => void
+}
+
+// Limit (Certificates): wait of `watchHostCertificate` for the CA at a start | $ | it uses the stored certificate
+const START_TIMEOUT_MS = 5000
+
+/** Renews just after half of the lifetime, so that a certificate of a week outlasts an outage of three days. */
+const jitter = (): number => Math.random() / 5
+const leafIn = (chain: string): Certificate => leafOf(parseCertificateChain(chain))
+const isDenied = (error: unknown): boolean => ['NODE_EVICTED', 'NODE_HAS_NO_HOSTS'].includes(errorCodeOf(error) ?? '')
+
+/** A wrong answer must not replace a certificate that works. */
+function checkIssued(leaf: Certificate, publicKey: Uint8Array, now: number): void {
+  if (!equalBytes(leaf.publicKey, publicKey))
+    throw new IdentityError('ISSUED_KEY_MISMATCH', 'the new host certificate is for another key; check the server')
+  if (!isWithin(leaf, now))
+    throw new IdentityError(
+      'ISSUED_LIFETIME_MISMATCH',
+      'the new host certificate is not valid now; compare the clocks of this machine and the CA',
+    )
+}
+
+/** A node may start after a change of its role, or after a restore of the CA. Its renewal ends both refusals. */
+const renewingFirst =
+  (ask: AskHost, { renewNode }: HostParts): AskHost =>
+  async (csr, signal) =>
+    await ask(csr, signal).catch(async (error: unknown) => {
+      if (!['NODE_UNKNOWN', 'PEER_WRONG_ROLE'].includes(errorCodeOf(error) ?? '')) throw error
+      await awaitUnlessAborted(renewNode(), signal)
+      return await ask(csr, signal)
+    })
+
+async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): Promise<HostPair> {
+  const { file, clock, closed, report } = parts
+  // Only a start during an outage needs the stored copy, so a full disk must not let the certificate expire.
+  const store = async (host: HostPair | null): Promise<void> => await file.update(() => ({ host })).catch(report)
+  using deadline = createDeadline(closed, timeoutMs, clock)
+  const { privateKey, publicKey, csr } = await createPendingKey()
+  try {
+    const cert = await awaitUnlessAborted(ask(Buffer.from(csr).toString(), deadline.signal), deadline.signal)
+    checkIssued(leafIn(cert), publicKey, clock.now())
+    const pair = { cert, key: openPrivateKey(privateKey).export({ format: 'pem', type: 'pkcs8' }).toString() }
+    await store(pair)
+    return pair
+  } catch (error) {
+    // Otherwise a later start during an outage would bring the withdrawn names back.
+    if (isDenied(error) && file.record().host) await store(null)
+    if (!deadline.signal.aborted || closed.aborted || isDenied(error)) throw error
+    throw unreachable(`the CA has sent no host certificate in ${timeoutMs / 1000} seconds; check its server`, error)
+  }
+}
+
+/** Renews the host certificate of an identity: in time, at each start, and after each renewal of the node. */
+export function createHostRenewal(parts: HostParts): HostRenewal {
+  const { file, clock, closed, report } = parts
+  const { request, wake } = createTrigger()
+  let isWatched = false
+
+  const firstPair = async (ask: AskHost): Promise<HostPair> => {
+    const { host } = file.record()
+    if (!host || !isWithin(leafIn(host.cert), clock.now())) return await requestPair(parts, ask, REQUEST_TIMEOUT_MS)
+    return await requestPair(parts, ask, START_TIMEOUT_MS).catch((error: unknown) => {
+      if (isDenied(error)) throw error
+      report(error)
+      request()
+      return host
+    })
+  }
+  const deliver = async (listener: Listener, pair: HostPair): Promise<Validity> => {
+    closed.throwIfAborted()
+    using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)
+    await awaitUnlessAborted(Promise.resolve(listener({ ...pair })), deadline.signal).catch((cause: unknown) => {
+      if (!deadline.signal.aborted || closed.aborted) throw cause
+      throw new TypeError('the listener of watchHostCertificate has not ended in a minute; let it return sooner')
+    })
+    return leafIn(pair.cert)
+  }
+  const run = async (ask: AskHost, listener: Listener, first: Validity): Promise<void> => {
+    let [held, wasDenied] = [first, false]
+    const renew = async (): Promise<Validity> => {
+      wasDenied = false
+      try {
+        return await deliver(listener, await requestPair(parts, ask, REQUEST_TIMEOUT_MS))
+      } catch (error) {
+        wasDenied = isDenied(error)
+        report(error)
+        throw error
+      }
+    }
+    // A server without a valid certificate is down, so it does not wait for the end of a long backoff.
+    const isNeeded = (): boolean => !wasDenied && !isWithin(held, clock.now())
+    const timing = { clock, jitter, maxSleepMs: CLOCK_CHECK_MS, spacingClock: spacingClockOf(clock) }
+    for await (const renewed of renewals(first, { ...timing, signal: closed, wake, isNeeded, renew })) held = renewed
+  }
+
+  return {
+    renewSoon: () => {
+      if (isWatched) request()
+    },
+    watch: async (ask, listener) => {
+      closed.throwIfAborted()
+      checkOption('identity.watchHostCertificate', 'listener', listener, 'a function', OPTION_TYPES)
+      if (isWatched)
+        throw new TypeError('identity.watchHostCertificate has a listener already; update each server there')
+      isWatched = true
+      try {
+        // Only a start renews the node. Each such renewal causes another request, so later ones could form a loop.
+        const first = await firstPair(renewingFirst(ask, parts))
+        run(ask, listener, await deliver(listener, first)).catch(report)
+      } catch (error) {
+        isWatched = false
+        throw error
+      }
+    },
+  }
+}

@@ -1,0 +1,249 @@
+import { errorCodeOf } from '@leastwise/base'
+import { type Block, openBlockState, systemDigest } from '@leastwise/base/node'
+import type { ClusterId } from '../../../certificate/node-identity.ts'
+import { IdentityError } from '../../../errors.ts'
+import type { EvictionView } from '../../../eviction/eviction-view.ts'
+import { decodeEvictionView, encodeEvictionView } from '../../../eviction/view-codec.ts'
+import type { KeyWrapper } from '../../../ports.ts'
+import { parseCsr } from '../../../request/csr.ts'
+import { type EvictionFile, openEvictionFile } from '../../disk/eviction-file.ts'
+import { filesInHeldDirectory } from '../../disk/files.ts'
+import { clearWrapper, openKeyFile } from '../../keys/key-file.ts'
+import type { PendingKey } from '../../keys/next-key.ts'
+import type { TlsIdentity } from '../../tls/tls-options.ts'
+import { type Credentials, credentialsOf } from '../credentials.ts'
+
+/** Release 0.7 neither writes nor reads it. */
+interface Returns {
+  readonly returns?: readonly string[] | undefined
+}
+
+/** The chain of a host certificate and its key, in PEM. */
+export interface HostPair {
+  readonly cert: string
+  readonly key: string
+}
+
+/** Release 0.10 neither writes nor reads it. */
+interface Host {
+  /** The last host certificate. Null removes it, because a store keeps each field that a record leaves out. */
+  readonly host?: HostPair | null | undefined
+}
+
+/** The stored state of an identity. */
+export interface IdentityRecord extends Host {
+  /** Null before the first certificate. */
+  readonly credentials: Credentials | null
+  /** The key of a join or a renewal that was not completed. `returns` has the requests of an expired node, in PEM. */
+  readonly pendingKey: (PendingKey & Returns) | null
+  /** The credentials before the last renewal. They ask for a certificate if the current one is not valid yet. */
+  readonly previous: Credentials | null
+  /** The roots that rotations have replaced, in PEM. A program may still pass a token or a bundle with one of them. */
+  readonly formerRoots: readonly string[]
+  /** The result of `addKeyLink`. It leads from former keys of the node to the key of `credentials`. */
+  readonly keyLinks: Uint8Array
+}
+
+/** The storage of an identity: two files in a directory, or records in a store. */
+export interface IdentityFile {
+  readonly record: () => IdentityRecord
+  /**
+   * Stores the changed fields. `change` is called after all earlier writes. It fails with `ALREADY_RUNNING` if it
+   * would replace a key that another process has stored since the last `takeOver`.
+   */
+  readonly update: (change: (record: IdentityRecord) => Partial<IdentityRecord>) => Promise<void>
+  /**
+   * Reads the store, and returns whether another process has changed a key. It fails if the store has another node than
+   * `nodeId`. A directory has its lock instead.
+   */
+  readonly takeOver?: (nodeId?: string) => Promise<boolean>
+  readonly openEvictions: (clusterId: ClusterId) => Promise<EvictionFile>
+  /** Saves the record with a new key wrapper. Call it only inside `block.inTurn`. */
+  readonly rewrap: (next: KeyWrapper) => Promise<void>
+}
+
+/** A key in base64, with its chain and bundle, or with its request in PEM. */
+type StoredCredentials = Record<keyof TlsIdentity, string>
+interface StoredRecord extends Host {
+  readonly credentials: StoredCredentials | null
+  readonly pendingKey: ({ readonly privateKey: string; readonly csr: string } & Returns) | null
+  readonly previous: StoredCredentials | null
+  readonly formerRoots: readonly string[]
+  /** In base64. Release 0.6 neither writes nor reads it. */
+  readonly keyLinks?: string
+}
+
+const NOTHING_STORED = { credentials: null, pendingKey: null, previous: null, formerRoots: [] } as const
+const EMPTY = { ...NOTHING_STORED, keyLinks: new Uint8Array() }
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
+
+function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): PendingKey {
+  const { publicKey, pem } = parseCsr(request)
+  return { privateKey, publicKey, csr: Buffer.from(pem) }
+}
+
+function encode({ credentials, pendingKey, previous, formerRoots, keyLinks, host }: IdentityRecord): StoredRecord {
+  const text = (given: Credentials | null): StoredCredentials | null =>
+    given && {
+      privateKey: base64(given.privateKey),
+      certificateChain: given.certificateChain,
+      trustBundle: given.trustBundle,
+    }
+  const pending = pendingKey && {
+    privateKey: base64(pendingKey.privateKey),
+    csr: Buffer.from(pendingKey.csr).toString(),
+    ...(pendingKey.returns && { returns: pendingKey.returns }),
+  }
+  return {
+    credentials: text(credentials),
+    pendingKey: pending,
+    previous: text(previous),
+    formerRoots,
+    keyLinks: base64(keyLinks),
+    ...(host !== undefined && { host }),
+  }
+}
+
+function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '', host }: StoredRecord): IdentityRecord {
+  const parse = (given: StoredCredentials | null): Credentials | null =>
+    given && credentialsOf({ ...given, privateKey: Buffer.from(given.privateKey, 'base64') })
+  const pending = pendingKey && pendingKeyOf(Buffer.from(pendingKey.privateKey, 'base64'), pendingKey.csr)
+  return {
+    credentials: parse(credentials),
+    pendingKey: pending && { ...pending, returns: pendingKey.returns },
+    previous: parse(previous),
+    formerRoots,
+    keyLinks: Buffer.from(keyLinks, 'base64'),
+    host,
+  }
+}
+
+/**
+ * The key file holds the credentials. Before the first certificate, it holds the key and the companion `request`.
+ * The companion `more` has the other fields as JSON, encrypted by the key wrapper.
+ */
+async function openInDirectory(block: Block): Promise<IdentityFile> {
+  const files = filesInHeldDirectory()
+  // The directory was checked when it was prepared. It may be a volume that its group can write.
+  const file = await openKeyFile(block.pathOf('key'), { files, allowGroupWrite: true })
+  const facts = await file.inspect()
+  if (facts !== null) block.checkLocked(facts.locked)
+  const load = async (wrapper: KeyWrapper): Promise<IdentityRecord> => {
+    const stored = await file.load(wrapper)
+    if (stored === null) return EMPTY
+    const { privateKey, certificateChain, companion } = stored
+    if (certificateChain === null)
+      return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
+    // Release 0.4 changes the lock without this companion, which is then lost.
+    const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
+    const rest =
+      more === null || more[0] !== 0x7b ? EMPTY : decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord)
+    return { ...rest, credentials: credentialsOf({ ...stored, certificateChain }) }
+  }
+  const save = async (record: IdentityRecord, wrapper: KeyWrapper): Promise<void> => {
+    const { credentials, pendingKey } = record
+    if (credentials !== null) {
+      const more = await wrapper.wrap(Buffer.from(JSON.stringify(encode({ ...record, credentials: null }))))
+      await file.save({ ...credentials, companion: { more } }, wrapper)
+    } else if (pendingKey !== null) {
+      const companion = { request: parseCsr(Buffer.from(pendingKey.csr).toString()).der }
+      await file.save(
+        { privateKey: pendingKey.privateKey, certificateChain: null, trustBundle: '', companion },
+        wrapper,
+      )
+    }
+  }
+  const wrapper = (): KeyWrapper => block.wrapper() ?? clearWrapper
+  let record = await load(wrapper()).catch(async (error: unknown) => {
+    const former = block.formerWrapper()
+    if (former === null || !(error instanceof IdentityError) || error.code !== 'KEY_FILE_WRONG_KEY') throw error
+    const loaded = await load(former)
+    await save(loaded, wrapper())
+    block.keyChanged()
+    return loaded
+  })
+  return {
+    record: () => record,
+    update: async (change) =>
+      await block.inTurn(async () => {
+        const next = { ...record, ...change(record) }
+        await save(next, wrapper())
+        record = next
+      }),
+    openEvictions: async (clusterId) => await openEvictionFile(block.pathOf('evictions'), { clusterId, files }),
+    rewrap: async (next) => await save(record, next),
+  }
+}
+
+/** The state in a store. Each event replaces some of these fields. */
+type StoredState = StoredRecord & { readonly evictions?: string }
+
+/** A list that changes nothing is stored only this often, because a store may keep every record. */
+const STORE_UNCHANGED_LIST_MS = 3_600_000
+
+export const ONE_PROCESS = 'give each process and each machine its own directory or store'
+
+const storeIsShared = (): IdentityError =>
+  new IdentityError('ALREADY_RUNNING', `another process has replaced the identity in this store; ${ONE_PROCESS}`)
+
+export const isStoreShared = (error: unknown): boolean => errorCodeOf(error) === 'ALREADY_RUNNING'
+
+const keysIn = ({ credentials, pendingKey }: IdentityRecord): string =>
+  [credentials?.nodeId, ...[credentials, pendingKey].map((each) => each && base64(each.privateKey))].join()
+
+async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> {
+  const stored = await openBlockState<StoredState, Partial<StoredState>>(block, {
+    initial: NOTHING_STORED,
+    evolve: (state, change) => ({ ...state, ...change }),
+    snapshot: (state) => [state],
+    create: () => [],
+  })
+  /** The keys before and after the last change of this process. A write that has failed may still be stored. */
+  let known = [keysIn(decode(stored.state()))]
+  const takeOver = async (nodeId?: string): Promise<boolean> => {
+    const record = decode(await stored.sync())
+    if (nodeId !== undefined && nodeId !== record.credentials?.nodeId) throw storeIsShared()
+    if (known.includes(keysIn(record))) return false
+    known = [keysIn(record)]
+    return true
+  }
+  return {
+    record: () => decode(stored.state()),
+    update: async (change) => {
+      await stored.commit((state) => {
+        const record = decode(state)
+        const next = { ...record, ...change(record) }
+        const [before, after] = [keysIn(record), keysIn(next)]
+        if (before !== after) {
+          if (!hasCa && !known.includes(before)) throw storeIsShared()
+          known = [before, after]
+        }
+        return [encode(next)]
+      })
+    },
+    // The examples up to release 0.10 let servers share one identity. Their own CA never takes them for copies.
+    ...(!hasCa && { takeOver }),
+    openEvictions: async (clusterId) => {
+      const viewIn = ({ evictions }: StoredState): EvictionView | null =>
+        evictions === undefined ? null : decodeEvictionView(Buffer.from(evictions, 'base64'), clusterId, systemDigest)
+      let saved = viewIn(stored.state())
+      return await Promise.resolve({
+        load: async () => await Promise.resolve(saved),
+        save: async (view) => {
+          if (view.sequence === saved?.sequence && view.validUntil - saved.validUntil < STORE_UNCHANGED_LIST_MS) return
+          await stored.commit((state) => {
+            // Another process may have stored a newer list. A restored CA has a lower number, but a later expiry.
+            const { sequence, validUntil } = viewIn(state) ?? view
+            const isOlder = view.sequence < sequence && view.validUntil <= validUntil
+            return isOlder ? [] : [{ evictions: base64(encodeEvictionView(view, clusterId, systemDigest)) }]
+          })
+          saved = view
+        },
+      })
+    },
+    rewrap: stored.rewrap,
+  }
+}
+
+export const openIdentityFile = async (block: Block, hasCa = false): Promise<IdentityFile> =>
+  await (block.store === null ? openInDirectory(block) : openInStore(block, hasCa))

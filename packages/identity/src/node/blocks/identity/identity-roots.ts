@@ -1,0 +1,120 @@
+// The part of a machine in a root rotation: it trusts the new root, and confirms it after its renewal.
+
+import { emitWarning, systemClock } from '@leastwise/base/node'
+import { parseCertificate } from '../../../certificate/certificate.ts'
+import { verifyCrossSigned } from '../../../external/verify-cross-signed.ts'
+import type { Clock } from '../../../ports.ts'
+import { sleepOrWake } from '../../../renewal/sleep-or-wake.ts'
+import type { Trigger } from '../../../renewal/trigger.ts'
+import { rootIdOf } from '../../../rotation/root-id.ts'
+import { parseCertificateChain } from '../../../verifying/chain.ts'
+import { parseTrustBundle } from '../../../verifying/trust-bundle.ts'
+import { verifyPeerSync } from '../../../verifying/verify.ts'
+import { openSigner, systemVerifier } from '../../keys/signer.ts'
+import type { Credentials } from '../credentials.ts'
+import { createConfirmation } from '../root-confirmation.ts'
+
+/** The roots that a machine trusts, in PEM. During a rotation, `trustBundle` includes `nextRoot`. */
+export interface Roots {
+  readonly trustBundle: string
+  readonly nextRoot: string | null
+}
+
+export const rootsOf = (trustBundle: string): readonly string[] =>
+  parseTrustBundle(trustBundle).roots.map(({ pem }) => pem)
+
+/** Whether the certificate leads to one of these roots. The check uses its last valid moment, and not the clock. */
+export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, trustBundle: string): boolean {
+  const { roots } = parseTrustBundle(trustBundle)
+  const now = Math.min(notAfter, ...roots.map((root) => root.notAfter))
+  try {
+    verifyPeerSync(parseCertificateChain(certificateChain), { roots, clusterId, now, verifier: systemVerifier })
+    return true
+  } catch {
+    return false
+  }
+}
+
+/**
+ * No list removes a root that follows the CA's own, because it may be the next one. A machine cannot tell that from an
+ * old root in the wrong place: a list names no former roots, and a new root is backdated.
+ */
+export function warnOfLaterRoots(joined: Credentials): void {
+  const later = rootsOf(joined.trustBundle).slice(1).join('')
+  if (later !== '' && !leadsTo(joined, later))
+    emitWarning(
+      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the next root; if it is an old root, put it first or leave it out, and let the machine join again",
+    )
+}
+
+/**
+ * Returns the roots to trust after a verified list. A new root counts only if a trusted root has cross-signed it. The
+ * root of the machine's own certificate is never dropped.
+ *
+ * @param listed - The result of `decodeListRoots`.
+ */
+export async function rootsInList(listed: string, held: Credentials, now: number): Promise<Roots> {
+  const unchanged = { trustBundle: held.trustBundle, nextRoot: null }
+  // A list from before a rotation never takes the new root away, because the machine may have confirmed that root.
+  if (held.trustBundle.startsWith(listed)) return unchanged
+  const [root, next, crossSigned] = parseCertificateChain(listed)
+  const trustBundle = (root?.pem ?? '') + (next?.pem ?? '')
+  const wanted = { trustBundle, nextRoot: next?.pem ?? null }
+  if (trustBundle === held.trustBundle) return wanted
+  if (root === undefined || !rootsOf(held.trustBundle).includes(root.pem) || !leadsTo(held, trustBundle))
+    return unchanged
+  if (next !== undefined)
+    await verifyCrossSigned(crossSigned ?? next, { root: next, roots: [root], now, verifier: systemVerifier })
+  return wanted
+}
+
+/** What {@link confirmNewRoots} needs of an identity. */
+export interface ConfirmingIdentity extends Pick<Trigger, 'wake'> {
+  readonly clock: Clock
+  /** Returns the new root in PEM if the current certificate is from it, and otherwise null. */
+  readonly adoptedRoot: () => string | null
+  readonly current: () => Credentials
+  readonly hasFormerConnections: () => boolean
+  /** Stores the trust bundle, and sends a request through the host's `renew`. */
+  readonly send: (csr: string, signal: AbortSignal) => Promise<void>
+  readonly onFailed: (error: unknown) => void
+}
+
+// Limit (Certificates): time for the open requests of `openIdentity` in a root rotation | $ |
+const DRAIN_MS = 30_000
+const DRAIN_POLL_MS = 25
+/** A confirmation is repeated while the rotation lasts, because a restored CA may have lost it. */
+const REPEAT_MS = 3_600_000
+const LONGEST_RETRY_MS = 60_000
+
+/** Tells the CA when the machine uses a new root, until the signal aborts. `wake` resolves when that may be so. */
+export async function confirmNewRoots(identity: ConfirmingIdentity, signal: AbortSignal): Promise<void> {
+  const { clock, wake } = identity
+  for (let failures = 0; ; ) {
+    const root = identity.adoptedRoot()
+    if (root === null) {
+      await wake({ signal })
+      continue
+    }
+    // The confirmation may end the rotation, and that cuts each connection with a certificate of the old root.
+    for (let waitedMs = 0; waitedMs < DRAIN_MS && identity.hasFormerConnections(); waitedMs += DRAIN_POLL_MS)
+      await systemClock.sleep(DRAIN_POLL_MS, { signal })
+    try {
+      const { pem } = await createConfirmation(
+        openSigner(identity.current().privateKey),
+        rootIdOf(parseCertificate(root)),
+      )
+      await identity.send(pem, signal)
+      failures = 0
+    } catch (error) {
+      signal.throwIfAborted()
+      failures += 1
+      identity.onFailed(error)
+    }
+    await sleepOrWake(failures === 0 ? REPEAT_MS : Math.min(500 * 2 ** failures, LONGEST_RETRY_MS), {
+      clock,
+      signal,
+      wake,
+    })
+  }
+}

@@ -1,0 +1,39 @@
+import { Http2ServerRequest } from 'node:http2'
+import { TLSSocket, type TlsOptions } from 'node:tls'
+import { IdentityError } from '../../../errors.ts'
+import { createGrpcServer, type GrpcCall, socketOfGrpcCall } from '../../tls/grpc-server.ts'
+import type { HotTls } from '../../tls/hot-tls-types.ts'
+import { socketBehind } from '../../tls/private-fields.ts'
+import type { Identity } from './identity-types.ts'
+
+/** @param serverOptions - Returns options with which a server follows `hot` by itself. */
+export const serveGrpcWith =
+  (hot: HotTls, serverOptions: () => TlsOptions, checkOpen: () => void): Identity['serveGrpc'] =>
+  (grpc, service, ...rest: readonly unknown[]) => {
+    checkOpen()
+    // An agent's `tls.serveGrpc` takes `{ admit }` here. Ignoring it would admit every caller.
+    if (rest[0] !== undefined)
+      throw new TypeError('identity.serveGrpc takes no options; call identity.peerOf in each handler')
+    return createGrpcServer('identity.serveGrpc', grpc, service, { options: serverOptions(), serve: () => hot })
+  }
+
+const isGrpcCall = (request: object): request is GrpcCall =>
+  typeof Reflect.get(request, 'getAuthContext') === 'function'
+
+/** Returns the connection of a request of `node:https` or `node:http2`, or of a gRPC call. */
+export function socketOf(given: unknown): TLSSocket {
+  const request = Object(given) as object
+  if (isGrpcCall(request)) {
+    const socket = socketOfGrpcCall(request)
+    if (socket !== null) return socket
+    throw new IdentityError(
+      'PEER_UNKNOWN',
+      'the call has no client certificate; it must be open, and come through identity.serveGrpc',
+    )
+  }
+  const socket = socketBehind(request instanceof TLSSocket ? request : Reflect.get(request, 'socket'))
+  if (socket instanceof TLSSocket) return socket
+  if (request instanceof Http2ServerRequest && request.stream.destroyed)
+    throw new IdentityError('PEER_DISCONNECTED', 'the stream of the request is closed; drop the request')
+  throw new TypeError('identity.peerOf: give a request of a node:https or node:http2 server, or a gRPC call')
+}

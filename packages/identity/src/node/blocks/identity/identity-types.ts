@@ -1,0 +1,243 @@
+import type { RequestListener } from 'node:http'
+import type { Agent, Server as HttpsServer } from 'node:https'
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Server, TlsOptions } from 'node:tls'
+import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
+import type { Role } from '../../../certificate/node-identity.ts'
+import type { PeerIdentity } from '../../../verifying/verify.ts'
+import type { GrpcCall, GrpcServer, GrpcServerModule } from '../../tls/grpc-server.ts'
+import type { Ca, CaGrant } from '../ca/ca-types.ts'
+import type { X509Input } from '../given-files.ts'
+import type { IdentityClients, ZoneClients } from './identity-clients.ts'
+
+/**
+ * Options for `request` of `node:https`, which your `join` and `renew` functions receive. Use them to call your server.
+ */
+export interface IdentityRequestOptions {
+  /**
+   * An HTTPS agent that accepts only a server with a manager's certificate from the CA. For a renewal, it also presents
+   * the machine's current certificate, unless that has expired.
+   */
+  readonly agent: Agent
+  /** Aborts after a minute, and when the identity is closed. */
+  readonly signal: AbortSignal
+}
+
+/** Sends a certificate signing request (CSR) in PEM to your server, and returns the result of `ca.sign`. */
+export type RequestCertificate = (csr: string, options: IdentityRequestOptions) => Promise<X509Input>
+
+/** A {@link RequestCertificate} that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
+type RequestWithClients = (csr: string, options: IdentityRequestOptions & IdentityClients) => Promise<X509Input>
+
+interface SharedIdentityOptions extends BlockOptions {
+  /** Called after each renewal, when the new certificate is stored and in use. */
+  readonly onRenewed?: (certificate: string) => void
+  /** Called when a renewal has failed. It is retried with backoff. By default, the process emits a warning. */
+  readonly onRenewalFailed?: (error: Error) => void
+}
+
+/** Options of {@link openIdentity} for a machine that joins over your own transport, and not at a `url`. */
+export interface JoiningIdentityOptions extends SharedIdentityOptions {
+  /** The join token. The trust bundle must match its digest. It is needed only to join, also after an expiry. */
+  readonly token?: string | Uint8Array | undefined
+  /**
+   * The CA's root in PEM, the `https:` URL of it, or a function that fetches it. A URL and a function need `token`.
+   * They are used only until the machine has joined.
+   */
+  readonly trustBundle?:
+    | string
+    | Uint8Array
+    | URL
+    | ((options: { readonly signal: AbortSignal }) => Promise<string | Uint8Array>)
+  /** Requests the first certificate from your server. It is called only after the trust bundle was verified. */
+  readonly join?: RequestWithClients
+  /** Requests a new certificate from your server at each renewal. */
+  readonly renew: RequestWithClients
+  /** Opens a stream in place of each TCP connection, such as a WebSocket through a proxy. Mutual TLS runs inside it. A URL in `trustBundle` does not use it. */
+  readonly connect?:
+    | ((to: { readonly host: string; readonly port: number; readonly signal: AbortSignal }) => Duplex | Promise<Duplex>)
+    | undefined
+}
+
+/** Options of {@link openIdentity} for a machine whose server uses {@link OpenIdentity.serveHttps}. */
+export interface UrlIdentityOptions extends Omit<JoiningIdentityOptions, 'join' | 'renew' | 'trustBundle'> {
+  /**
+   * The `https:` origin of the server. The identity joins and renews there, and fetches the evictions. With several, it
+   * fails over to the next one when a server is down. `HTTPS_PROXY` is ignored: use `connect` for a proxy.
+   */
+  readonly url: string | URL | readonly (string | URL)[]
+  /** Ends the wait for a server that is down. It has no effect on an open identity. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Fetches a token. Its signal aborts after a minute, and with the option `signal`. */
+export type FetchToken = (options: {
+  readonly signal: AbortSignal
+}) => string | Uint8Array | Promise<string | Uint8Array>
+
+/** Options of {@link openIdentity} for a machine that fetches its token when it needs one. */
+export interface FetchedTokenOptions extends Omit<UrlIdentityOptions, 'token'> {
+  /** The join token, or a function that returns it. Each attempt to join calls it. A machine that keeps its id does not. */
+  readonly token: FetchToken | UrlIdentityOptions['token']
+  /** The CA's root in PEM. With it, the function `token` may return any credential for your `redeem`, such as a JWT. */
+  readonly trustBundle?: string | Uint8Array | undefined
+}
+
+/** Options of {@link openIdentity} for the process that has the CA open. */
+export interface CaIdentityOptions extends SharedIdentityOptions {
+  /** A result of `openCa`. It signs the certificates, with the role `manager`. Its evictions apply at once. */
+  readonly ca: Omit<Ca, 'finishRotation' | 'nextRoot' | 'node' | 'nodes' | 'renew' | 'rotateRoot' | 'setRole'>
+}
+
+/** Options of {@link openIdentity}. */
+export type IdentityOptions = JoiningIdentityOptions | CaIdentityOptions
+
+/** Options of {@link OpenIdentity.serveHttps}. Both need an identity that was opened with `ca`. */
+export interface ServeHttpsOptions {
+  /** A result of `openJoinTokens`, or an object with its `redeem`. Without it, no machine joins here. */
+  readonly tokens?: { readonly redeem: (token: string, of: { readonly csr: string }) => Promise<CaGrant> } | undefined
+  /** The result of `openSecrets` itself. Without it, `receiveSecrets` needs `ask`. */
+  readonly secrets?: { readonly assignments: unknown } | undefined
+}
+
+/** The result of {@link OpenIdentity.serveHttps}. Its `close` also responds to the workers that wait for a change. */
+export interface IdentityServer extends HttpsServer {
+  /**
+   * Serves the other end of a stream of the option `connect`, and destroys it at its end.
+   *
+   * @param options - `address` becomes the `remoteAddress` of the requests' socket.
+   */
+  readonly accept: (stream: Duplex, options?: { readonly address?: string | undefined }) => void
+}
+
+/** The identity of a machine: a private key that stays in its directory, and a certificate that renews automatically. */
+export interface Identity extends BlockMethods, IdentityClients {
+  readonly nodeId: string
+  readonly clusterId: string
+  readonly role: Role
+  /** The zone in the certificate, if it has one. */
+  readonly zone?: string | undefined
+  /**
+   * True if this node is evicted: a list says so, or `renew` has failed with the code `NODE_EVICTED` or `PEER_EVICTED`
+   * of your server.
+   */
+  readonly isEvicted?: boolean
+  /** The current certificate in PEM. */
+  readonly certificate: string
+  /** The expiry of the current certificate, in epoch milliseconds. */
+  readonly expiresAt: number
+  /** The CA's root in PEM. During a root rotation, the new root follows. */
+  readonly trustBundle: string
+  /** Renews the certificate with a new key now. The promise may be ignored. It rejects if this attempt fails. */
+  readonly renewNow: () => Promise<void>
+  /**
+   * Returns options for `createServer` of `node:https`, where {@link OpenIdentity.serveHttps} does not fit. After a
+   * renewal, the server uses the new certificate automatically. It also accepts clients without a certificate, because
+   * a joining machine has none. So call {@link Identity.peerOf} for each other request.
+   */
+  readonly serverOptions: () => TlsOptions
+  /**
+   * Returns options for `request` of `node:https`. Requests use the current certificate, also after a renewal, and
+   * refuse an evicted server.
+   *
+   * @param server - The role or the id that the server must have, and its zone. The default is the role `manager`.
+   */
+  readonly clientOptions: (
+    server?: ({ readonly role: Role } | { readonly nodeId: string }) & { readonly zone?: string },
+  ) => { readonly agent: Agent }
+  /**
+   * Serves a gRPC server with this identity. Pass the module `@grpc/grpc-js` itself. The server also accepts clients
+   * without a certificate. So call {@link Identity.peerOf} in each handler that needs a member.
+   *
+   * @returns A server on which to call `listen`. Its `close` lets the open calls finish.
+   */
+  readonly serveGrpc: (grpc: GrpcServerModule, server: GrpcServer) => Server
+  /**
+   * Returns the verified sender of a request of `node:https` or `node:http2`, or of a gRPC call. From then on, an
+   * eviction of that node also closes the connection. A node whose role has changed counts as a worker until it has
+   * renewed.
+   *
+   * @param wanted - The role that the sender must have, or its zone, or both.
+   * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
+   *   `PEER_WRONG_ROLE`, `PEER_WRONG_ZONE`, or `EVICTIONS_STALE` without a current list of evictions.
+   * @throws TypeError if `role` or `zone` is present and `undefined`.
+   */
+  readonly peerOf: (
+    request: { readonly socket: Socket } | Socket | GrpcCall,
+    wanted?: Role | { readonly role: Role } | { readonly role?: Role; readonly zone: string },
+  ) => PeerIdentity
+  /**
+   * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes. It also
+   * starts a renewal after a change of this node's role, and in a root rotation. An identity with `url` does that by
+   * itself.
+   *
+   * @throws IdentityError `EVICTION_LIST_UNTRUSTED`, `EVICTION_LIST_EXPIRED`, `EVICTION_LIST_ROLLED_BACK`,
+   *   `EVICTION_LIST_MALFORMED`, `EVICTION_LIST_WRONG_CLUSTER`.
+   */
+  readonly updateEvictions: (list: string | Uint8Array) => Promise<void>
+}
+
+/** The result of {@link openIdentity}. Later releases add members here, so give a mock the type {@link Identity}. */
+export interface OpenIdentity extends Identity {
+  /**
+   * Returns an HTTPS server whose listeners get only the requests and upgrades of members. With `ca`, it also serves
+   * the machines that have its `url`. Call its `listen`, or give it streams with `accept`. A balancer may probe
+   * `/.leastwise/v1/health` there, without a certificate.
+   *
+   * @throws TypeError for `tokens` or `secrets` without `ca`, and for `secrets` that are no result of `openSecrets`.
+   *
+   * @example
+   * ```ts
+   * import { once } from 'node:events'
+   * import type { AddressInfo } from 'node:net'
+   * import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
+   * import { openJoinTokens } from 'leastwise/tokens/node'
+   *
+   * const store = memoryStore()
+   * await using ca = await openCa({ store })
+   * await using tokens = await openJoinTokens({ store, trustBundle: () => ca.trustBundle })
+   * await using me = await openIdentity({ store: memoryStore(), ca }) // Each server needs its own key.
+   * const server = me.serveHttps({ tokens }).listen(0, '127.0.0.1')
+   * await once(server, 'listening')
+   *
+   * const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
+   * const { token } = await tokens.create({ role: 'worker' })
+   * await using worker = await openIdentity({ store: memoryStore(), url, token })
+   * assert.equal(worker.role, 'worker')
+   * server.close()
+   * ```
+   */
+  readonly serveHttps: (options?: ServeHttpsOptions, listener?: RequestListener) => IdentityServer
+  /**
+   * Gives the listener a TLS server certificate for the names in the option `hosts` of `openCa`, and each later one. It
+   * has its own key, and lasts a week at most. An eviction does not revoke it. The promise resolves after the first
+   * call. If a later call throws or rejects, `onRenewalFailed` gets the error, and the renewal is retried. Never give it
+   * to a server of `serveHttps` or `serverOptions`, because each node would refuse that server.
+   *
+   * @param listener - For example `(tls) => server.setSecureContext({ ...options, ...tls })`. Node resets each TLS
+   *   option that is left out, such as `ca`. Both fields are PEM.
+   * @throws IdentityError `NODE_HAS_NO_HOSTS` or `NODE_EVICTED`. After another failure, such as `MANAGER_UNREACHABLE`,
+   *   it uses the stored certificate if that is valid.
+   * @throws TypeError for a second listener, and for an identity with neither `url` nor `ca`.
+   */
+  readonly watchHostCertificate: (
+    listener: (tls: { readonly cert: string; readonly key: string }) => unknown,
+  ) => Promise<void>
+  /** As {@link Identity.clientOptions}. With only a `zone`, the server may have either role. */
+  readonly clientOptions: (server?: Parameters<Identity['clientOptions']>[0] | { readonly zone: string }) => {
+    readonly agent: Agent
+  }
+  /** As {@link IdentityClients.dispatcher}. With only a `zone`, the server may have either role. */
+  readonly dispatcher: ZoneClients['dispatcher']
+  /**
+   * Returns TLS options for a server that is no node, such as a database: yours, and the getters `cert` and `key`. A
+   * driver that reads them for each connection follows the renewals. They are empty after `close`. The option `connect`
+   * does not apply.
+   *
+   * @param options - Options of `tls.connect`. Node verifies the server's host name, and its chain against `ca`.
+   */
+  readonly tls: <Options extends object = object>(
+    options?: Options,
+  ) => Options & { readonly cert: string; readonly key: string }
+}

@@ -1,0 +1,98 @@
+import { createDeadline } from '@leastwise/base'
+import { IdentityError } from '../../../errors.ts'
+import type { Clock } from '../../../ports.ts'
+import { parseTrustBundle, verifyTrustBundleRoots } from '../../../verifying/trust-bundle.ts'
+import { createPendingKey } from '../../keys/next-key.ts'
+import { systemVerifier } from '../../keys/signer.ts'
+import type { ManagerTrust } from '../../tls/manager-check.ts'
+import { type Credentials, REQUEST_TIMEOUT_MS, requestCredentials } from '../credentials.ts'
+import { readPem } from '../given-files.ts'
+import { warnOfIgnoredAgent } from '../ignored-agent.ts'
+import type { IdentityFile } from './identity-file.ts'
+import { rootsOf, warnOfLaterRoots } from './identity-roots.ts'
+import type { JoiningIdentityOptions } from './identity-types.ts'
+import { withoutCertificate } from './request-clients.ts'
+import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
+
+/** The options of `openIdentity` that reach the CA. */
+export type Joining = Pick<JoiningIdentityOptions, 'connect' | 'join' | 'renew' | 'token' | 'trustBundle'> & {
+  /** True if `join` is a function of this package, and not of the host. */
+  readonly isOwn?: boolean
+}
+
+/** The options of a machine may still name a root that it has seen replaced. The key of that root may be stolen. */
+function withoutFormerRoots(given: string, file: IdentityFile): string {
+  const { credentials, formerRoots } = file.record()
+  const retired = formerRoots.filter((pem) => credentials?.trustBundle.includes(pem) !== true)
+  const left = retired.reduce((bundle, pem) => bundle.replaceAll(pem, ''), given)
+  if (left !== '') return left
+  throw new IdentityError(
+    'CA_DIGEST_MISMATCH',
+    'the token or the trust bundle is for a former root; get a new one, or remove the identity if the CA has that root again',
+  )
+}
+
+/** Verifies the trust bundle, gets the first certificate, and stores it. */
+export async function joinAndSave(
+  { token, trustBundle: source, join, connect, isOwn = false }: Joining,
+  file: IdentityFile,
+  clock: Clock,
+  known: ManagerTrust = {},
+): Promise<Credentials> {
+  if (source === undefined || join === undefined)
+    throw new TypeError('openIdentity: this machine has not joined yet; give trustBundle and join')
+  using deadline = createDeadline(undefined, REQUEST_TIMEOUT_MS, clock)
+  const { signal } = deadline
+  const trustBundle = withoutFormerRoots(await obtainTrustBundle(source, token, signal), file)
+  await verifyTrustBundleRoots(parseTrustBundle(trustBundle), { verifier: systemVerifier, now: clock.now() })
+  // The request is stored before it is sent. If the answer is lost, the next attempt sends the same request, and the
+  // server can repeat its answer without another use of the token.
+  const key = file.record().pendingKey ?? (await createPendingKey())
+  await file.update(() => ({ pendingKey: key }))
+  let hasVerified = false
+  using route = withoutCertificate(join, connect, trustBundle, { ...known, authorize: () => void (hasVerified = true) })
+  const ask = async (): Promise<Credentials> =>
+    await requestCredentials(key, { name: 'join', ...route, trustBundle, signal, now: () => clock.now() })
+  return await saveJoined(await (isOwn ? ask() : warnOfIgnoredAgent(ask, () => hasVerified)), file)
+}
+
+/** Stores the first certificate of a node. It may replace that of an expired node of the same CA. */
+export async function saveJoined(credentials: Credentials, file: IdentityFile): Promise<Credentials> {
+  const { clusterId } = file.record().credentials ?? credentials
+  if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
+  await file.update(() => ({ credentials, pendingKey: null, previous: null, keyLinks: new Uint8Array() }))
+  warnOfLaterRoots(credentials)
+  return credentials
+}
+
+/** Returns false for a malformed token. A machine that has joined needs no token, so it may pass a placeholder. */
+function isTokenOfAnotherCa(token: string | Uint8Array, bundles: readonly string[]): boolean {
+  try {
+    const digest = digestIn(token)
+    return !bundles.some((bundle) => hasDigest(bundle, digest))
+  } catch {
+    return false
+  }
+}
+
+/** Says how many roots that the options name are unknown to the machine. It knows its former roots too. */
+export function unknownRootsIn(
+  { token, trustBundle: source }: Joining,
+  { trustBundle }: Credentials,
+  formerRoots: readonly string[],
+): 'all' | 'none' | 'some' {
+  const known = [trustBundle, ...rootsOf(trustBundle), ...formerRoots]
+  // Around a root rotation, the settings of a machine have both roots.
+  const given = isBundleGiven(source)
+    ? readPem('root certificate', source, 'trustBundle').split(/^(?=-----BEGIN )/m)
+    : []
+  if (token !== undefined && isTokenOfAnotherCa(token, known)) return 'all'
+  if (given.every((root) => known.includes(root))) return 'none'
+  return given.some((root) => known.includes(root)) ? 'some' : 'all'
+}
+
+export const identityOfAnotherCa = (): IdentityError =>
+  new IdentityError(
+    'IDENTITY_OF_ANOTHER_CA',
+    'the stored identity is of another CA; if that CA has lost its ca.state, restore it, and otherwise remove the identity to join this CA',
+  )

@@ -1,0 +1,93 @@
+import { createSerialQueue } from '@leastwise/base'
+import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
+import type { Credentials } from '../credentials.ts'
+import type { IdentityEvictions } from './identity-evictions.ts'
+import type { IdentityFile } from './identity-file.ts'
+import { leadsTo, rootsOf } from './identity-roots.ts'
+import type { IdentityTls } from './identity-tls.ts'
+
+/** The certificate and the roots that an open identity uses. */
+export interface LiveCredentials {
+  readonly current: () => Credentials
+  /** Returns the new root of a running rotation, or null. */
+  readonly nextRoot: () => string | null
+  /** Whether the certificate is from the root that issues now. */
+  readonly hasNewestRoot: () => boolean
+  /** Returns the new root of a running rotation if the certificate is from it, and otherwise null. */
+  readonly adoptedRoot: () => string | null
+  /** Is requested when the result of `adoptedRoot` changes. */
+  readonly rootChanged: Trigger
+  /** Takes over the roots of the newest list, and stores them. */
+  readonly followRoots: () => Promise<void>
+  /** Uses the stored certificate, as a restart would, if another process has renewed it. Returns whether it has. */
+  readonly takeOver: () => Promise<boolean>
+  /** Goes back to an earlier certificate, with the current roots. Nothing is stored. */
+  readonly fallBackTo: (previous: Credentials) => void
+  /** Stores a new certificate with the current roots, and then uses it. */
+  readonly replace: (issued: Credentials, keyLinks: Uint8Array) => Promise<void>
+}
+
+export function createLiveCredentials(
+  first: Credentials,
+  tls: IdentityTls,
+  file: IdentityFile,
+  evictions: IdentityEvictions,
+): LiveCredentials {
+  // A new certificate and new roots may arrive together.
+  const inTurn = createSerialQueue()
+  const rootChanged = createTrigger()
+  let current = first
+  let nextRoot: string | null = null
+  let hasNewestRoot = true
+  let isRootStored = true
+
+  const use = (credentials: Credentials, root: string | null): void => {
+    const adopted = hasNewestRoot ? nextRoot : null
+    if (credentials !== current) tls.update(credentials)
+    ;[current, nextRoot] = [credentials, root]
+    hasNewestRoot = leadsTo(current, nextRoot ?? current.trustBundle)
+    if (adopted !== (hasNewestRoot ? nextRoot : null)) rootChanged.request()
+  }
+  /** The roots apply before they are stored, so that a full disk does not keep an old root trusted. */
+  const followRoots = async (): Promise<void> =>
+    await inTurn(async () => {
+      const { trustBundle, nextRoot: root } = await evictions.rootsFor(current)
+      isRootStored &&= trustBundle === current.trustBundle
+      if (trustBundle !== current.trustBundle) use({ ...current, trustBundle }, root)
+      else if (root !== nextRoot) use(current, root)
+      if (isRootStored) return
+      await file.update(({ credentials, formerRoots }) => ({
+        credentials: current,
+        formerRoots: [
+          ...formerRoots,
+          ...rootsOf(credentials?.trustBundle ?? trustBundle).filter((pem) => !trustBundle.includes(pem)),
+        ],
+      }))
+      isRootStored = true
+    })
+
+  return {
+    current: () => current,
+    nextRoot: () => nextRoot,
+    hasNewestRoot: () => hasNewestRoot,
+    adoptedRoot: () => (hasNewestRoot ? nextRoot : null),
+    rootChanged,
+    followRoots,
+    takeOver: () =>
+      inTurn(async () => {
+        const stored = (await file.takeOver?.(current.nodeId)) === true ? file.record().credentials : null
+        if (stored === null || stored.serial === current.serial) return false
+        const { trustBundle, nextRoot: root } = await evictions.rootsFor(stored)
+        isRootStored = trustBundle === stored.trustBundle
+        use({ ...stored, trustBundle }, root)
+        return true
+      }),
+    fallBackTo: (previous) => use({ ...previous, trustBundle: current.trustBundle }, nextRoot),
+    replace: (issued, keyLinks) =>
+      inTurn(async () => {
+        const credentials = { ...issued, trustBundle: current.trustBundle }
+        await file.update(() => ({ credentials, pendingKey: null, previous: current, keyLinks }))
+        use(credentials, nextRoot)
+      }),
+  }
+}

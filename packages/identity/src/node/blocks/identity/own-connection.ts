@@ -1,0 +1,41 @@
+import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
+import type { Duplex } from 'node:stream'
+import { type ConnectionOptions, connect as startTls } from 'node:tls'
+import { openStreamTunnel } from '../../streams/stream-tunnel.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../../tls/hot-tls.ts'
+import type { Dialer } from '../../tls/hot-tls-types.ts'
+import { secureWithin } from '../../tls/secure-within.ts'
+import type { JoiningIdentityOptions } from './identity-types.ts'
+
+export type Connect = JoiningIdentityOptions['connect']
+
+/** A stream can fail after `node:https` has removed its listener. That would end the process. */
+const ignoreLateError = (): void => undefined
+
+/** Adds a stream of the host to the options of `tls.connect`. gRPC brings its own socket. */
+function withStream<Where extends ConnectionOptions>(connect: NonNullable<Connect>, where: Where): Where {
+  const [host, port] = [where.host ?? 'localhost', Number(where.port)]
+  return {
+    ...where,
+    socket: where.socket ?? openStreamTunnel(async ({ signal }) => await connect({ host, port, signal })),
+  }
+}
+
+/** Lets a dialer start TLS inside the host's streams. Its checks stay the same. */
+export function dialThrough<Given extends Dialer>(connect: Connect, dialer: Given): Given {
+  const { dial } = dialer
+  const through: Dialer['dial'] = (where) =>
+    connect === undefined ? dial(where) : dial(withStream(connect, where)).on('error', ignoreLateError)
+  return Object.assign(dialer, { dial: through })
+}
+
+/** Returns an agent without a certificate. */
+export function agentThrough(connect: Connect, options: AgentOptions): Agent {
+  if (connect === undefined) return new Agent(options)
+  const createConnection = (where: RequestOptions): Duplex =>
+    secureWithin(HANDSHAKE_TIMEOUT_MS, startTls(withStream(connect, where as ConnectionOptions))).on(
+      'error',
+      ignoreLateError,
+    )
+  return Object.assign(new Agent(options), { createConnection })
+}

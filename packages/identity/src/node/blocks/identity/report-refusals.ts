@@ -1,0 +1,45 @@
+import type { Duplex } from 'node:stream'
+import { errorCodeOf } from '@leastwise/base'
+import type { Emit } from '@leastwise/base/node'
+import { provenNodeOf } from '../../tls/peer-of.ts'
+import { socketOf } from './identity-servers.ts'
+import type { OpenIdentity } from './identity-types.ts'
+
+interface Client {
+  readonly from?: string | undefined
+  readonly nodeId?: string | undefined
+}
+
+/** Returns what an event says of a refused client. Nothing in it is the client's own claim. */
+export const describeClient = (socket: Duplex & { readonly remoteAddress?: string | undefined }): Client => ({
+  from: socket.remoteAddress,
+  nodeId: provenNodeOf(socket),
+})
+
+function clientOf(request: unknown): Client {
+  try {
+    return describeClient(socketOf(request))
+  } catch {
+    // A call of gRPC may have no connection.
+    return {}
+  }
+}
+
+/** These errors say nothing against the client. */
+const NO_REFUSALS: ReadonlySet<string> = new Set(['ALREADY_CLOSED', 'PEER_DISCONNECTED'])
+
+/** Returns the host's `peerOf`. `serveHttps` reports its own refusals, because it also probes each new connection. */
+export function reportRefusals(peerOf: OpenIdentity['peerOf'], emit: Emit | undefined): OpenIdentity['peerOf'] {
+  if (emit === undefined) return peerOf
+  // `peerOf` tells an omitted argument from an undefined one.
+  return (request, ...limit) => {
+    try {
+      return peerOf(request, ...limit)
+    } catch (error) {
+      const code = errorCodeOf(error)
+      if (typeof code === 'string' && !NO_REFUSALS.has(code))
+        emit({ event: 'peer-refused', code, ...clientOf(request) })
+      throw error
+    }
+  }
+}

@@ -1,0 +1,79 @@
+import type { Agent } from 'node:https'
+import type { TLSSocket } from 'node:tls'
+import { awaitUnlessAborted } from '@leastwise/base'
+import { refuseOtherAgents } from '@leastwise/base/node'
+import { IdentityError } from '../../../errors.ts'
+import { createAnonymousDialer } from '../../tls/anonymous-dialer.ts'
+import { cutConnection } from '../../tls/cut-connection.ts'
+import type { GrpcChannel } from '../../tls/hot-grpc.ts'
+import type { Dialer } from '../../tls/hot-tls-types.ts'
+import type { ManagerTrust } from '../../tls/manager-check.ts'
+import { anonymousContextOptions } from '../../tls/tls-options.ts'
+import { type ClientDialer, createIdentityClients, type IdentityClients } from './identity-clients.ts'
+import type { JoiningIdentityOptions, RequestCertificate } from './identity-types.ts'
+import { agentThrough, type Connect, dialThrough } from './own-connection.ts'
+
+const attemptHasEnded = (): IdentityError =>
+  new IdentityError('ALREADY_CLOSED', 'this call of join or renew has ended; use the options of the current call')
+
+/** Creates the clients of one attempt. Disposing of them closes their channels and connections. */
+function openClients(dialer: ClientDialer): IdentityClients & Disposable {
+  const sockets: TLSSocket[] = []
+  const channels: GrpcChannel[] = []
+  let isOpen = true
+  const dialWhileOpen: Dialer['dial'] = (where) => {
+    const socket = dialer.dial(where)
+    if (isOpen) sockets.push(socket)
+    else socket.destroy(attemptHasEnded())
+    return socket
+  }
+  const clients = createIdentityClients({ ...dialer, dial: dialWhileOpen }, () => {
+    if (!isOpen) throw attemptHasEnded()
+  })
+  return {
+    dispatcher: clients.dispatcher,
+    grpcChannel: (grpc, options) => {
+      const channel = clients.grpcChannel(grpc, options)
+      channels.push(channel)
+      return channel
+    },
+    [Symbol.dispose]: () => {
+      isOpen = false
+      for (const channel of channels) channel.close()
+      // Node may still be processing the HTTP/2 frames of the answer, and resetting a stream then can hang the process.
+      setImmediate(() => {
+        for (const socket of sockets) cutConnection(socket)
+      })
+    },
+  }
+}
+
+/** Adds clients for `fetch` and gRPC to the options of a `join` or `renew` function. They end with each attempt. */
+export const withClients =
+  (send: JoiningIdentityOptions['renew'], dialer: ClientDialer): RequestCertificate =>
+  async (csr, { agent, signal }) => {
+    using clients = openClients(dialer)
+    const { dispatcher, grpcChannel } = clients
+    // Programs spread these options into those of other libraries, which may refuse or misread further names.
+    const hidden = { enumerable: false }
+    const options = Object.defineProperties(
+      { ...refuseOtherAgents(), agent, signal, dispatcher, grpcChannel },
+      { dispatcher: hidden, grpcChannel: hidden },
+    )
+    return await awaitUnlessAborted(Promise.resolve(send(csr, options)), signal)
+  }
+
+/** Prepares one call of a machine without a valid certificate. Only a manager of these roots gets it. */
+export function withoutCertificate(
+  send: JoiningIdentityOptions['renew'],
+  connect: Connect,
+  trustBundle: string,
+  trust: ManagerTrust = {},
+): { readonly send: RequestCertificate; readonly agent: Agent } & Disposable {
+  const agent = agentThrough(connect, anonymousContextOptions(trustBundle, 'swarm-manager', trust, ['http/1.1']))
+  const dialer = {
+    ...dialThrough(connect, createAnonymousDialer(trustBundle, trust)),
+    hasConnect: connect !== undefined,
+  }
+  return { send: withClients(send, dialer), agent, [Symbol.dispose]: () => agent.destroy() }
+}

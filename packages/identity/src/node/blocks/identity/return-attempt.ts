@@ -1,0 +1,61 @@
+import { asError, equalBytes, errorCodeOf, saysEvicted } from '@leastwise/base'
+import { lastKeyLinkOf } from '../../../recovery/key-links.ts'
+import { parseCsr } from '../../../request/csr.ts'
+import type { PendingKey } from '../../keys/next-key.ts'
+import { openSigner } from '../../keys/signer.ts'
+import { type CertificateRequest, type Credentials, requestCredentials } from '../credentials.ts'
+import { createReturnRequest, type ReturnClaim, returnClaimOf } from '../return-request.ts'
+import type { IdentityFile } from './identity-file.ts'
+
+/** The CA accepts a request for an hour. The rest is for a difference between the clocks. */
+const REPEAT_MS = 3_000_000
+
+/** Returns the stored requests, if they are for this key and still valid. */
+function storedRequests(file: IdentityFile, { publicKey }: PendingKey, now: number): readonly string[] | null {
+  const requests = file.record().pendingKey?.returns ?? []
+  if (requests[0] === undefined) return null
+  const csr = parseCsr(requests[0])
+  const ageMs = now - (returnClaimOf(csr)?.at ?? Infinity)
+  return equalBytes(csr.publicKey, publicKey) && ageMs >= 0 && ageMs < REPEAT_MS ? requests : null
+}
+
+/** The older key links make a request too long for some servers, and only a restored CA needs them. */
+async function createRequests(file: IdentityFile, key: PendingKey, claim: ReturnClaim): Promise<readonly string[]> {
+  const newest = lastKeyLinkOf(claim.keyLinks)
+  const returns: string[] = []
+  for (const keyLinks of newest.length === claim.keyLinks.length ? [newest] : [newest, claim.keyLinks])
+    returns.push((await createReturnRequest(openSigner(key.privateKey), { ...claim, keyLinks })).pem)
+  await file.update(() => ({ pendingKey: { ...key, returns } }))
+  return returns
+}
+
+/**
+ * Asks for the certificate of an expired node. The same text is repeated while it is valid, also after a restart,
+ * because a host may hold a request until somebody approves it.
+ */
+export async function requestReturn(
+  file: IdentityFile,
+  key: PendingKey,
+  claim: ReturnClaim,
+  terms: CertificateRequest,
+): Promise<Credentials> {
+  const ask = async (pem: string): Promise<Credentials> => {
+    terms.signal.throwIfAborted()
+    return await requestCredentials({ ...key, csr: Buffer.from(pem) }, terms)
+  }
+  const askWith = async ([short = '', long]: readonly string[]): Promise<Credentials> =>
+    await ask(short).catch(async (error: unknown) => {
+      if (long === undefined || saysEvicted(error)) throw error
+      return await ask(long).catch((second: unknown) => {
+        // A refusal of the long request for its size would hide the cause. After an outage, it may still succeed.
+        throw errorCodeOf(second) === 'MANAGER_UNREACHABLE' ? second : error
+      })
+    })
+  const stored = storedRequests(file, key, claim.at)
+  if (stored === null) return await askWith(await createRequests(file, key, claim))
+  return await askWith(stored).catch(async (error: unknown) => {
+    // The clock of the CA is ahead, so the request has ended earlier there.
+    if (!`${errorCodeOf(error)} ${asError(error).message}`.includes('RECOVERY_CHALLENGE_EXPIRED')) throw error
+    return await askWith(await createRequests(file, key, claim))
+  })
+}

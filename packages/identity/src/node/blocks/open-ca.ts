@@ -1,0 +1,178 @@
+import { existsSync } from 'node:fs'
+import { checkOptions, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { BLOCK_OPTION_TYPES, type Block, openBlock, systemRandom, type WithStorage } from '@leastwise/base/node'
+import { parseClusterId } from '../../certificate/node-identity.ts'
+import { IdentityError } from '../../errors.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '../../eviction/eviction-publisher.ts'
+import { DEFAULT_LIFETIME_MS } from '../../issuing/lifetime.ts'
+import { authorityOf, type CaEvent } from './ca/ca-events.ts'
+import { createHostSigning } from './ca/ca-hosts.ts'
+import { openIssuers, tryExternalCa } from './ca/ca-issuers.ts'
+import { linkCa } from './ca/ca-link.ts'
+import { openCaLog } from './ca/ca-log.ts'
+import { createCaPublisher } from './ca/ca-publisher.ts'
+import { createRenew, graceOf } from './ca/ca-renew.ts'
+import { createRestoreWarning } from './ca/ca-restore-warning.ts'
+import { type CaRootOptions, prepareRoot } from './ca/ca-root.ts'
+import { createRootWarnings } from './ca/ca-root-warnings.ts'
+import { decideManualEnd, targetOf } from './ca/ca-rotation.ts'
+import { checkLifetime, createSign, isPeer } from './ca/ca-sign.ts'
+import type { Ca, CaOptions, OpenCa } from './ca/ca-types.ts'
+import { expectCluster } from './ca/expected-cluster.ts'
+import { createNodeMethods } from './ca/node-methods.ts'
+import { parseRequest } from './ca/read-request.ts'
+import { createRenewPeer } from './ca/renew-peer.ts'
+import { reportChanges } from './ca/report-changes.ts'
+import { rotateRoot } from './ca/rotate-root.ts'
+import { createExpiryTest, readTemporary } from './ca/temporary-nodes.ts'
+import { TYPES } from './given-files.ts'
+
+const ROOT_OPTIONS = { root: 'PEM, DER or an object of @peculiar/x509?', key: 'anything?' } as const
+const ROTATION_OPTIONS = /* @__PURE__ */ (() => ({ ...ROOT_OPTIONS, exposed: 'true or false?' }) as const)()
+const OPTIONS = /* @__PURE__ */ (() =>
+  ({
+    ...BLOCK_OPTION_TYPES,
+    ...ROOT_OPTIONS,
+    clusterId: 'a string?',
+    lifetimeMs: 'a whole number?',
+    graceMs: 'a whole number?',
+    temporary: 'an object?',
+    nextKey: 'anything?',
+    external: 'an object?',
+    crypto: 'an object?',
+    rsa: 'true or false?',
+    hosts: 'a function?',
+  }) as const)()
+
+/** Creates or imports the root of a new CA, and returns its first event. */
+async function foundCa(block: Block, options: CaRootOptions, lifetimeMs: number): Promise<CaEvent> {
+  if (options.external !== undefined && options.root === undefined) throw new TypeError('openCa: external needs root')
+  const { certificate, privateKey, signer } = await prepareRoot(options, { now: block.clock.now(), lifetimeMs })
+  if (signer === null) await tryExternalCa(options, certificate, lifetimeMs, block.clock.now())
+  if (block.store === null && existsSync(block.pathOf('key', 'identity')))
+    process.emitWarning(
+      `ca.state is missing beside identity.key in ${block.place}, so this is a new CA that no joined machine trusts; if there was a CA, restore its ca.state from a backup`,
+    )
+  const clusterId = parseClusterId(encodeRandomId(systemRandom.bytes(ID_RANDOM_BYTES)))
+  return { type: 'ca-founded', clusterId, certificate, privateKey }
+}
+
+/** Options of {@link openCa}, with `directory` or `store`. */
+export type OpenCaOptions = WithStorage<CaOptions>
+
+/**
+ * Opens the certificate authority in a directory or a store. The first call bootstraps it. Pass it to `openIdentity`,
+ * whose `serveHttps` lets machines join and renew at your `url`.
+ *
+ * @throws IdentityError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `STATE_FILE_DAMAGED`,
+ * `STATE_MOVED`, `STORE_FAILED`. For a given root or key also `AUTHORITY_UNFIT`, `AUTHORITY_KEY_MISMATCH`,
+ * `AUTHORITY_ENDS_SOON`, `CLUSTER_EXISTS`. With `clusterId` also `CLUSTER_MISSING` and `CLUSTER_EXISTS`.
+ * @throws TypeError for an option that does not exist or has a wrong type.
+ *
+ * @example
+ * ```ts
+ * import { once } from 'node:events'
+ * import type { AddressInfo } from 'node:net'
+ * import { openCa, openIdentity } from 'leastwise/identity/node'
+ * import { openJoinTokens } from 'leastwise/tokens/node'
+ *
+ * // On the server
+ * await using ca = await openCa({ directory: 'server' })
+ * await using tokens = await openJoinTokens({ directory: 'server', trustBundle: () => ca.trustBundle })
+ * await using me = await openIdentity({ directory: 'server', ca })
+ * await using server = me.serveHttps({ tokens })
+ * await once(server.listen(0, '127.0.0.1'), 'listening')
+ * const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
+ * const { token } = await tokens.create({ role: 'worker' }) // for one machine, within one hour
+ *
+ * // On a new machine
+ * await using worker = await openIdentity({ directory: 'worker', url, token })
+ *
+ * // On the server
+ * assert.equal((await ca.node(worker.nodeId))?.role, 'worker')
+ * await ca.evict(worker.nodeId)
+ * assert.equal(await ca.node(worker.nodeId), null)
+ * ```
+ */
+export function openCa(options: OpenCaOptions): Promise<OpenCa>
+/** The same call. `ReturnType<typeof openCa>` takes the last signature, and must keep the types of release 0.7. */
+export function openCa(options: OpenCaOptions): Promise<Ca>
+export async function openCa(options: OpenCaOptions): Promise<OpenCa> {
+  const { lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa', options, OPTIONS, TYPES)
+  checkLifetime(lifetimeMs)
+  if (options.hosts !== undefined && options.external !== undefined)
+    throw new TypeError('openCa: hosts cannot be combined with external; get host certificates from that CA')
+  const graceMs = graceOf(options)
+  const temporary = readTemporary(options)
+  const expected = expectCluster(options)
+
+  return await openBlock('ca', options, IdentityError, async (block) => {
+    let isNew = false
+    const log = await openCaLog(block, async () => {
+      expected.checkMayBootstrap(block.place)
+      isNew = true
+      return await foundCa(block, options, lifetimeMs)
+    })
+    expected.checkStored(block.place, authorityOf(log.state()).clusterId)
+    const { emit } = block
+    if (emit !== undefined) reportChanges(log, emit)
+    const issuers = await openIssuers(options, log.state(), lifetimeMs)
+    const publisher = createCaPublisher(log, issuers)
+    const restored = createRestoreWarning(log)
+    const sign = createSign(log, issuers, restored, { rsa: options.rsa === true, temporary, emit })
+    const renewPeer = createRenewPeer(sign, emit)
+    const renew = createRenew(log, sign, restored, { ...options, graceMs, lifetimeMs, renewPeer })
+    const { signHost, signHostOf } = createHostSigning(log, issuers, options, emit)
+    const warnOfRoots = createRootWarnings(log, issuers)
+    await warnOfRoots()
+
+    const ca: OpenCa = {
+      get trustBundle() {
+        return authorityOf(log.state()).roots[0].certificate
+      },
+      get nextRoot() {
+        return targetOf(log.state())?.root.certificate ?? null
+      },
+      clusterId: authorityOf(log.state()).clusterId,
+      sign: async (csr, grant) => {
+        block.checkOpen()
+        void warnOfRoots()
+        return isPeer(grant) ? await renewPeer(await parseRequest(csr, options), grant) : await sign(csr, grant)
+      },
+      renew: async (csr, peerOf) => {
+        block.checkOpen()
+        void warnOfRoots()
+        return await renew(csr, peerOf)
+      },
+      signHost,
+      ...createNodeMethods(log, lifetimeMs, emit),
+      rotateRoot: async (given = {}) => {
+        if (await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROTATION_OPTIONS, TYPES)))
+          emit?.({ event: 'changed', operation: 'root/rotate', targets: [] })
+        await warnOfRoots()
+      },
+      finishRotation: async () => {
+        await log.commit(decideManualEnd)
+      },
+      evictions: async () => {
+        void warnOfRoots()
+        return await publisher.list()
+      },
+      crl: async (given = {}) => {
+        const terms = checkOptions('ca.crl', given, { lifetimeMs: 'a whole number?' }, TYPES)
+        const { lifetimeMs: crlLifetimeMs = EVICTION_LIST_LIFETIME_MS } = terms
+        checkLifetime(crlLifetimeMs)
+        void warnOfRoots()
+        return await publisher.crl(crlLifetimeMs)
+      },
+      ...block.methods(log.rewrap),
+    }
+    const since: typeof publisher.since = async (held) => {
+      void warnOfRoots()
+      return await publisher.since(held)
+    }
+    const isExpired = createExpiryTest(log, temporary)
+    linkCa(ca, block, log, { isNew, notice: restored.notice, since, isFresh: publisher.isFresh, isExpired, signHostOf })
+    return ca
+  })
+}

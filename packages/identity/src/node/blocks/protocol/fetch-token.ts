@@ -1,0 +1,16 @@
+import { awaitUnlessAborted, type Clock, checkOption, createDeadline, decodeText, OPTION_TYPES } from '@leastwise/base'
+import { IdentityError } from '../../../errors.ts'
+import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
+import type { FetchToken } from '../identity/identity-types.ts'
+
+/** Calls the function of the option `token`. The wait ends with the signal or the time limit, even if it ignores both. */
+export async function fetchToken(token: FetchToken, stopped: AbortSignal | undefined, clock: Clock): Promise<string> {
+  using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
+  const { signal } = deadline
+  signal.throwIfAborted()
+  const given = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)
+  checkOption('openIdentity', 'the result of token', given, 'a string or bytes', OPTION_TYPES)
+  const text = (typeof given === 'string' ? given : decodeText(given)).trim()
+  if (text === '') throw new IdentityError('TOKEN_MALFORMED', 'the result of token is empty; return a token')
+  return text
+}

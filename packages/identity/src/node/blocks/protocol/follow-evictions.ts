@@ -1,0 +1,69 @@
+import { asError, type Clock, createBackoff, createDeadline, errorCodeOf, readMonotonic } from '@leastwise/base'
+import { emitWarning } from '@leastwise/base/node'
+import { sleepOrWake } from '../../../renewal/sleep-or-wake.ts'
+import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
+import type { IdentityEvictions } from '../identity/identity-evictions.ts'
+import type { Identity } from '../identity/identity-types.ts'
+import type { Message } from './messages.ts'
+import { isOutage } from './server-list.ts'
+
+/** Each pause is between half of this and all of it. */
+const LIST_PAUSE_MS = 60_000
+/** These failures pass by themselves, or have their own report. An older list comes from a slower manager. */
+const QUIET_CODES = /^(?:EVICTION_LIST_ROLLED_BACK|IDENTITY_EXPIRED|NODE_EVICTED|NODE_UNKNOWN)$/
+
+interface FollowParts {
+  readonly identity: Pick<Identity, 'isEvicted' | 'renewNow' | 'updateEvictions'>
+  readonly evictions: Pick<IdentityEvictions, 'listedAt' | 'lost'>
+  readonly clock: Clock
+  /** Calls the route `evictions`. */
+  readonly ask: (message: Message, signal: AbortSignal) => Promise<Message>
+  /** Is called after each attempt, also after a failed one. */
+  readonly onAttempt: () => void
+}
+
+/** Fetches the lists of the CA and reports lost evictions, until the node is evicted or the signal aborts. */
+export async function followEvictions(parts: FollowParts, signal: AbortSignal): Promise<void> {
+  const { identity, clock } = parts
+  const { listedAt, lost } = parts.evictions
+  const backoff = createBackoff({ firstMs: 1000, maxMs: LIST_PAUSE_MS })
+  let held: unknown = ''
+  let [told, warned] = ['', '']
+
+  const fetchList = async (): Promise<void> => {
+    using deadline = createDeadline(signal, REQUEST_TIMEOUT_MS, clock)
+    const ids = lost.ids()
+    const { evictions, held: mark } = await parts.ask({ held, lost: ids }, deadline.signal)
+    told = ids.join()
+    // After a refused list, the next one is whole.
+    held = ''
+    if (typeof evictions === 'string') await identity.updateEvictions(evictions)
+    held = mark
+  }
+  const explain = (error: unknown): void => {
+    const [code, { message }] = [errorCodeOf(error) ?? '', asError(error)]
+    // A renewal makes a node known to a restored CA.
+    if (code === 'NODE_UNKNOWN') void identity.renewNow()
+    if (isOutage(error) || QUIET_CODES.test(code) || message === warned) return
+    warned = message
+    emitWarning(`the evictions were not fetched, and will be tried again: ${message}`)
+  }
+
+  while (identity.isEvicted !== true) {
+    const startedAt = readMonotonic(clock)
+    let pauseMs = LIST_PAUSE_MS
+    try {
+      // The responses of `receiveSecrets` bring lists too.
+      if (Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2 || lost.ids().join() !== told) await fetchList()
+      backoff.reset()
+    } catch (error) {
+      signal.throwIfAborted()
+      explain(error)
+      // A slow failure may mean that the server is overloaded.
+      pauseMs = Math.min(Math.max(backoff.next(), 4 * (readMonotonic(clock) - startedAt)), LIST_PAUSE_MS)
+    } finally {
+      parts.onAttempt()
+    }
+    await sleepOrWake(pauseMs * (0.5 + Math.random() / 2), { clock, signal, wake: lost.wake })
+  }
+}

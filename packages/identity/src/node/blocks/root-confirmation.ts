@@ -1,0 +1,24 @@
+import { PRINTABLE_STRING } from '../../der/tags.ts'
+import type { Signer } from '../../ports.ts'
+import { type Csr, signCsr } from '../../request/csr.ts'
+import { encodeCommonName, hasSubject } from './request-subject.ts'
+
+// Table (confirmation of a root):
+// - form | a certificate request for the machine's current key
+// - subject | `CN=uses ROOT`, as a PrintableString. `ROOT` is the subject key identifier of the new root in hex
+// - meaning | the machine trusts that root, and its connections use a certificate from it
+
+const subjectFor = (rootId: string): Uint8Array => encodeCommonName(PRINTABLE_STRING, `uses ${rootId}`)
+
+/** Creates the request with which a machine confirms a new root. */
+export const createConfirmation = async (key: Signer, rootId: string): Promise<Csr> =>
+  await signCsr(key, subjectFor(rootId))
+
+export const confirmsRoot = (csr: Csr, rootId: string): boolean => hasSubject(csr, subjectFor(rootId))
+
+/** Whether the request confirms any root. It may arrive after the end of its rotation. */
+export function isConfirmation(csr: Csr): boolean {
+  // The byte after the name looks like a hex digit too, so the length before the name says where it ends.
+  const [, length = '', rest = ''] = /(.)uses ([0-9a-f]+)/s.exec(Buffer.from(csr.tbs).toString('latin1')) ?? []
+  return rest !== '' && confirmsRoot(csr, rest.slice(0, length.charCodeAt(0) - 'uses '.length))
+}
