@@ -71,7 +71,7 @@ describe('openAuthority', () => {
     for (const extensions of unfit) {
       const certificate = parseCertificate(await forge({ ...body, extensions }))
       await expect(openAuthority({ certificate, signer }, { verifier })).rejects.toThrowCode('AUTHORITY_UNFIT')
-      await expect(openAuthority({ certificate, signer }, { verifier })).rejects.toThrow('openssl x509')
+      await expect(openAuthority({ certificate, signer }, { verifier })).rejects.toThrow('#if-your-root-is-refused')
     }
     const node = await old.issue()
     await expect(

@@ -120,7 +120,7 @@ describe('importAuthority refuses', () => {
     ['a root with the key of another one', [[2]], 'does not belong to the CA certificate'],
     ['an intermediate alone', [[1, {}, 2]], 'comes without its root'],
     ['a root that another key has signed', [[1, { signer: keyOf(5) }]], 'trust bundle'],
-    ['a root that may not sign', [[1, MAY_NOT_SIGN]], 'openssl'],
+    ['a root that may not sign', [[1, MAY_NOT_SIGN]], '#if-your-root-is-refused'],
     ['a root that ends before its first leaf', [[1, ENDS_EARLY]], 'lives longer'],
     ['an intermediate that is not valid yet', below(BEGINS_LATER), 'is valid from'],
     ['an intermediate that may not sign', below(MAY_NOT_SIGN), 'does not allow certificate signing'],
