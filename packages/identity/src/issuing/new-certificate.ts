@@ -1,10 +1,11 @@
 import { checkBytes } from '@leastwise/base'
 import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../algorithms.ts'
-import { type Certificate, ownCertificate } from '../certificate/certificate.ts'
+import type { Certificate } from '../certificate/certificate.ts'
 import type { Validity } from '../certificate/validity.ts'
 import { BIT_STRING, explicit } from '../der/tags.ts'
 import { encodeElement, encodeSequence, encodeSigned, encodeTime, encodeUnsigned } from '../der/writer.ts'
 import type { RandomSource, Signer } from '../ports.ts'
+import { readIssued } from './read-issued.ts'
 
 export const SERIAL_BYTES = 20
 export const VERSION_3: Uint8Array<ArrayBuffer> = encodeElement(explicit(0), encodeUnsigned(Uint8Array.of(2)))
@@ -55,6 +56,7 @@ export interface NewCertificate extends Validity {
  */
 export async function signCertificate(parts: NewCertificate, signer: Signer): Promise<Certificate> {
   const algorithm = encodeSignatureAlgorithm(signatureAlgorithmOf(signer.keyType))
+  const extensions = encodeElement(explicit(3), encodeSequence(...parts.extensions))
   const tbs = encodeSequence(
     VERSION_3,
     encodeUnsigned(parts.serial),
@@ -63,7 +65,7 @@ export async function signCertificate(parts: NewCertificate, signer: Signer): Pr
     encodeSequence(encodeTime(parts.notBefore), encodeTime(parts.notAfter)),
     parts.subject,
     parts.publicKey,
-    encodeElement(explicit(3), encodeSequence(...parts.extensions)),
+    extensions,
   )
-  return ownCertificate(encodeSigned(tbs, algorithm, await signer.sign(tbs)))
+  return readIssued(encodeSigned(tbs, algorithm, await signer.sign(tbs)), parts.publicKey, extensions)
 }
