@@ -27,3 +27,13 @@ export const IN_SECONDS: Accepted = { 'now: seconds': 'seconds' }
 export const returned = (field: string): Accepted => ({
   [`${field}: returns false, returns a function, thenable`]: 'warns',
 })
+
+/** Why a sweep of the catalogue may leave out a place. */
+export const EXCEPTIONS = {
+  state: 'A state is read-only, and shares its parts with the next state. A copy would take time for each record.',
+  view: 'A pure, synchronous call returns parts of its argument, and keeps nothing.',
+  hostsOwn: "The call hands the host's own value back to it, and decides nothing by that value.",
+  live: 'The host gives this object so that the call sees its later changes, or writes into it.',
+  asked: 'The purpose of the call is to hand out this key, token or secret.',
+  author: 'The callback reports a change in the context of its author, whose call may have returned.',
+} as const
