@@ -63,7 +63,9 @@ function createHost({ isExcepted, wipes, report }: Plan) {
     if (isExcepted(place)) spare(value)
     if (undos.has(value as object) && !(value instanceof Uint8Array)) fieldsOf(value as object)
     if (!isData(value) || spared.has(value) || (side === 'result' && hasCalls(value))) return value
-    const made = mapData(value, place, (field, path) => copy(field, path, side, reused))
+    // The `slice` of a Buffer is no copy, so a Buffer is the harder argument.
+    const source = side === 'argument' && value instanceof Uint8Array ? Buffer.from(value) : value
+    const made = mapData(source, place, (field, path) => copy(field, path, side, reused))
     reused.set(side === 'argument' ? made : value, place)
     return made
   }

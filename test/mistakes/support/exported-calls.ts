@@ -1,0 +1,31 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { PACKAGES } from './packages.ts'
+import { isCallable, isObject } from './values.ts'
+
+type Exports = Record<string, { readonly '@leastwise/source'?: string }>
+
+/** Reads the entry points from `package.json`, so that a new one cannot be forgotten. */
+async function exportsOf(name: string): Promise<[string, unknown][]> {
+  const directory = join(import.meta.dirname, '../../../packages', name)
+  const { exports } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { exports: Exports }
+  const formerNames = join(directory, 'src/former-names.ts')
+  const deprecated = existsSync(formerNames) ? ((await import(formerNames)) as object) : {}
+  const found: [string, unknown][] = []
+  for (const [point, { '@leastwise/source': source }] of Object.entries(exports))
+    if (source !== undefined && !point.endsWith('/internal'))
+      found.push(...Object.entries((await import(join(directory, source))) as object))
+  return found.filter(([key]) => !(key in deprecated))
+}
+
+/** Returns each exported function and class, and each method of an exported object. Only the SDK creates its errors. */
+export async function exportedCalls(): Promise<Map<unknown, string>> {
+  const calls = new Map<unknown, string>()
+  for (const name of Object.keys(PACKAGES))
+    for (const [key, value] of await exportsOf(name)) {
+      if (isCallable(value) && !(value.prototype instanceof Error)) calls.set(value, `${name}.${key}`)
+      for (const [field, member] of isObject(value) ? Object.entries(value) : [])
+        if (isCallable(member)) calls.set(member, `${name}.${key}.${field}`)
+    }
+  return calls
+}
