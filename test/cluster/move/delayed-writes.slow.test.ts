@@ -88,3 +88,41 @@ it('a repeated move succeeds if the first part of a large delayed snapshot arriv
   expect(await contentAt(to)).toBe(content)
   await expect(openCa({ ...from, unlockKey })).rejects.toThrowCode('STATE_MOVED')
 })
+
+describe('the last write of a move', () => {
+  it.each(['reopened', 'moved elsewhere'])('is no success if the source was %s meanwhile', async (what) => {
+    const [from, to] = [NEW.store(), NEW.store()]
+    await populate(from)
+    const slow = beforeAppend(to, async (name, index) => {
+      if (name !== 'ca' || index !== 1) return
+      await reopen(from)
+      if (what !== 'reopened') await move(from, NEW.store())
+    })
+    const moving = move(from, slow)
+    await expect(moving).rejects.toThrowCode('CLUSTER_EXISTS')
+    await expect(moving).rejects.toThrow('the target is a second copy')
+  })
+
+  it.each(['the source', 'its response', 'the next write'])('ends the advice to undo, if %s fails', async (what) => {
+    const [from, to] = [NEW.store(), NEW.store()]
+    const content = await populate(from)
+    let isWritten = false
+    const failAt = (step: string): void => {
+      if (isWritten && step === what) throw new Error('the connection is lost')
+    }
+    const read: Store['read'] = async (...range) => {
+      failAt('the source')
+      return await from.store.read(...range)
+    }
+    const append: Store['append'] = async (name, index, record) => {
+      failAt('the next write')
+      const isStored = await to.store.append(name, index, record)
+      isWritten ||= name === 'ca' && index === 1
+      failAt('its response')
+      return isStored
+    }
+    const moving = move({ store: { ...from.store, read } }, { store: { ...to.store, append } })
+    await expect(moving).rejects.toThrow(/^(?!.*(undo|targetIsLost)).*the target is written/)
+    expect(await contentAt(to)).toBe(content)
+  })
+})

@@ -48,13 +48,17 @@ export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClas
   ): Promise<void> =>
     await openBlock(name, { ...storage, unlockKey }, Refusal, async (block) => {
       const fail = (error: unknown): never => {
-        throw withSideName(Refusal, error, label, wasHalfway || moves.some(isHalfway))
+        throw withSideName(Refusal, error, label, moves.some(isHalfway) ? 'halfway' : wasHalfway ? 'written' : 'begun')
       }
       const side = await (block.store === null ? sideInDirectory(block) : sideInStore(block, block.store)).catch(fail)
       const fill: Side['fill'] = async (events, id) => {
         // After the last fill, the markers no longer show that the target has yet to be read back.
         wasHalfway = moves.some(isHalfway)
-        await side.fill(events, id)
+        await side.fill(events, id).catch(async (error: unknown) => {
+          // The store may have written the record, and lost only its response.
+          await side.refresh?.().catch(() => undefined)
+          throw error
+        })
       }
       await use(failingWith({ ...side, fill }, fail))
       await block.methods(block.settled).close()
