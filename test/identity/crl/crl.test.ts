@@ -63,6 +63,11 @@ it('createCrl makes a signed CRL of version 2 that @peculiar/x509 reads', async 
   expect(crl.entries).toBe(3)
 })
 
+it('a backdated CRL lists a later eviction with its own date', async () => {
+  const { der } = await createCrl(cluster.authority, [evicted('05', { at: now + 60_000 })], times)
+  expect(new X509Crl(der).entries.map(({ revocationDate }) => revocationDate.getTime())).toEqual([now])
+})
+
 it('a CRL lists each certificate of its own or an unknown issuer once, without expired entries or nodes', async () => {
   const crl = await createCrl(
     cluster.authority,

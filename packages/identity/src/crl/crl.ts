@@ -18,7 +18,7 @@ export interface CrlOptions {
    * eviction book and the time in seconds are not suitable, because two CRLs can share them.
    */
   readonly number: number
-  /** The time at which this CRL is issued, in epoch milliseconds. */
+  /** The time at which this CRL is issued, in epoch milliseconds. A later eviction gets this time as its date. */
   readonly thisUpdate: number
   /** The time by which the next CRL will be issued, in epoch milliseconds. */
   readonly nextUpdate: number
@@ -55,11 +55,12 @@ function encodeNumber(value: number): Uint8Array {
   return encodeUnsigned(bytesOfHex(hex.length % 2 === 0 ? hex : `0${hex}`))
 }
 
+// `thisUpdate` is often backdated for slow clocks, and no entry may be later than the CRL itself.
 // The reason code is omitted if the reason is "unspecified" (RFC 5280 section 5.3.1).
-function encodeEntry({ serial, at, reason }: CertificateEviction): Uint8Array {
+function encodeEntry({ serial, at, reason }: CertificateEviction, thisUpdate: number): Uint8Array {
   const code = encodeElement(ENUMERATED, Uint8Array.of(REASON_CODES[reason]))
   const extensions = reason === 'unspecified' ? [] : [encodeSequence(encodeExtension(REASON_CODE, code))]
-  return encodeSequence(encodeUnsigned(bytesOfHex(serial)), encodeTime(at), ...extensions)
+  return encodeSequence(encodeUnsigned(bytesOfHex(serial)), encodeTime(Math.min(at, thisUpdate)), ...extensions)
 }
 
 /** Returns one entry for each serial number. The entries are sorted, so that equal evictions give equal CRLs. */
@@ -117,6 +118,7 @@ export async function createCrl(
     encodeExtension(AUTHORITY_KEY_ID, encodeSequence(encodeElement(implicit(0), subjectKeyId))),
     encodeExtension(CRL_NUMBER, encodeNumber(number)),
   )
+  const encoded = entries.map((entry) => encodeEntry(entry, thisUpdate))
   const tbs = encodeSequence(
     VERSION_2,
     algorithm,
@@ -124,7 +126,7 @@ export async function createCrl(
     encodeTime(thisUpdate),
     encodeTime(nextUpdate),
     // The list of revoked certificates is omitted if it is empty (RFC 5280 section 5.1.2.6).
-    ...(entries.length === 0 ? [] : [encodeElement(SEQUENCE, concatBytes(entries.map(encodeEntry)))]),
+    ...(entries.length === 0 ? [] : [encodeElement(SEQUENCE, concatBytes(encoded))]),
     encodeElement(explicit(0), extensions),
   )
   const der = encodeSigned(tbs, algorithm, await signer.sign(tbs))
