@@ -190,9 +190,9 @@ export const CLUSTER_ERROR_CODES = [
   // `secret receipts --json`, or name the old root with `--root`. After a restore, give a hash from before the backup.
   'RECEIPTS_ALTERED',
   // The export is authentic, but begins after the end of the earlier one. Cause: The manager has dropped the audit
-  // records or receipts between them, or one of them is masked for this zone's operator. Remedy: Keep the new hash. If
-  // `leastwise audit` shows `***` in those records, change that secret. Otherwise find out what has written so many, and
-  // export more often.
+  // records or receipts between them, or one of them is masked for this zone's operator. Remedy: A bare hash cannot
+  // tell this from a change, so check with `LAST:HASH`. Then keep the new hash. If `leastwise audit` shows `***` in
+  // those records, change that secret. Otherwise find out what has written so many, and export more often.
   'RECORDS_DROPPED',
   // Replicas without a disk do not have this feature. Remedy: Do not use the feature, or run the manager in a
   // directory.

@@ -60,5 +60,7 @@ describe('the check of an export against an earlier one', () => {
     await expect(verify(shortened, await markOf(early))).rejects.toThrowCode('RECORDS_DROPPED')
     await expect(verify(shortened, await markOf(withRecords(early, 1, 'b')))).rejects.toThrowCode('AUDIT_ALTERED')
     await expect(verify(shortened, (await verify(early)).hash)).rejects.toThrow('older than record 251')
+    await expect(verify(shortened, (await verify(early)).hash)).rejects.toThrowCode('RECORDS_DROPPED')
+    await expect(verify(whole, (await verify(withRecords(early, 1, 'b'))).hash)).rejects.toThrowCode('AUDIT_ALTERED')
   })
 })

@@ -127,20 +127,21 @@ function parseFile(kind: HistoryKind, text: string) {
   return { head, rest, seal }
 }
 
-/** @param last - The number of the entry with the known hash. Without it, a gap looks like a change. */
+/** @param last - The number of the entry with the known hash. Without it, a gap and a change look the same. */
 function notContinuedError(kind: HistoryKind, first: number, last: number | null): ClusterError {
   const { code, noun } = HISTORIES[kind]
   if (last !== null && last + 1 < first)
     return new ClusterError(
       'RECORDS_DROPPED',
-      `the manager no longer keeps the ${noun}s ${last + 1} to ${first - 1}, so this file cannot be compared with the earlier one; export more often`,
+      `the manager no longer keeps the ${noun}s ${last + 1} to ${first - 1}, or hides them from this operator, so this file cannot be compared with the earlier one; export more often`,
     )
-  const causes = 'it was changed, or the manager was restored from an earlier backup'
-  const gap = `. Or that hash is older than ${noun} ${first}, the oldest that is kept; to find out, give LAST:HASH of the earlier check`
-  return new ClusterError(
-    code,
-    `this history does not go on from the hash that you gave: ${causes}${last === null && first > 1 ? gap : ''}`,
-  )
+  const causes = 'the history was changed, or the manager was restored from an earlier backup'
+  if (last === null && first > 1)
+    return new ClusterError(
+      'RECORDS_DROPPED',
+      `this history cannot be compared with the hash that you gave. That hash may be older than ${noun} ${first}, with which the file begins. Otherwise ${causes}; to find out, give LAST:HASH of the earlier check`,
+    )
+  return new ClusterError(code, `this history does not go on from the hash that you gave: ${causes}`)
 }
 
 /**

@@ -128,6 +128,7 @@ describe('the masks of a limited operator', () => {
     expect(first).toBe(1)
     expect(await check(team)).toMatchObject({ first: last + 1, last, hash })
     await expect(check(team, { after: `${early.last}:${early.hash}` })).rejects.toThrowCode('RECORDS_DROPPED')
+    await expect(check(team, { after: early.hash })).rejects.toThrowCode('RECORDS_DROPPED')
     await team.secrets.create({ name: 'later', value: 'birch' })
     expect(await check(team, { after: hash })).toMatchObject({ first: last + 1, last: last + 1 })
   })
