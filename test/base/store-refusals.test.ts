@@ -4,6 +4,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { withoutPileUp } from '../../packages/base/src/node/storage-engines/stores/engines/sql-retries.ts'
 import { query } from '../../packages/base/src/node/storage-engines/stores/engines/sql-statements.ts'
 import { tempDir } from '../support/temp-dir.ts'
+import { collectWarnings } from '../support/warnings.ts'
 
 const RECORD = Uint8Array.of(1)
 const noRows = (): unknown[] => []
@@ -69,5 +70,29 @@ describe('an append that has lost a race returns false', () => {
   it.each([0, 1])('in MongoDB, at the index %i', async (index) => {
     const documents = { insertOne: failWith(11_000), findOne: async () => null }
     expect(await mongoStore({ collection: () => documents }).append('ca', index, RECORD)).toBe(false)
+  })
+})
+
+describe('the prefix of a store', () => {
+  it.each([
+    ['temp.', 1, sqliteStore],
+    ['temp.shop_', 1, sqliteStore],
+    ['temp_', 0, sqliteStore],
+    ['pg_temp.', 1, postgresStore],
+    ['pg_temp_3.', 1, postgresStore],
+    ['temp.', 0, postgresStore],
+  ])('%s gives %i warnings of temporary tables', async (prefix, count, open) => {
+    const warnings = collectWarnings('LEASTWISE_STORE_NOT_DURABLE')
+    await open({ query: noRows }, { prefix }).read('ca', 0)
+    expect(warnings()).toEqual(Array(count).fill(expect.stringContaining(`"${prefix}" names temporary tables`)))
+  })
+
+  it.each([
+    ['near "order": syntax error', 'the prefix "order." begins with an SQL keyword'],
+    ['unknown database order', 'the prefix "order." names no attached database'],
+    ['disk I/O error', /error$/],
+  ])('is blamed for the error %s of SQLite only if it is the cause', async (message, expected) => {
+    const fail = async (): Promise<never> => await Promise.reject(new Error(message))
+    await expect(sqliteStore({ query: fail }, { prefix: 'order.' }).read('ca', 0)).rejects.toThrow(expected)
   })
 })
