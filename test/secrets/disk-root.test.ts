@@ -57,6 +57,14 @@ describe('placeSecrets with dangerouslyWriteSecretsToDisk', requires('POSIX'), (
     expect(readdirSync(temporary)).toEqual([])
   })
 
+  it('lets other users traverse only the root of the files that have an owner', async () => {
+    imitate('darwin')
+    const owner = { uid: process.getuid!(), gid: process.getgid!() }
+    await using own = await placeSecrets({ db: 'one' }, ON_DISK)
+    await using given = await placeSecrets({ db: 'one' }, { ...ON_DISK, owner })
+    expect([own, given].map(rootOf).map(modeOf)).toEqual([0o700, 0o711])
+  })
+
   it('uses the option tmpfs only if this machine has that directory', async () => {
     const [tmpfs, temporary] = [tempDir(), imitate('darwin')]
     await using chosen = await placeSecrets({ db: 'one' }, { ...ON_DISK, tmpfs })

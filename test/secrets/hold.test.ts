@@ -315,3 +315,20 @@ describe('versions of a value in a hold', () => {
     expect(() => next(...put(task('t2', 's2')))).toThrowCode('ASSIGNMENT_GAP')
   })
 })
+
+describe.each(['a removal', 'a complete set'])('a hold whose value was withdrawn by %s', (way) => {
+  it('takes a lower version only of a secret that was created again', async () => {
+    const { open, next, read } = watched()
+    const db = (valueVersion: number, createdAt: number) => ({
+      ...secret('db', `${createdAt}`),
+      valueVersion,
+      createdAt,
+    })
+    open(...put(db(5, 1000), task('web', 'db')))
+    if (way === 'a removal') next(drop('secret', 'db'))
+    else open(...put(task('web', 'db')))
+    expect(next(...put(db(1, 1000))).refused).toEqual([{ secretId: 'db', valueVersion: 1 }])
+    expect(next(...put(db(1, 2000))).refused).toBeUndefined()
+    expect(await read('web', 'db')).toBe('2000')
+  })
+})
