@@ -14,15 +14,19 @@ export function decodeUnlockKey(
   text: string,
   Refusal: ErrorClass<'UNLOCK_KEY_MALFORMED' | 'UNLOCK_KEY_UNSUPPORTED_VERSION'>,
 ): Uint8Array {
-  const malformed = (why: string): Error =>
-    new Refusal('UNLOCK_KEY_MALFORMED', `the unlock key is malformed: ${why}; copy the whole key as it was printed`)
+  const malformed = (why: string, more = ''): Error =>
+    new Refusal(
+      'UNLOCK_KEY_MALFORMED',
+      `the unlock key is malformed: ${why}; copy the whole key as it was printed${more}`,
+    )
   if (OTHER_VERSION.test(text))
     throw new Refusal(
       'UNLOCK_KEY_UNSUPPORTED_VERSION',
       'the unlock key has a version other than 1; use the release that made it',
     )
   if (text === '') throw malformed('it is empty')
-  if (!text.startsWith(PREFIX)) throw malformed(`it does not start with ${PREFIX}`)
+  if (!text.startsWith(PREFIX))
+    throw malformed(`it does not start with ${PREFIX}`, ', or get a first key from generateUnlockKey()')
   const expected = PREFIX.length + KEY_CHARS
   if (text.length !== expected) throw malformed(`it does not have ${expected} characters`)
   const bytes = decodeUnpaddedBase64(text.slice(PREFIX.length))

@@ -1,13 +1,19 @@
 // These checks validate arguments such as ids and roles, for callers in plain JavaScript. Each throws a `TypeError`.
 
-import { checkOneOf, checkShape, describeWrongText, tagOf, toBytes, wrongArgument } from '@leastwise/base'
-import { isClusterId, isNodeId, type Role } from '../certificate/node-identity.ts'
+import {
+  checkNodeRole,
+  checkOneOf,
+  checkShape,
+  describeWrongText,
+  tagOf,
+  toBytes,
+  wrongArgument,
+} from '@leastwise/base'
+import { isClusterId, isNodeId } from '../certificate/node-identity.ts'
 import { isZone } from '../certificate/zone.ts'
 import { isSpiffeId, isTrustDomain } from '../spiffe/spiffe-id.ts'
 
 export type Check = (name: string, value: unknown) => void
-
-const ROLES: readonly Role[] = ['worker', 'manager']
 
 const textCheck =
   (expected: string, isValid: (text: string) => boolean, plainLength?: number): Check =>
@@ -18,7 +24,7 @@ const textCheck =
     throw new TypeError(`${name} must be ${expected}${found === null ? '' : `, but is ${found}`}`)
   }
 
-export const checkRole: Check = (name, value) => checkOneOf(name, value, ROLES)
+export const checkRole: Check = checkNodeRole
 export const checkNodeId: Check = textCheck(
   'an id of 25 characters of 0-9 and a-z, as createId returns it',
   isNodeId,
@@ -37,7 +43,12 @@ export const checkSpiffeId: Check = textCheck('a SPIFFE ID, as parseSpiffeId acc
 export const checkTrustDomain: Check = textCheck('a trust domain, as parseTrustDomain accepts it', isTrustDomain)
 
 export const checkSigner = (signer: unknown): void =>
-  checkShape('signer', signer, 'sign', 'openSigner(privateKey) from leastwise/identity/node, or another Signer')
+  checkShape(
+    'signer',
+    signer,
+    'sign',
+    'openSigner(privateKey) or openSigner(pair.privateKey) from leastwise/identity/node, or another Signer',
+  )
 
 /** Checks that the options of a pure call have each of these ports. */
 export function checkHasPorts(options: unknown, ...ports: readonly ('digest' | 'now' | 'random' | 'verifier')[]): void {

@@ -1,4 +1,4 @@
-import { toBytes } from '@leastwise/base'
+import { tagOf, toBytes } from '@leastwise/base'
 import { type KeyType, SCALAR_BYTES, skipPublicKey } from '../algorithms.ts'
 import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
 import { finish, openDer } from '../der/reader.ts'
@@ -83,6 +83,10 @@ function signatureOf(keyType: KeyType, raw: Uint8Array<ArrayBuffer>): Uint8Array
  * ```
  */
 export function webCryptoSigner<Key>({ subtle, privateKey, publicKey }: WebCryptoSignerParts<Key>): Signer {
+  if (tagOf(Object(publicKey) as object) === 'CryptoKey')
+    throw new TypeError(
+      "publicKey must be a Uint8Array; give { subtle, privateKey, publicKey: new Uint8Array(await subtle.exportKey('spki', publicKey)) }, or call openSigner(pair.privateKey) for an extractable key",
+    )
   const own = copyOf('publicKey', publicKey)
   const reader = openDer(own, { code: 'PRIVATE_KEY_MALFORMED', document: 'public key of the signer' })
   const { keyType } = skipPublicKey(reader, 'PRIVATE_KEY_UNSUPPORTED')

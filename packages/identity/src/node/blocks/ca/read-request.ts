@@ -57,7 +57,8 @@ export const requestIn = (csr: X509Input | Csr): X509Input =>
 export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loadAndReadRsa | null): Promise<Csr> {
   if (parsed.has(csr as Csr)) return csr as Csr
   const given = requestIn(csr)
-  checkOption('ca.sign', 'csr', given, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  // The error describes the whole object, and not its field `der`.
+  checkOption('ca.sign', 'csr', isX509Input(given) ? given : csr, 'PEM, DER or an object of @peculiar/x509', TYPES)
   const pem = readPem('certificate request', given, 'csr')
   try {
     const request = agreeingCsr(csr, parseCsr(pem))
