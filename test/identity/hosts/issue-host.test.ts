@@ -103,6 +103,29 @@ describe('issueHostCertificate', () => {
     }
   })
 
+  it.each([
+    ['O', 'permitted domains', ['10.0.0.5'], BINDS_NAMES, 1],
+    ['O', 'an unknown root', ['10.0.0.5'], {}, 2],
+    ['CN', 'permitted domains', ['10.0.0.5', 'db.example'], BINDS_NAMES, 1],
+    ['CN', 'a root without limits', ['10.0.0.5'], {}, 1],
+  ])('writes its subject as %s below %s, for %j', async (type, _, hosts, flaw, above) => {
+    const issuer = await openAuthority(await forgedCa(1, flaw, above), systemPorts)
+    const ports = { ...systemPorts, now: NOW }
+    const issued = await issueHostCertificate(issuer, csr, { ...grant, hosts }, ports)
+    expect(new X509Certificate(issued.pem).subject).toBe(`${type}=Leastwise host`)
+    const trust = { ...ports, roots: [(await forgedCa(1)).certificate], clusterId }
+    await expect(verifyPeer([issued], trust)).rejects.toThrowCode('PEER_PROFILE_INVALID')
+  })
+
+  it('warns once of a root without a key usage', async () => {
+    const warnings = collectWarnings()
+    await issue([HOST])
+    expect(warnings()).toEqual([])
+    const issuer = await openAuthority(await forgedCa(1, { lacks: '2.5.29.15' }), systemPorts)
+    for (const now of [NOW, NOW + 1]) await issueHostCertificate(issuer, csr, grant, { ...systemPorts, now })
+    expect(warnings()).toEqual([expect.stringContaining('has no key usage')])
+  })
+
   it('gives a certificate that is no node, no operator and no task, although their root has signed it', async () => {
     const chain = [await issue([HOST, 'swarm-manager.example'])]
     const ports = { now: Date.now(), verifier: systemVerifier }

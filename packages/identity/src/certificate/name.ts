@@ -218,3 +218,7 @@ export const encodeHolder = ({ organization, unit, common }: Holder): Uint8Array
 /** Encodes the subject of a root as a DER Name: an optional organization, followed by the common name. */
 export const encodeRootName = (organization: string | undefined, common: string): Uint8Array<ArrayBuffer> =>
   encodeSequence(...(organization === undefined ? [] : [attribute(O, organization)]), attribute(CN, common))
+
+/** Encodes a DER Name that has only one attribute. */
+export const encodeShortName = ({ type, value }: NameAttribute): Uint8Array<ArrayBuffer> =>
+  encodeSequence(attribute(encodeOid(type), value))
