@@ -1,16 +1,24 @@
-import { memoryStore, openIdentity, type Store } from '@leastwise/identity/node'
+import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
+import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd, memoryCa, newGrant } from './support.ts'
+import { closedAtEnd, machineOptions, memoryCa, newGrant } from './support.ts'
 
 /** Each result of `open` stands for one process on the store. */
-async function machine(store: Store = memoryStore()) {
+async function machine(shared = {}) {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   onTestFinished(() => warn.mockRestore())
-  const ca = await memoryCa()
+  const ca = await memoryCa(shared)
   const grant = newGrant()
   const join = vi.fn(async (csr: string): Promise<string> => await ca.sign(csr, grant))
   const renew = vi.fn(async (csr: string): Promise<string> => await ca.sign(csr, grant))
-  const options = { store, trustBundle: ca.trustBundle, join, renew, onRenewalFailed: () => undefined }
+  const options = {
+    ...shared,
+    store: memoryStore(),
+    trustBundle: ca.trustBundle,
+    join,
+    renew,
+    onRenewalFailed: () => undefined,
+  }
   const open = async (more = {}) => closedAtEnd(await openIdentity({ ...options, ...more }))
   return { ca, open, join, renew, warnings: () => warn.mock.calls.map(([warning]) => String(warning)).join() }
 }
@@ -42,6 +50,55 @@ describe('two processes on the store of one identity', () => {
     expect(new Set(join.mock.calls.map(([csr]) => csr)).size).toBe(1)
   })
 
+  it('never store an older list over a newer one', async () => {
+    const { ca, open } = await machine()
+    const [first, second] = [await open(), await open()]
+    const older = await ca.evictions()
+    await ca.evict(first.nodeId)
+    await first.updateEvictions(await ca.evictions())
+    await second.updateEvictions(older)
+    expect((await open()).isEvicted).toBe(true)
+  })
+
+  it('join again as one node after an expiry, which a third process never takes over', async () => {
+    const clock = createManualClock({ now: Date.now() })
+    const { ca, open, join, renew } = await machine({ clock })
+    const paused = await open({ clock: createManualClock({ now: clock.now() }) })
+    const tokens = closedAtEnd(await openJoinTokens({ store: memoryStore(), trustBundle: ca.trustBundle }))
+    const { token } = await tokens.create({ role: 'worker' })
+    await clock.advance(paused.expiresAt - clock.now() + 1000)
+    join.mockImplementation(async (csr) => await ca.sign(csr, await tokens.redeem(token, { csr })))
+    renew.mockRejectedValue(new Error('refused'))
+    let joined = ''
+    const overtaken = async (): Promise<string> => {
+      joined = (await open({ token })).nodeId
+      throw new Error('refused')
+    }
+    expect((await open({ token, renew: overtaken })).nodeId).toBe(joined)
+    await expect(paused.renewNow()).rejects.toThrowCode('ALREADY_RUNNING')
+    expect(paused.nodeId).not.toBe(joined)
+  })
+
+  it('fail a renewal after three lost races', async () => {
+    const { ca, open, renew } = await machine()
+    const first = await open()
+    let role: 'manager' | 'worker' = 'worker'
+    renew.mockImplementation(async (csr) => await ca.sign(csr, { nodeId: first.nodeId, role }))
+    const overtaken = vi.fn(async (csr: string): Promise<string> => {
+      const late = await renew(csr)
+      await first.renewNow()
+      await first.renewNow()
+      // A new role withdraws the stored certificate, so the slow process has to ask again.
+      role = role === 'worker' ? 'manager' : 'worker'
+      await ca.setRole(first.nodeId, role)
+      await slow.updateEvictions(await ca.evictions())
+      return late
+    })
+    const slow = await open({ renew: overtaken })
+    await expect(slow.renewNow()).rejects.toThrowCode('ALREADY_RUNNING')
+    expect(overtaken).toHaveBeenCalledTimes(3)
+  })
+
   it('never store a late answer over a newer certificate', async () => {
     const { open, renew } = await machine()
     const first = await open()
@@ -56,4 +113,10 @@ describe('two processes on the store of one identity', () => {
     await slow.renewNow()
     expect([slow.certificate, (await open()).certificate]).toEqual([first.certificate, first.certificate])
   })
+})
+
+it('a second process on the directory of an identity learns both remedies', async () => {
+  const options = machineOptions(await memoryCa())
+  closedAtEnd(await openIdentity(options))
+  await expect(openIdentity(options)).rejects.toThrow(/its own directory, or set waitForDirectoryMs/)
 })

@@ -48,7 +48,8 @@ export const storedIdentityIn = ({ store, place }: Block): string =>
 /** Opens the identity of a machine that joins. It begins again if another process on its store was faster. */
 export const openByJoin = async (block: Block, file: IdentityFile, options: Options): Promise<OpenIdentity> =>
   await openStored(block, file, options).catch(async (error: unknown) => {
-    if (!isStoreShared(error) || (await file.takeOver?.()) !== true) throw error
+    // An expired identity reports the lost race as the cause of `IDENTITY_EXPIRED`.
+    if (![error, asError(error).cause].some(isStoreShared) || (await file.takeOver?.()) !== true) throw error
     return await openByJoin(block, file, options)
   })
 
