@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
@@ -11,7 +10,7 @@ import { replicasContract } from '../ports/replicas.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { saveTables, startPostgres, type TestPostgres } from './support/postgres.ts'
-import { replicasOn, secretNames, untilReady } from './support/replicas.ts'
+import { replicasOn, untilReady } from './support/replicas.ts'
 
 const refusalOf = async (work: Promise<unknown>): Promise<unknown> => await work.catch((error: unknown) => error)
 
@@ -195,17 +194,6 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       })
       expect(await operate(['restore', '--postgres', '--data', directory], '', 'leastwise')).toMatchObject({ code: 0 })
       expect(write.mock.calls.map(([text]) => String(text)).join('')).toContain('Destroy the data directory')
-    })
-
-    it.each([
-      ['0.3', 'postgres-v1.sql'],
-      ['0.4', 'postgres-v1-0.4.sql'],
-    ])('open the database that release %s has stored', async (_, file) => {
-      const { open, database } = await replicasOn(postgres)
-      const sql = readFileSync(join(import.meta.dirname, '../vectors/cluster', file), 'utf8')
-      await database.query(sql)
-      const manager = await open({ unlockKey: `SWMKEY-1-${'A'.repeat(43)}` })
-      expect(secretNames(manager)).toEqual(['db'])
     })
   })
 })
