@@ -1,6 +1,6 @@
 // Says which tests with peers each tier of `.ci/run` has. That script chooses the tests without peers itself.
 //
-//   node tools/tiers.mjs landing   the files of a landing: four fixed ones, and those that the newest commits changed
+//   node tools/tiers.mjs landing   the files of a landing: the fixed ones, and those that the newest commits changed
 //   node tools/tiers.mjs 3/11      the third of eleven shares of the other files; `1/1` has all of them
 //   node tools/tiers.mjs turn      the number that chooses the rotating parts of a landing
 //   node tools/tiers.mjs --check   fails if a test file belongs to no tier
@@ -10,8 +10,17 @@ import { basename, extname, join, relative, resolve } from 'node:path'
 
 const peerFile = (name) => `test/peers/${name}.test.ts`
 
-/** One file each for PostgreSQL, etcd, the history checker on SQLite, and the way back to the last release. */
-export const IN_EACH_LANDING = ['postgres-rights', 'etcd-restore', 'history', 'way-back', 'pure-cluster'].map(peerFile)
+/** PostgreSQL, etcd, the history checker on SQLite, the pure calls, and the two promises with their stored samples. */
+export const IN_EACH_LANDING = [
+  'postgres-rights',
+  'postgres-samples',
+  'ready-stores',
+  'etcd-restore',
+  'history',
+  'way-back',
+  'former-programs',
+  'pure-cluster',
+].map(peerFile)
 
 /** The files that take about a minute or more. `scale` keeps both processors busy, so it does not run beside the demo. */
 export const LONGEST = [

@@ -8,8 +8,9 @@ import { ROOT, readManifest } from '../architecture/repository.ts'
 import { blocks } from '../docs/blocks.ts'
 import { type Example, examplesInComments, examplesInPages } from '../docs/examples.ts'
 import { tempDir } from '../support/temp-dir.ts'
-import { extractFormerSources, lacksFormerSources } from './support/former-release.ts'
+import { extractFormerSources, formerRelease, lacksFormerSources } from './support/former-release.ts'
 import { describePeer } from './support/needs.ts'
+import { findTypeBreaks } from './support/type-breaks.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from './support/user-project.ts'
 
 /** One process runs all programs of the manual, each in an empty directory. It prints those that fail. */
@@ -39,8 +40,15 @@ const MOCKS = `import { parseCsr, verifyPeer } from 'leastwise/identity'
   // @ts-expect-error A call still refuses other types.
   parseCsr(1)`
 
-describePeer('the programs of the last release, with the new tarball', lacksFormerSources() ?? lacksPackage(), () => {
+const lacks = lacksFormerSources() ?? lacksPackage()
+// A skipped check would let each break pass.
+if (lacks !== null && process.env['CI'] !== undefined)
+  throw new Error(`the promise to programs cannot be checked: ${lacks}`)
+
+describePeer('the programs of the last release, with the new tarball', lacks, () => {
   let project = ''
+  /** The directories of the two installed packages. */
+  let [former, present] = ['', '']
   let examples: readonly Example[] = []
 
   const run = async (cwd: string, ...args: readonly string[]): Promise<string> =>
@@ -57,7 +65,10 @@ describePeer('the programs of the last release, with the new tarball', lacksForm
     // The programs find the tarball in the inner `node_modules`, and other libraries in the outer one.
     const outer = mkdtempSync(join(tmpdir(), 'lw-'))
     project = join(outer, 'project')
-    await installProject(project, [`@types/node@${readManifest().devDependencies!['@types/node']}`])
+    const types = `@types/node@${readManifest().devDependencies!['@types/node']}`
+    await installProject(project, [types, `former@file:${await formerRelease()}`])
+    former = join(project, 'node_modules/former')
+    present = join(project, 'node_modules/leastwise')
     symlinkSync(join(ROOT, 'node_modules'), join(outer, 'node_modules'))
     // Without the release's manifest, in which `leastwise` would name the release itself.
     extractFormerSources(project, 'README.md', 'docs', 'examples', 'packages', 'test/docs/executed.ts')
@@ -73,7 +84,7 @@ describePeer('the programs of the last release, with the new tarball', lacksForm
       join(project, 'manual/tsconfig.json'),
       JSON.stringify({ compilerOptions: { ...compilerOptions, ...target } }),
     )
-  }, BUILD_LIMIT_MS)
+  }, 2 * BUILD_LIMIT_MS)
   afterAll(() => {
     if (project !== '') rmSync(join(project, '..'), { recursive: true, force: true })
   })
@@ -84,6 +95,39 @@ describePeer('the programs of the last release, with the new tarball', lacksForm
       .map((name) => `packages/${name}/README.md`)
   const asUser = (text: string): string =>
     text.replaceAll("from '@leastwise/cluster", "from 'leastwise").replaceAll("from '@leastwise/", "from 'leastwise/")
+
+  async function listSurface(directory: string): Promise<readonly string[]> {
+    const file = join(tempDir(), 'surface')
+    await run(tempDir(), join(import.meta.dirname, 'support/list-surface.mjs'), directory, file)
+    return readFileSync(file, 'utf8').split('\n')
+  }
+
+  function declarationsOf(directory: string): ReadonlyMap<string, string> {
+    const { exports } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as {
+      exports: Record<string, { types?: string }>
+    }
+    const entries = Object.entries(exports)
+    return new Map(
+      entries.flatMap(([entry, { types }]) => (types === undefined ? [] : [[entry, join(directory, types)]])),
+    )
+  }
+
+  it('each of its exports, error codes, commands and flags still exists', async () => {
+    const had = await listSurface(former)
+    expect(had).toContain('./identity/node exports openCa: function')
+    expect(had).toContain('IDENTITY_ERROR_CODES has NODE_EVICTED')
+    expect(had).toContain('leastwise secret create --zone: repeated')
+    expect(had).toContain('leastwise-log repair --salvage: string')
+    const has = new Set(await listSurface(present))
+    expect(had.filter((line) => !has.has(line))).toEqual([])
+  })
+
+  it('each of its types still accepts and returns what it did', { timeout: BUILD_LIMIT_MS }, () => {
+    const [had, has] = [declarationsOf(former), declarationsOf(present)]
+    expect([...has.keys()]).toEqual(expect.arrayContaining(['./identity', ...had.keys()]))
+    const entries = [...had].map(([entry, file]) => [entry, [file, has.get(entry)!]] as const)
+    expect(findTypeBreaks(Object.fromEntries(entries))).toEqual([])
+  })
 
   it('each program of its manual and its doc comments compiles and runs', { timeout: BUILD_LIMIT_MS }, async () => {
     expect(compile('manual')).toBe('')
@@ -138,4 +182,33 @@ describePeer('the programs of the last release, with the new tarball', lacksForm
     }
     expect(compile('manual')).toMatch(/error TS\d+: .*'zones' does not exist/)
   })
+})
+
+it('the comparison of types reports each kind of break, and no compatible change', () => {
+  const breaks = {
+    narrowParameter: ['(a: string | Uint8Array) => void', '(a: string) => void'],
+    narrowMethod: ['() => Promise<{ put(a: string): void }>', "() => Promise<{ put(a: 'b'): void }>"],
+    mutableList: ['(a: readonly string[]) => void', '(a: string[]) => void'],
+    lostOption: ['(a: { b?: 1; c?: 1 }) => void', '(a: { b?: 1 }) => void'],
+    requiredOption: ['(a: { b?: 1 }) => void', '(a: { b?: 1; c: 1 }) => void'],
+    moreArguments: ['() => void', '(a: 1) => void'],
+    lostOverload: ['{ (a: 1): void; (a: 2): void }', '(a: 2) => void'],
+    optionalResult: ['() => { a: string }', '() => { a?: string }'],
+    lostCode: ["() => 'A' | 'B'", "() => 'A'"],
+    poorerCallback: ['(on: (a: { b: 1; c: 1 }) => void) => void', '(on: (a: { b: 1 }) => void) => void'],
+    narrowGeneric: ['<T>(a: T) => T', '<T extends string>(a: T) => T'],
+  }
+  const compatible = {
+    wider: ['(a: string, b: { c: 1 }) => void', '(a: string | 1, b?: { c?: 1; d?: 1 }, e?: 1) => 1'],
+    richer: ["() => { a?: 'A' }", "() => { a: 'A' | 'B'; b: 1 }"],
+    moreCodes: ["readonly ['B']", "readonly ['A', 'B']"],
+  }
+  const declare = (side: number): string => {
+    const file = join(tempDir(), 'index.d.ts')
+    const rows = Object.entries({ ...breaks, ...compatible })
+    writeFileSync(file, rows.map(([name, types]) => `export declare const ${name}: ${types[side]}`).join('\n'))
+    return file
+  }
+  const found = findTypeBreaks({ '.': [declare(0), declare(1)] })
+  expect(found.map((line) => /\w+/.exec(line)![0])).toEqual(Object.keys(breaks))
 })

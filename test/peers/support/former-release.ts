@@ -42,8 +42,10 @@ export async function formerRelease(): Promise<string> {
     extractFormerSources(checkout)
     await promisify(execFile)('npm', ['run', 'package'], { cwd: checkout, env, timeout: BUILD_LIMIT_MS })
     mkdirSync(dirname(built), { recursive: true })
-    copyFileSync(join(checkout, readdirSync(checkout).find((name) => name.endsWith('.tgz'))!), `${built}.new`)
-    renameSync(`${built}.new`, built)
+    // Two test files may build it at the same time.
+    const fresh = `${built}.${process.pid}`
+    copyFileSync(join(checkout, readdirSync(checkout).find((name) => name.endsWith('.tgz'))!), fresh)
+    renameSync(fresh, built)
     return built
   } finally {
     rmSync(checkout, { recursive: true, force: true })
