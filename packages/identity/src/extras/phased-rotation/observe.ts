@@ -1,4 +1,4 @@
-import type { Certificate } from '../../certificate/certificate.ts'
+import { type Certificate, toCertificate } from '../../certificate/certificate.ts'
 import { isSelfIssued } from '../../certificate/issuer-rules.ts'
 import type { ClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
@@ -32,7 +32,7 @@ export function observePresented(chain: readonly Certificate[], options: Observe
   const { clusterId, now, verifier } = options
   // TLS appends the root that it has found, which may differ from the root that is being tried.
   const last = chain.at(-1)
-  const isRootAdded = chain.length > MAX_CHAIN_CERTIFICATES && last !== undefined && isSelfIssued(last)
+  const isRootAdded = chain.length > MAX_CHAIN_CERTIFICATES && last !== undefined && isSelfIssued(toCertificate(last))
   const presented = isRootAdded ? chain.slice(0, -1) : chain
   if (options.roots.length === 0)
     throw new IdentityError('PEER_UNTRUSTED', 'there is no root to verify the chain against; pass one or two')

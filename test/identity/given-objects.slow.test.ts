@@ -4,6 +4,7 @@ import * as identity from '@leastwise/identity/parts'
 import { toPkcs10 } from '@leastwise/identity/x509'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
+import { callsWithObjects } from './support/object-parameters.ts'
 
 type Call<Given> = (given: Given) => unknown
 type Fields = Record<string, unknown>
@@ -61,11 +62,13 @@ const REQUEST_CALLS: Record<string, Call<identity.Csr>> = {
   issueOperatorCertificate: (given) => identity.issueOperatorCertificate(ca, given, operatorGrant, ports),
   issueIntermediate: (given) => identity.issueIntermediate(ca, given, { manager }, ports),
   encodeCfsslRequest: (given) => identity.encodeCfsslRequest(given, grant, { now }),
-  'an external issue': (given) => externalCa(leaf).issue(given, grant, asking),
-  'an external issueOperator': (given) => externalCa(operator).issueOperator(given, operatorGrant, asking),
+  'SigningAuthority.issue': (given) => identity.localAuthority(ca, ports).issue(given, grant, asking),
+  'ExternalAuthority.issue': (given) => externalCa(leaf).issue(given, grant, asking),
+  'ExternalAuthority.issueOperator': (given) => externalCa(operator).issueOperator(given, operatorGrant, asking),
   verifyRecovery: (given) => identity.verifyRecovery({ ...statement, csr: given }, proof, { ...ports, key: leaf }),
-  'ca.sign': (given) => keyOf(block.sign(given, { nodeId, role: 'worker' })),
-  'ca.signHost': (given) => keyOf(block.signHost(given, { hosts: ['db'] })),
+  'OpenCa.renew': (given) => keyOf(block.renew(given, () => ({ nodeId, role: 'worker' }))),
+  'OpenCa.sign': (given) => keyOf(block.sign(given, { nodeId, role: 'worker' })),
+  'OpenCa.signHost': (given) => keyOf(block.signHost(given, { hosts: ['db'] })),
 }
 
 const purposes = [identity.CLIENT_AUTH]
@@ -73,6 +76,9 @@ const bundle = identity.parseTrustBundle(root.pem)
 const CERTIFICATE_CALLS: Record<string, readonly [identity.Certificate, Call<identity.Certificate>]> = {
   verifyPeer: [leaf, (given) => identity.verifyPeer([given], trust)],
   'verifyPeer for an intermediate': [intermediate, (given) => identity.verifyPeer([lower, given], trust)],
+  'verifyPeer for an appended root': [root, (given) => identity.verifyPeer([leaf, given], trust)],
+  verifyPathSync: [leaf, (given) => identity.verifyPathSync([given], { ...ports, roots: [root], purposes })],
+  verifySvidSync: [leaf, (given) => identity.verifySvidSync([given], { ...ports, domains: { rootsOf: () => [root] } })],
   verifyPeerSync: [leaf, (given) => identity.verifyPeerSync([given], trust)],
   verifyPath: [leaf, (given) => identity.verifyPath([given], { ...ports, roots: [root], purposes })],
   verifySvid: [leaf, (given) => identity.verifySvid([given], { ...ports, domains: { rootsOf: () => [root] } })],
@@ -86,12 +92,43 @@ const CERTIFICATE_CALLS: Record<string, readonly [identity.Certificate, Call<ide
   ],
   verifyCrossSigned: [crossSigned, (given) => identity.verifyCrossSigned(given, { ...trust, root: nextRoot })],
   crossSignRoot: [nextRoot, crossSign],
+  'ExternalAuthority.crossSign': [nextRoot, (given) => externalCa(crossSigned).crossSign(given, nextSigner, asking)],
+  encodeCrossSignRequest: [nextRoot, (given) => identity.encodeCrossSignRequest(given, csr.pem)],
+  'openAuthority for an intermediate': [
+    crossSigned,
+    async (given) =>
+      (await identity.openAuthority({ certificate: nextRoot, signer: nextSigner, intermediates: [given] }, ports))
+        .intermediates,
+  ],
   verifyTrustBundleRoots: [root, (given) => identity.verifyTrustBundleRoots({ ...bundle, roots: [given] }, ports)],
   openAuthority: [
     root,
     async (given) => (await identity.openAuthority({ certificate: given, signer }, ports)).certificate,
   ],
 }
+
+/** The other calls that take such an object, by the reason why they do not parse it again. */
+const EXEMPT: Record<string, string> = {
+  'is the same method as that of OpenCa': 'Ca.renew Ca.sign',
+  'takes only the roots, the chain or the authority of the host': `
+    EvictionIntake.take HeldEvictions.take comesFromRoots connectExternalCa createCrl createIssuePool federatedRoots
+    learnBridges localAuthority longestLifetimeMs observePeer openCa openExternalAuthority operatorOf peerOf
+    PeerGate.peerOf signEvictionList verifyEvictionList`,
+  'only reads fields, and vouches for nothing': `
+    federationEvents formatCertificateChain formatSpiffeBundle managerOfIntermediate rootIdOf toPkcs10 toX509Certificate`,
+  'reads only fields that its signatures cover': 'proveRecovery signRecovery',
+  'is a function of the host, which gets parsed objects': `
+    LeafAuthorizer ManagerTrust.authorize PeerGateOptions.authorize PeerGateOptions.knownIssuers PeerTrust.knownIssuers
+    SvidTrust.knownIssuers PathRules.isRevokedIssuer PeerTrust.isRevokedIssuer SvidTrust.isRevokedIssuer
+    SyncVerifyPathOptions.isRevokedIssuer SyncVerifyPeerOptions.isRevokedIssuer SyncVerifySvidOptions.isRevokedIssuer
+    VerifyPathOptions.isRevokedIssuer VerifyPeerOptions.isRevokedIssuer VerifySvidOptions.isRevokedIssuer`,
+}
+
+it('tests or exempts each exported call that takes a request or a certificate', { timeout: 300_000 }, () => {
+  const tested = Object.keys({ ...REQUEST_CALLS, ...CERTIFICATE_CALLS }).filter((name) => !name.includes(' for '))
+  const exempt = Object.values(EXEMPT).flatMap((names) => names.trim().split(/\s+/))
+  expect([...tested, ...exempt].toSorted()).toEqual(callsWithObjects())
+})
 
 /** A copy with the values of the getters too, so a new field of a parser is tested by itself. */
 function allFieldsOf(parsed: object): Fields {
