@@ -169,7 +169,7 @@ export const certificateTargets: Targets = {
     const seeds = [own, ...OPENSSL.requests.accepted.map(({ pem }) => derOf(pem))]
     const signed = seeds.map((seed) => parseCsr(seed).tbs)
     return {
-      files: /^identity\/src\/(issuing\/csr|der\/reader|algorithms)/,
+      files: /^identity\/src\/(request\/csr|der\/reader|algorithms)/,
       seeds,
       inputs: 1500,
       isDer: true,
