@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { checkOptions, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { checkOptions, copyArgument, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
 import { BLOCK_OPTION_TYPES, type Block, openBlock, systemRandom, type WithStorage } from '@leastwise/base/node'
 import { parseClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
@@ -13,7 +13,7 @@ import { openCaLog } from './ca/ca-log.ts'
 import { createCaPublisher } from './ca/ca-publisher.ts'
 import { createRenew, graceOf } from './ca/ca-renew.ts'
 import { createRestoreWarning } from './ca/ca-restore-warning.ts'
-import { type CaRootOptions, prepareRoot } from './ca/ca-root.ts'
+import { type CaRootOptions, copyRootOptions, prepareRoot } from './ca/ca-root.ts'
 import { createRootWarnings } from './ca/ca-root-warnings.ts'
 import { decideManualEnd, targetOf } from './ca/ca-rotation.ts'
 import { checkLifetime, createSign, isPeer } from './ca/ca-sign.ts'
@@ -97,7 +97,8 @@ export type OpenCaOptions = WithStorage<CaOptions>
 export function openCa(options: OpenCaOptions): Promise<OpenCa>
 /** The same call. `ReturnType<typeof openCa>` takes the last signature, and must keep the types of release 0.7. */
 export function openCa(options: OpenCaOptions): Promise<Ca>
-export async function openCa(options: OpenCaOptions): Promise<OpenCa> {
+export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
+  const options = copyRootOptions(passed)
   const { lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa', options, OPTIONS, TYPES)
   checkLifetime(lifetimeMs)
   if (options.hosts !== undefined && options.external !== undefined)
@@ -134,7 +135,8 @@ export async function openCa(options: OpenCaOptions): Promise<OpenCa> {
         return targetOf(log.state())?.root.certificate ?? null
       },
       clusterId: authorityOf(log.state()).clusterId,
-      sign: async (csr, grant) => {
+      sign: async (csr, given) => {
+        const grant = copyArgument(given)
         block.checkOpen()
         void warnOfRoots()
         return isPeer(grant) ? await renewPeer(await parseRequest(csr, options), grant) : await sign(csr, grant)
@@ -147,7 +149,8 @@ export async function openCa(options: OpenCaOptions): Promise<OpenCa> {
       signHost,
       ...createNodeMethods(log, lifetimeMs, emit),
       rotateRoot: async (given = {}) => {
-        if (await rotateRoot(log, issuers, options, checkOptions('ca.rotateRoot', given, ROTATION_OPTIONS, TYPES)))
+        const rotation = checkOptions('ca.rotateRoot', copyRootOptions(given), ROTATION_OPTIONS, TYPES)
+        if (await rotateRoot(log, issuers, options, rotation))
           emit?.({ event: 'changed', operation: 'root/rotate', targets: [] })
         await warnOfRoots()
       },

@@ -1,3 +1,4 @@
+import { copySettings } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { parseCfsslUrl } from '../../external/cfssl-url.ts'
 import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
@@ -24,12 +25,13 @@ export interface ExternalCaOptions {
  * @param intermediates - The certificates from the CA's signing key up to the root.
  */
 export const connectExternalCa = (
-  { urls, serverRoots, client, authenticator }: ExternalCaOptions,
+  options: ExternalCaOptions,
   root: Certificate,
   identity: () => ClientIdentity | null = () => null,
   intermediates: readonly Certificate[] = [],
-): ExternalAuthority =>
-  openExternalAuthority({
+): ExternalAuthority => {
+  const { urls, serverRoots, client, authenticator } = copySettings(options)
+  return openExternalAuthority({
     urls: urls.map(parseCfsslUrl),
     http: httpsPost({ serverRoots: serverRoots ?? root.pem, identity: () => client ?? identity() }),
     roots: [root],
@@ -37,3 +39,4 @@ export const connectExternalCa = (
     verifier: systemVerifier,
     ...(authenticator ? { authenticator } : {}),
   })
+}

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls'
-import { asError, createDeadline } from '@leastwise/base'
+import { asError, copyArgument, copySettings, createDeadline } from '@leastwise/base'
 import { sendHttpRequest, systemClock } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
@@ -34,7 +34,9 @@ export interface HttpsPostOptions {
  *   if the URL is not `https`, `PRIVATE_KEY_MALFORMED` or `TLS_IDENTITY_INVALID` if TLS refuses the client's key or
  *   certificate.
  */
-export const httpsPost = (options: HttpsPostOptions): HttpPost => ({
+export const httpsPost = (options: HttpsPostOptions): HttpPost => postWith(copySettings(options))
+
+const postWith = (options: HttpsPostOptions): HttpPost => ({
   post: async (asked) => {
     asked.signal.throwIfAborted()
     if (!URL.canParse(asked.url) || new URL(asked.url).protocol !== 'https:') {
@@ -48,7 +50,7 @@ export const httpsPost = (options: HttpsPostOptions): HttpPost => ({
       identity === null
         ? anonymousContextOptions(options.serverRoots)
         : secureContextOptions({ ...identity, trustBundle: options.serverRoots })
-    return await exchange(asked, tls)
+    return await exchange(copyArgument(asked), tls)
   },
 })
 

@@ -1,5 +1,13 @@
 import { dirname } from 'node:path'
-import { createSerialQueue, describeConversion, equalBytes, errorCodeOf, type SerialQueue } from '@leastwise/base'
+import {
+  copyArgument,
+  createSerialQueue,
+  describeConversion,
+  equalBytes,
+  errorCodeOf,
+  isBytes,
+  type SerialQueue,
+} from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { KeyWrapper, RandomSource } from '../../ports.ts'
@@ -256,9 +264,10 @@ export async function openKeyFile(
         return file === null ? null : { locked: file.wrapperId !== CLEAR_WRAPPER_ID, wrapperId: file.wrapperId }
       }),
     load: async (wrapper) => await inTurn(async () => await load(wrapper)),
-    save: async (content, wrapper) => {
-      await inTurn(async () => {
-        await save(content, wrapper)
+    save: async (given, wrapper) => {
+      const content = copyArgument(given)
+      await inTurn(async () => await save(content, wrapper)).finally(() => {
+        if (isBytes(content.privateKey)) content.privateKey.fill(0)
       })
     },
     update: async (change, wrapper, next = wrapper) => {

@@ -1,4 +1,4 @@
-import { equalBytes, errorCodeOf } from '@leastwise/base'
+import { copyData, equalBytes, errorCodeOf } from '@leastwise/base'
 import { createCsr } from '../../request/csr.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
 import { createNodeKey, exportPrivateKey } from './signer.ts'
@@ -64,7 +64,7 @@ const NON_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
 ])
 
 export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOptions): PendingKeyStore {
-  let current = kept
+  let current = copyData(kept)
   let held = false
   const drop = (): void => {
     current = null
@@ -79,11 +79,11 @@ export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOption
     take: async () => {
       held = false
       const known = pendingKey()
-      if (known !== null) return known
+      if (known !== null) return copyData(known)
       const fresh = await createPendingKey()
-      await save(fresh)
+      await save(copyData(fresh))
       current = fresh
-      return fresh
+      return copyData(fresh)
     },
     hold: () => {
       held = true

@@ -6,6 +6,7 @@ import {
   connect,
   type OutgoingHttpHeaders,
 } from 'node:http2'
+import { copySettings } from '@leastwise/base'
 import { readableAfterClose, resetsApart } from '@leastwise/base/node'
 import { onDrainNotice } from './drain-session.ts'
 import type { HotTls } from './hot-tls-types.ts'
@@ -103,7 +104,7 @@ function counted(session: ClientHttp2Session, authority: string, giveUp: () => v
  */
 export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2Options = {}): HotHttp2 {
   const url = new URL(authority)
-  const { servername } = options
+  const { servername, session: settings } = copySettings(options)
   let current: Opened | null = null
 
   const dial = () => {
@@ -114,7 +115,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
   }
   const open = (): Opened => {
     const socket = dial()
-    const opened = counted(connect(url, { ...options.session, createConnection: () => socket }), url.host, () => {
+    const opened = counted(connect(url, { ...settings, createConnection: () => socket }), url.host, () => {
       if (current === opened) current = null
       socket.destroy()
     })

@@ -1,4 +1,4 @@
-import { checkClientSettings } from '@leastwise/base'
+import { checkClientSettings, copySettings } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'
 import type { Dialer } from './hot-tls-types.ts'
@@ -85,7 +85,7 @@ export function createUndiciAgents(
     checkRuntime(call, undici)
     if (options !== undefined) {
       checkClientSettings(call, 'options', options)
-      return create(undici, options)
+      return create(undici, copySettings(options))
     }
     const known = shared.get(undici)
     const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true

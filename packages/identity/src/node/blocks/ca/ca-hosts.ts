@@ -1,6 +1,6 @@
 // Certificates for host names. The CA stores nothing about them, so they cannot be revoked.
 
-import { checkOption, checkOptions } from '@leastwise/base'
+import { checkOption, checkOptions, copyArgument } from '@leastwise/base'
 import { type Emit, systemDigest, systemRandom } from '@leastwise/base/node'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -19,6 +19,7 @@ import { describeNode } from './ca-nodes.ts'
 import { targetOf } from './ca-rotation.ts'
 import { checkLifetime, issuingRootOf } from './ca-sign.ts'
 import type { CaOptions, OpenCa } from './ca-types.ts'
+import { copyAnswer } from './copy-answer.ts'
 import { parseRequest, requestIn } from './read-request.ts'
 import { checkExposedPeer } from './renew-peer.ts'
 
@@ -78,7 +79,7 @@ export function createHostSigning(
   }
   return {
     signHost: async (given, grant) => {
-      const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions('ca.signHost', grant, GRANT, TYPES)
+      const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions('ca.signHost', copyArgument(grant), GRANT, TYPES)
       checkLifetime(lifetimeMs)
       checkOption('ca.signHost', 'csr', requestIn(given), 'PEM, DER or an object of @peculiar/x509', TYPES)
       const csr = await parseRequest(given, options)
@@ -88,7 +89,7 @@ export function createHostSigning(
       const [csr, state, times] = [await parseRequest(given, {}), await log.sync(), log.times()]
       checkRequester(state, requester, csr, times)
       const node = describeNode(state, knownNode(state.members, requester.nodeId), times)
-      const hosts = (node && (await options.hosts?.(node))) ?? []
+      const hosts = (node && (await copyAnswer(options.hosts?.(node)))) ?? []
       if (hosts.length === 0)
         throw new IdentityError(
           'NODE_HAS_NO_HOSTS',

@@ -16,6 +16,7 @@ import type { CaLog } from './ca-log.ts'
 import type { RestoreWarning } from './ca-restore-warning.ts'
 import type { Sign } from './ca-sign.ts'
 import type { Ca, CaOptions } from './ca-types.ts'
+import { copyAnswer } from './copy-answer.ts'
 import { parseRequest } from './read-request.ts'
 import type { RenewPeer } from './renew-peer.ts'
 
@@ -76,6 +77,6 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
     checkOption('ca.renew', 'peerOf', peerOf, 'a function', TYPES)
     const csr = await parseRequest(given, options)
     const claim = returnClaimOf(csr)
-    return claim === null ? await options.renewPeer(csr, await peerOf()) : await admitReturn(csr, claim)
+    return claim === null ? await options.renewPeer(csr, await copyAnswer(peerOf())) : await admitReturn(csr, claim)
   }
 }

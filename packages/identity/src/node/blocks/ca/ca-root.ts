@@ -1,4 +1,4 @@
-import { checkOption, equalBytes, isBytes } from '@leastwise/base'
+import { checkOption, copySettings, equalBytes, isBytes } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { type Certificate } from '../../../certificate/certificate.ts'
 import { isSelfIssued } from '../../../certificate/issuer-rules.ts'
@@ -61,6 +61,12 @@ interface Subtle extends SubtleSigning<WebCryptoKey> {
 }
 
 export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
+
+/** Copies options that may have keys. A provider may know the handle of a key by its identity, so that is not copied. */
+export function copyRootOptions<Options extends CaRootOptions>(given: Options): Options {
+  const handles = ['key', 'nextKey'].filter((name) => !isBytes(Reflect.get(Object(given) as object, name)))
+  return copySettings(given, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
+}
 
 export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
   if (key === undefined) return null

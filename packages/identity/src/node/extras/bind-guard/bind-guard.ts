@@ -50,8 +50,9 @@ async function addressOf(host: string): Promise<string> {
  * @throws {@link IdentityError} `ADDRESS_EXPOSED`, or `ADDRESS_UNKNOWN` if the name does not resolve.
  */
 export async function guardAddress(where: ListenAddress): Promise<string> {
-  const address = await addressOf(where.host)
-  if (where[dangerouslyExposeManagerToTheInternet] !== true && isExposed(address)) {
+  const { host, [dangerouslyExposeManagerToTheInternet]: mayExpose } = where
+  const address = await addressOf(host)
+  if (mayExpose !== true && isExposed(address)) {
     throw new IdentityError(
       'ADDRESS_EXPOSED',
       'a manager does not listen on a public address or on all addresses at once; name a private address, or set the symbol dangerouslyExposeManagerToTheInternet',
@@ -70,10 +71,11 @@ export async function guardAddress(where: ListenAddress): Promise<string> {
  *   operating system are passed on.
  */
 export async function guardedListen(server: Server, where: ListenAddress): Promise<AddressInfo> {
+  const { port } = where
   const host = await guardAddress(where)
   return await new Promise((resolve, reject) => {
     server.once('error', reject)
-    server.listen({ host, port: where.port }, () => {
+    server.listen({ host, port }, () => {
       server.off('error', reject)
       resolve(server.address() as AddressInfo)
     })

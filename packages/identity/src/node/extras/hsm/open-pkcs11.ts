@@ -1,3 +1,4 @@
+import { copyArgument, copyBytes, isBytes } from '@leastwise/base'
 import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
 import type { Signer } from '../../../ports.ts'
 import { hsmError } from './p11-failure.ts'
@@ -150,11 +151,16 @@ function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKe
   const known: KnownKey = { in: null, key: null }
   const call =
     (operation: 'encrypt' | 'decrypt'): TokenWrappingKey['subtle']['encrypt'] =>
-    async (algorithm, { id }, data) =>
-      await turns.use(
-        'repeatable',
-        async (crypto) => await crypto.subtle[operation](algorithm, await resolve(crypto, 'wrapping', id, known), data),
-      )
+    async (parameters, { id }, bytes) => {
+      const [algorithm, data] = [copyArgument(parameters), copyBytes(bytes)]
+      return await turns
+        .use(
+          'repeatable',
+          async (crypto) =>
+            await crypto.subtle[operation](algorithm, await resolve(crypto, 'wrapping', id, known), data),
+        )
+        .finally(() => isBytes(data) && data.fill(0))
+    }
   return { facts, key: { id: facts.id }, subtle: { encrypt: call('encrypt'), decrypt: call('decrypt') } }
 }
 
@@ -172,7 +178,8 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
   const parts: TokenParts = { library: options.library, token: { ...options.token }, pin: options.pin }
   const turns = await openTurns(parts, load)
 
-  const open = async (kind: TokenKeyKind, choice: TokenKeyChoice): Promise<TokenKeyFacts> => {
+  const open = async (kind: TokenKeyKind, given: TokenKeyChoice): Promise<TokenKeyFacts> => {
+    const choice = copyArgument(given)
     checkChoice(choice)
     const facts = await turns.use('repeatable', async (crypto) => factsOf(await findTokenKey(crypto, kind, choice)))
     checkId(facts)

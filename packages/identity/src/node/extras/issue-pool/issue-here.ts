@@ -32,7 +32,7 @@ export async function issueHere(authority: Authority, queue: IssueQueue): Promis
       const [share] = queue.take(1)
       const request = share?.batch.requests[share.from]
       if (share === undefined || request === undefined) break
-      settled.push([share, await resultOf(authority, request, share)])
+      settled.push([share, await share.batch.caller.runInAsyncScope(resultOf, null, authority, request, share)])
     } while (settled.length < MOST_IN_TURN && performance.now() < end)
     for (const [share, result] of settled) settle(share, [result])
     if (queue.size === 0) return

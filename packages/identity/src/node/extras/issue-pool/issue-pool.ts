@@ -1,3 +1,5 @@
+import { AsyncResource } from 'node:async_hooks'
+import { copyData } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import type { Authority } from '../../../issuing/authority.ts'
 import type { RandomSource } from '../../../ports.ts'
@@ -158,10 +160,18 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
       if (count === 0) return []
       const serials = drawSerials(count, random)
       const results: BatchResult[] = []
+      const batch = {
+        requests: copyData(requests),
+        now,
+        signal,
+        serials,
+        results,
+        caller: new AsyncResource('leastwise'),
+      }
       queued += count
       try {
         await new Promise<void>((done) => {
-          queue.add({ batch: { requests, now, signal, serials, results, open: count, done }, from: 0, to: count })
+          queue.add({ batch: { ...batch, open: count, done }, from: 0, to: count })
           pumpNextTurn()
         })
         signal.throwIfAborted()

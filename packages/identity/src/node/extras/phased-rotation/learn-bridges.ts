@@ -38,7 +38,8 @@ export interface LearnBridgesOptions {
  * @throws the reason of `signal`, or the error of the connection.
  */
 export async function learnBridges(options: LearnBridgesOptions): Promise<readonly Certificate[]> {
-  const { host, port, servername, trustBundle, roots, clusterId, now, signal } = options
+  const { host, port, servername, trustBundle, clusterId, now, signal } = options
+  const roots = [...options.roots]
   signal.throwIfAborted()
   const socket = connect({
     ...anonymousContextOptions(trustBundle, servername, {}, ['h2']),

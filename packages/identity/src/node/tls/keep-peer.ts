@@ -1,0 +1,17 @@
+const PROVEN = ['clusterId', 'nodeId', 'role', 'zone', 'spiffeId', 'serial', 'fingerprint', 'notBefore', 'notAfter']
+
+/**
+ * Remembers what a peer's certificate has proven, for later checks. The function returns the host's own object, which
+ * may be the key of a `WeakMap`. Once the host has changed a proven field, it returns a copy with the proven values.
+ * A value that does not describe a certificate is always returned as it is.
+ */
+export function keepPeer<Peer>(peer: Peer): () => Peer {
+  const fields = Object(peer) as Readonly<Record<string, unknown>>
+  if (!('serial' in fields)) return () => peer
+  const proven = PROVEN.map((name) => fields[name])
+  return () => {
+    let kept = peer
+    for (const [at, name] of PROVEN.entries()) if (fields[name] !== proven[at]) kept = { ...kept, [name]: proven[at] }
+    return kept
+  }
+}
