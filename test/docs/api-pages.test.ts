@@ -8,7 +8,7 @@ const read = (page: string): string => readFileSync(join(DIRECTORY, page), 'utf8
 const pages = pathsBelow(DIRECTORY).filter((page) => page.endsWith('.md'))
 
 it('no API page has a name that only the compiler or TypeDoc uses', () => {
-  expect(pages.filter((page) => /__namedParameters|__type|ArrayBufferLike/.test(read(page)))).toEqual([])
+  expect(pages.filter((page) => /__namedParameters|__type|__@|ArrayBufferLike/.test(read(page)))).toEqual([])
 })
 
 it('no API page names a release of Leastwise', () => {
