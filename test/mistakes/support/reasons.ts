@@ -35,7 +35,7 @@ export const EXCEPTIONS = {
   hostsOwn: "The call hands the host's own value back to it, and decides nothing by that value.",
   live: 'The host gives this object so that the call sees its later changes, or writes into it.',
   signed: 'All followers get the same signed bytes, to save memory. A receiver refuses changed bytes.',
-  label: 'The argument is the name that the error is to give.',
+  derived: 'The field is part of a verified peer or of a state. No host fills it in.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
   author: 'The callback reports a change in the context of its author, whose call may have returned.',
 } as const

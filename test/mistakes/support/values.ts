@@ -50,6 +50,7 @@ const OF_THE_RUNTIME = [Error, Date, Promise, URL, ArrayBuffer, KeyObject, Strea
 export function hasCalls(value: unknown): value is object {
   if (!isObject(value)) return isCallable(value)
   if (isCollection(value) || isParsed(value) || OF_THE_RUNTIME.some((kind) => value instanceof kind)) return false
+  if (ArrayBuffer.isView(value)) return false
   if (/Request|Response|Headers|CryptoKey|Stream/.test(Object.prototype.toString.call(value))) return false
   return !isPlain(value) || methodsOf(value).length > 0
 }
