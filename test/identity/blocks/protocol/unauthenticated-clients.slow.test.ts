@@ -5,16 +5,45 @@ import { PassThrough, Readable } from 'node:stream'
 import { systemClock } from '@leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createAnswers } from '../../../../packages/identity/src/node/blocks/protocol/answer-requests.ts'
+import type { Route } from '../../../../packages/identity/src/node/blocks/protocol/server-routes.ts'
 import { trackUnauthenticated } from '../../../../packages/identity/src/node/blocks/protocol/unauthenticated-clients.ts'
 import { until } from '../../../support/until.ts'
 import { wrong } from '../support.ts'
-import { openServer, send, watchWarnings } from './support.ts'
+import { openServer, send, V1, watchWarnings } from './support.ts'
 
 /** Set `JOINS=2000` for the full size. */
 const JOINS = Number(process.env['JOINS'] ?? 34)
 
 const socketFrom = (remoteAddress: string, remotePort?: number): Socket =>
   wrong(Object.assign(new PassThrough(), { remoteAddress, remotePort }))
+
+/** Answers `health` at once, and the route `/` after `finish`. `open` has the signal of each request for that route. */
+function slowRoute() {
+  const [clients, warnings, statuses] = [trackUnauthenticated(), watchWarnings(), [] as number[]]
+  const open: AbortSignal[] = []
+  let finish = (): void => undefined
+  const store = new Promise<string>((resolve) => {
+    finish = () => resolve('{}')
+  })
+  const route: Route = async (_message, _peerOf, signal) => {
+    open.push(signal)
+    return await store
+  }
+  const routes = new Map([['/', route]]).set(`${V1}health`, async () => ({}))
+  const parts = { routes, peerOf: wrong(null), clients, clock: systemClock }
+  const { answer, endWaits } = createAnswers({ ...parts, isLast: () => false, isClosing: () => false })
+  const post = async (isMember = false, url = '/'): Promise<void> => {
+    const socket = socketFrom('')
+    if (!isMember) clients.keep(socket)
+    const head = { socket, url, method: 'POST', headers: { 'content-length': '2' } }
+    const response: ServerResponse = wrong({
+      once: () => undefined,
+      writeHead: (status: number) => ({ end: () => statuses.push(status) }),
+    })
+    await answer(wrong(Object.assign(Readable.from(['{}']), head)) as IncomingMessage, response)
+  }
+  return { post, open, statuses, warnings, finish, endWaits }
+}
 
 describe('the unauthenticated clients of serveHttps', () => {
   it('are at most 1,024 from their first packet on, while members renew and machines join', async () => {
@@ -71,35 +100,35 @@ describe('the unauthenticated clients of serveHttps', () => {
   })
 
   it('leave at most 1,024 open requests at a slow store, and a member is still answered', async () => {
-    const [clients, warnings, statuses] = [trackUnauthenticated(), watchWarnings(), [] as number[]]
-    let [open, finish] = [0, (): void => undefined]
-    const store = new Promise<object>((resolve) => {
-      finish = () => resolve({})
-    })
-    const route = async (): Promise<never> => {
-      open += 1
-      return wrong(await store)
-    }
-    const parts = { routes: new Map([['/', route]]), peerOf: wrong(null), clients, clock: systemClock }
-    const { answer } = createAnswers({ ...parts, isLast: () => false, isClosing: () => false })
-    const post = async (isMember = false): Promise<void> => {
-      const socket = socketFrom('')
-      if (!isMember) clients.keep(socket)
-      const head = { socket, url: '/', method: 'POST', headers: { 'content-length': '2' } }
-      const response: ServerResponse = wrong({
-        once: () => undefined,
-        writeHead: (status: number) => ({ end: () => statuses.push(status) }),
-      })
-      await answer(wrong(Object.assign(Readable.from(['{}']), head)) as IncomingMessage, response)
-    }
+    const { post, open, statuses, warnings, finish } = slowRoute()
     const waiting = Array.from({ length: 1024 }, async () => await post())
-    await until('the open requests', () => open === 1024)
+    await until('the open requests', () => open.length === 1024)
     waiting.push(post(), post(true))
-    await until('both further requests', () => open + statuses.length === 1026)
-    expect([open, statuses, warnings()]).toEqual([1025, [503], [expect.stringContaining('check the store')]])
+    await until('both further requests', () => open.length + statuses.length === 1026)
+    expect([open.length, statuses, warnings()]).toEqual([1025, [503], [expect.stringContaining('check the store')]])
     finish()
     await Promise.all(waiting)
     await post()
     expect(statuses.at(-1)).toBe(200)
+  })
+
+  it('never keep health at 503 with requests that hang, and these count for only a minute', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { post, open, statuses, warnings, finish, endWaits } = slowRoute()
+    const waiting = Array.from({ length: 1024 }, async () => await post())
+    await vi.waitUntil(() => open.length === 1024, 30_000)
+    await post(false, `${V1}health`)
+    expect(statuses).toEqual([200])
+
+    vi.advanceTimersByTime(60_000)
+    expect(warnings()).toEqual([expect.stringContaining('no result for a minute')])
+    waiting.push(post())
+    await vi.waitUntil(() => open.length === 1025, 30_000)
+    endWaits()
+    expect(open.every(({ aborted }) => aborted)).toBe(true)
+    finish()
+    await Promise.all(waiting)
+    expect(statuses).toEqual(Array(1026).fill(200))
   })
 })
