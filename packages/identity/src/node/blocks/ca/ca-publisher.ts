@@ -62,12 +62,15 @@ async function renewListKey(log: CaLog, { lifetimeMs }: Issuers, issuer: Issuer,
 
 export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
   const { clusterId } = authorityOf(log.state())
+  /** The root whose lists a list key signs. They need no call of another service. */
+  let externalRoot = ''
 
   /** Each machine trusts the current root until the end of a rotation, so that root signs. */
   const signerOf = async (state: CaState, now: number): Promise<ListSigner> => {
     const { certificate: root } = authorityOf(state).roots[0]
     const issuer = await issuers.of(state, root)
     if (issuer.local !== null) return { signer: issuer.local.signer, chain: [] }
+    externalRoot = root
     // The key is stored, so that evictions still reach the machines while the external CA is down.
     const stored = state.listKey?.root === root ? state.listKey : null
     const { notBefore, notAfter } = parseCertificateChain(stored?.chain ?? root)[0] ?? parseCertificate(root)
@@ -76,7 +79,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
     if (stored === null || now > notAfter) return asListSigner(await renewal)
     let key = stored
     const replaced = renewal.then((next) => (key = next)).catch(() => undefined)
-    await waitAtMost(replaced, LIST_KEY_WAIT_MS)
+    await (now < notBefore ? replaced : waitAtMost(replaced, LIST_KEY_WAIT_MS))
     return asListSigner(key)
   }
 
@@ -103,20 +106,21 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
       throw error
     }
   }
-  const keptSince = keepLists(since, history, () => ({ step: history.record(listedIn(log.state())), ...log.times() }))
+  const kept = keepLists(since, history, () => ({ step: history.record(listedIn(log.state())), ...log.times() }))
+  const needsSigner = (): boolean => {
+    const [root] = log.state().roots
+    return root?.privateKey === null && root.certificate !== externalRoot
+  }
   let crlNumber = 0
   return {
-    since: async (held) => {
-      const { roots, listKey } = log.state()
-      return await (roots[0]?.privateKey === null && listKey === null ? keptSince : since)(held)
-    },
+    since: async (held) => await (needsSigner() ? kept.since(held) : since(held)),
     isFresh: (mark) => {
       const { now } = log.times()
       return isSignedSince(mark, signed !== null && Math.abs(now - signed.at) < REUSE_MS ? signed.at : now)
     },
     list: async () => {
       await log.sync()
-      return (await since('')).list
+      return (await (needsSigner() ? kept.signWhole() : since(''))).list
     },
     crl: async (lifetimeMs) => {
       let number = 0

@@ -19,7 +19,20 @@ interface MarkedList {
   readonly list: string
 }
 
+interface KeptList extends MarkedList {
+  readonly at: number
+  /** Rises with each request for a signature. */
+  readonly turn: number
+}
+
 type Since = (held: string) => Promise<MarkedList>
+
+interface KeptLists {
+  /** Answers the request of a machine. */
+  readonly since: Since
+  /** Signs the whole list for the host, without a time limit, and keeps it for the machines. */
+  readonly signWhole: () => Promise<MarkedList>
+}
 
 async function inTime(signing: Promise<MarkedList>): Promise<MarkedList> {
   const ended: { list?: MarkedList } = {}
@@ -38,9 +51,10 @@ export function keepLists(
   sign: Since,
   history: ListHistory,
   current: () => { readonly step: ListStep; readonly now: number },
-): Since {
+): KeptLists {
   /** The last list for each base. The whole list has none. */
-  const kept = new Map<ListStep | undefined, MarkedList & { readonly at: number }>()
+  const kept = new Map<ListStep | undefined, KeptList>()
+  let turns = 0
   let failure = { error: undefined as unknown, at: -Infinity }
 
   /** Returns the kept list for this base, if its holder would lack no eviction and no root. */
@@ -55,16 +69,18 @@ export function keepLists(
     return list?.mark === markOf(step, now) ? list : undefined
   }
   const signAndKeep = async (held: string, base?: ListStep): Promise<MarkedList> => {
-    const at = current().now
+    const [at, turn] = [current().now, ++turns]
     const list = await sign(held)
-    if (kept.size >= MAX_REUSED) kept.clear()
-    kept.set(base, { ...list, at })
+    // A late signature must not replace a newer list.
+    if (turn < (kept.get(base)?.turn ?? 0)) return list
+    if (kept.size >= MAX_REUSED) for (const other of kept.keys()) if (other !== undefined) kept.delete(other)
+    kept.set(base, { ...list, at, turn })
     // A machine that restarts during an outage needs the whole list.
     if (base !== undefined && ofThisHour() === undefined) signAndKeep('').catch(() => undefined)
     return list
   }
 
-  return async (held) => {
+  const since: Since = async (held) => {
     const base = history.baseOf(held, current().now)
     const spare = (): MarkedList | undefined => stillTrue(base) ?? stillTrue()
     const rests = (): boolean => performance.now() - failure.at < (spare() ? REST_MS.withList : REST_MS.without)
@@ -84,4 +100,5 @@ export function keepLists(
     if (list === undefined) throw failure.error
     return list
   }
+  return { since, signWhole: async () => await signAndKeep('') }
 }
