@@ -11,7 +11,7 @@ import {
 } from '@leastwise/identity/parts'
 import { memoryLog } from '@leastwise/raftlog'
 import { hashPublicKey } from '@leastwise/tokens/parts'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { createCertificateIssuing } from '../../../packages/manager/src/ca/issuing/issuing.ts'
 import type { Admission } from '../../../packages/manager/src/ports/issuing.ts'
 import type { RootSigner } from '../../../packages/manager/src/ports/root-signer.ts'
@@ -46,7 +46,10 @@ const admitted = ({ nodeId, role, csr, certificate, certificateChain }: TestNode
 ]
 
 /** A cluster in memory with these managers, and a worker whose first certificate waits to be signed. */
-async function storeOf({ clusterId, root, rootKey, now }: TestCluster, ...managers: TestNode[]): Promise<ClusterStore> {
+async function storeOf(
+  { clusterId, root, rootKey, now }: Omit<TestCluster, 'rootKey'> & { readonly rootKey: TestCluster['rootKey'] | null },
+  ...managers: TestNode[]
+): Promise<ClusterStore> {
   const store = await openStore(memoryLog())
   const csr = await createCsr(createNodeKey())
   const publicKeyHash = hashPublicKey(csr.publicKey, systemDigest)
@@ -194,4 +197,20 @@ describe('a certificate that is signed before the admission of its node', () => 
   it('is not requested from a signer outside the process', async () => {
     expect((await scene({} as RootSigner)).record).toBeNull()
   })
+})
+
+it('signs without a restart after its HSM has failed the first request', async () => {
+  const cluster = await testCluster()
+  const store = await storeOf({ ...cluster, rootKey: null })
+  const signer = vi.fn(async () => openSigner(cluster.rootKey)).mockRejectedValueOnce(new Error('the HSM is down'))
+  const { signal } = new AbortController()
+  const issuing = createCertificateIssuing({
+    store,
+    now: () => cluster.now,
+    rootSigner: { kind: 'hsm', signer },
+    signal,
+  })
+  await expect(issuing.issueNow(WORKER)).rejects.toThrow('the HSM is down')
+  await issuing.issueNow(WORKER)
+  expect(nodeOf(store.state().membership, WORKER)?.status).toBe('issued')
 })

@@ -67,7 +67,11 @@ export function createNodeSigner(
   const openOnce = async (parts: IssuingParts): Promise<SigningAuthority> => {
     const { issuerId } = parts
     if (signing?.issuerId !== issuerId) signing = { issuerId, open: openIssuer(parts, rootSigner) }
-    return await signing.open
+    return await signing.open.catch((error: unknown) => {
+      // An HSM that is down now may work for the next request.
+      signing = null
+      throw error
+    })
   }
 
   return async (node, request) => {
