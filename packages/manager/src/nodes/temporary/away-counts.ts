@@ -3,6 +3,7 @@ import { DEFAULT_STOP_GRACE_MS } from '@leastwise/contract'
 import { changedNodes, listNodes, type NodeRecord, nodeOf, recoveryClaimOf } from '@leastwise/identity/internal'
 import type { ClusterState } from '../../state/cluster-state.ts'
 import { type Absence, absenceOf } from '../../state/parts/absences.ts'
+import { joinRuleNodeOf } from '../../state/parts/identity/join-rules.ts'
 import { isStoppingForWorkerShutdown, tasksOnNode } from '../../state/parts/task-records.ts'
 import type { PresenceTracker } from '../../state/presence-tracker.ts'
 import { isOutageSuspected, wasLostBeforeLastJoin } from './suspect-outage.ts'
@@ -26,7 +27,7 @@ const EXPIRED_NODE_RECOVERY_WAIT_MS = 3_600_000 + RECONNECT_GRACE_MS
  * A suspected network outage delays the removal of nodes by at most this time. The limit is needed because all nodes
  * may really have stopped.
  */
-// Limit (Members): delay of removals while all nodes seem to be cut off | $ | their time away counts again
+// Limit (Members): delay of removals while all nodes seem to be cut off, or an expired node waits for the signer | $ | their time away counts again
 const MAX_REMOVAL_DELAY_IN_OUTAGE_MS = 86_400_000
 /** A node whose certificate expired in a long outage may wait this long for an operator's approval. */
 const APPROVAL_WAIT_MS = 7 * 86_400_000
@@ -87,6 +88,17 @@ function longestStopGraceOnNode({ tasks }: ClusterState, nodeId: string): number
   for (const task of valuesOfMap(tasksOnNode(tasks, nodeId)))
     if (isStoppingForWorkerShutdown(task)) graceMs = Math.max(graceMs, task.stopGraceMs ?? DEFAULT_STOP_GRACE_MS)
   return graceMs
+}
+
+/**
+ * An expired node gets no session until its request is signed. So an outage of the signer is not its absence. A node of
+ * a join rule never returns after its expiry.
+ */
+function waitsForSigner({ membership, joinRules }: ClusterState, nodeId: string, now: number): boolean {
+  const node = nodeOf(membership, nodeId)
+  if (node?.status !== 'renew' || joinRuleNodeOf(joinRules, nodeId) !== null) return false
+  const expiredForMs = now - (node.notAfter ?? now)
+  return expiredForMs > 0 && expiredForMs < MAX_REMOVAL_DELAY_IN_OUTAGE_MS
 }
 
 export function createAbsenceCounters(
@@ -151,7 +163,7 @@ export function createAbsenceCounters(
       doubtedMs = isSuspected ? doubtedMs + passedMs : 0
       const findings = { due: [] as string[], toSave: [] as Absence[], returned: [] as string[] }
       for (const [nodeId, count] of counts) {
-        const isHeld = isOutage && !wasLostBeforeLastJoin(connectivity, nodeId)
+        const isHeld = (isOutage && !wasLostBeforeLastJoin(connectivity, nodeId)) || waitsForSigner(state, nodeId, now)
         count.undisturbedMs = isHeld ? 0 : count.undisturbedMs + passedMs
         const saved = absenceOf(absences, nodeId)?.awayMs ?? null
         if (presence.get(nodeId) === 'ready') {
