@@ -23,10 +23,11 @@ const DAY_MS = 86_400_000
 /** A manager on a shared log whose reads can be replaced. The test ends each pause between two reads. */
 async function managerOnSharedLog() {
   const opened = await (await createClusterInMemory(Date.now(), { tokensFor: [] })).open(null)
-  const log = { read: (): Promise<void> => Promise.resolve() }
+  const log = { read: (): Promise<void> => Promise.resolve(), isStandby: false }
   const engine: LogEngine = {
     ...opened.engine,
     kind: 'etcd',
+    mayBeStandby: () => log.isStandby,
     openStore: async (options) => ({ ...(await opened.engine.openStore(options)), upToDate: () => log.read() }),
   }
   let endPause = (): void => undefined
@@ -64,11 +65,12 @@ async function managerOnSharedLog() {
 }
 
 it.each([
-  ['fail', () => Promise.reject(new Error('cut off'))],
-  ['hang', () => new Promise<void>(() => undefined)],
+  ['fail', () => Promise.reject(new Error('cut off')), false],
+  ['hang', () => new Promise<void>(() => undefined), false],
+  ['come from a stale standby', () => Promise.resolve(), true],
 ])(
   'a manager refuses all nodes after reads of the shared log %s for a day, and accepts nodes again after a successful read',
-  async (_, read) => {
+  async (_, read, isStandby) => {
     const { manager, log, pass, refusals } = await managerOnSharedLog()
     const { token } = await manager.tokens.create({ role: 'worker' })
     await using node = await openNode({ directory: join(tempDir(), 'node'), managers: [manager.address], token })
@@ -91,7 +93,7 @@ it.each([
     const isReady = (): boolean => manager.nodes.list({ id: node.id })[0]?.state === 'ready'
     await until('a session', isReady)
 
-    log.read = read
+    Object.assign(log, { read, isStandby })
     await pass(DAY_MS)
     const peer = await prove()
     const signal = peer?.signal
@@ -103,7 +105,7 @@ it.each([
     await until('a refused session', () => refusals.has('connection-refused EVICTIONS_STALE'))
     expect([isReady(), refusals.has('peer-refused EVICTIONS_STALE')]).toEqual([false, true])
 
-    log.read = () => Promise.resolve()
+    Object.assign(log, { read: () => Promise.resolve(), isStandby: false })
     await pass(LOG_READ_INTERVAL_MS)
     expect([(await prove())?.nodeId, await isServed()]).toEqual([node.id, true])
     await until('a new session', isReady)
