@@ -1,3 +1,4 @@
+import { copyData } from '@leastwise/base'
 import { createTrigger } from '@leastwise/identity/internal'
 import type { SecretReport } from '../secret-report.ts'
 import { MAX_SECRET_REPORTS } from '../wire/limits.ts'
@@ -25,7 +26,7 @@ export function createSecretReportQueue(): SecretReportQueue {
   }
   return {
     add: (reports) => {
-      for (const report of reports) waiting.push(report)
+      for (const report of reports) waiting.push(copyData(report))
       trimAndWake()
     },
     take: async ({ signal }) => {
@@ -33,7 +34,7 @@ export function createSecretReportQueue(): SecretReportQueue {
       return waiting.splice(0, MAX_SECRET_REPORTS)
     },
     giveBack: (reports) => {
-      waiting.unshift(...reports)
+      waiting.unshift(...copyData(reports))
       trimAndWake()
     },
   }

@@ -1,4 +1,4 @@
-import { createSerialQueue, equalBytes } from '@leastwise/base'
+import { copyArgument, createSerialQueue, equalBytes } from '@leastwise/base'
 import { createTrigger, type Trigger } from '@leastwise/identity/internal'
 import { systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '../../client/events.ts'
@@ -68,7 +68,7 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   const change = async (decide: () => Promise<NodeCredentials>): Promise<NodeCredentials> =>
     await inTurn(async () => {
       const next = await decide()
-      await options.saveCredentials(next)
+      await options.saveCredentials(copyArgument(next))
       const before = credentials
       credentials = next
       // The node must register again, because a manager learns a node's issuer and trust bundle only from a

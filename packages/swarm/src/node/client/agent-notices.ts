@@ -1,4 +1,4 @@
-import { equalBytes, raceJobs } from '@leastwise/base'
+import { copyData, equalBytes, raceJobs } from '@leastwise/base'
 import type { NodeCredentials } from '../../client/events.ts'
 import type { ManagerPool } from '../../client/manager-pool.ts'
 import type { ManagerList } from '../../session-update.ts'
@@ -50,7 +50,7 @@ export function createSessionNoticeHandler(options: SessionNoticeHandlerOptions)
   })
   const managerLists = createRetryingSaver<ManagerList>({
     save: async (managers) => {
-      await saveManagers(managers)
+      await saveManagers(copyData(managers))
       emit({ type: 'managers', managers })
     },
     onFailure: failed('managers'),

@@ -1,5 +1,5 @@
 import { getFips } from 'node:crypto'
-import { awaitUnlessAborted } from '@leastwise/base'
+import { awaitUnlessAborted, copySettings } from '@leastwise/base'
 import { parseClusterId, type TrustBundle } from '@leastwise/identity/internal'
 import { createPendingKey, type PendingKey } from '@leastwise/identity/node/internal'
 import { parseJoinToken } from '@leastwise/tokens/internal'
@@ -105,7 +105,8 @@ async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<
  * `CERTIFICATE_FAILED`,
  * `CERTIFICATE_UNACCEPTABLE`, `MANAGER_REFUSED`, `ADDRESS_MALFORMED`; `MANAGER_UNREACHABLE` or `JOIN_DELAYED` after five attempts.
  */
-export async function joinCluster(options: JoinOptions): Promise<NodeCredentials> {
+export async function joinCluster(given: JoinOptions): Promise<NodeCredentials> {
+  const [options, byRule] = [copySettings(given), copySettings(given.byRule)]
   const { token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = options
   if (parseJoinToken(token).fips && getFips() === 0)
     throw new SwarmError(
@@ -139,7 +140,6 @@ export async function joinCluster(options: JoinOptions): Promise<NodeCredentials
   ): Promise<NodeCredentials> => {
     const open = (): ManagerLink => openLink(address, { kind: 'bundle', trustBundle: bundle.pem, bridges })
     using link = open()
-    const { byRule } = options
     const clusterId = byRule === undefined ? null : await askForClusterId(link, signal)
     return await obtainCredentials(link, {
       reopen: open,

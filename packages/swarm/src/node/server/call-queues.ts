@@ -1,3 +1,5 @@
+import { AsyncResource } from 'node:async_hooks'
+
 /**
  * Queues a call under `queueName`, and calls `begin` when it is the call's turn. The returned function removes the call
  * from the queue, unless the call is already at the front.
@@ -17,7 +19,8 @@ export function createCallQueues(): EnqueueCall {
   let first = new Map<string, () => void>()
   const others = new Map<string, Set<() => void>>()
 
-  const turn = (): void => {
+  // A turn begins the calls of all peers, so it must not have the async context of one connection.
+  const turn: () => void = AsyncResource.bind(() => {
     const now = first
     first = new Map()
     for (const queueName of now.keys()) {
@@ -31,7 +34,7 @@ export function createCallQueues(): EnqueueCall {
     }
     if (first.size > 0) setImmediate(turn)
     for (const begin of now.values()) begin()
-  }
+  })
 
   return (queueName, begin) => {
     if (first.has(queueName)) others.set(queueName, (others.get(queueName) ?? new Set<() => void>()).add(begin))

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import { USER_AGENT_HEADER } from '@leastwise/base'
+import { copyArgument, USER_AGENT_HEADER } from '@leastwise/base'
 import { patientConnect } from '@leastwise/identity/node/internal'
 import { checkManagerUrl } from '../../client/address.ts'
 import { TunnelError } from '../../errors.ts'
@@ -85,7 +85,7 @@ async function connectWebSocket(
 export function openTunnel(url: string, service: 'nodes' | 'operators', options: TunnelOptions = {}): Duplex {
   const target = checkManagerUrl(url)
   const tunnel = new Tunnel()
-  connectWebSocket(tunnel, target, subprotocolOf(service), options).catch((error: unknown) => {
+  connectWebSocket(tunnel, target, subprotocolOf(service), copyArgument(options)).catch((error: unknown) => {
     tunnel.destroy(error instanceof TunnelError ? error : connectionFailedError(target, null, error))
   })
   return tunnel
