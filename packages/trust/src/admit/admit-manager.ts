@@ -28,5 +28,5 @@ export function admitManager(repository: Repository | null, key: string, now: nu
  */
 export function listSignedManagers(repository: Repository | null): readonly string[] | null {
   const policy = repository === null ? null : signedWorkOf(repository).policy
-  return policy === null ? [] : (policy.managers ?? null)
+  return policy === null ? [] : (policy.managers?.slice() ?? null)
 }

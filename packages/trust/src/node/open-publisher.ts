@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { copySettings } from '@leastwise/base'
 import { POLICY_NAME } from '../admit/policy.ts'
 import { TrustError } from '../errors.ts'
 import { MAX_ROOT_BYTES } from '../limits.ts'
@@ -30,7 +31,8 @@ function checkPublisherOptions({ freshMs, manager }: PublisherOptions): void {
  *
  * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository.
  */
-export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
+export async function createPublisher(given: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
+  const options = copySettings(given)
   const { directory, wrapper, signers = [] } = options
   checkPublisherOptions(options)
   await mkdir(directory, { recursive: true })
@@ -71,8 +73,9 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
  * @throws {@link TrustError} `STATE_LOST` if this operator has no repository in the directory, and `root` is missing.
  */
 export async function openPublisher(
-  options: PublisherOptions & { readonly root?: Uint8Array },
+  given: PublisherOptions & { readonly root?: Uint8Array },
 ): Promise<Publisher & Sealer & PublicationExchange> {
+  const options = copySettings(given)
   const { directory, root } = options
   checkPublisherOptions(options)
   const memory = fileMemory(join(directory, 'keys', 'seen'))

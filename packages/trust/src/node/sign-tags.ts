@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import type { Signer } from '@leastwise/identity/internal'
 import { TrustError } from '../errors.ts'
 import { AnswerError, formatCause } from '../failure-cause.ts'
@@ -145,8 +146,9 @@ async function upload(lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>, signi
  */
 export async function signTags(
   tags: Readonly<Record<string, { readonly sha256: string; readonly length: number } | null>>,
-  signing: TagSigning,
+  given: TagSigning,
 ): Promise<readonly string[]> {
+  const signing = copyArgument(given)
   const { trust, signer } = signing
   const targets = Object.entries(tags).map(([tag, image]) => {
     if (!TAG.test(tag)) throw new TrustError('NAME_INVALID', 'an image is signed by its tag, such as "1.2"')

@@ -1,4 +1,4 @@
-import { toNumber } from '@leastwise/base'
+import { copyArgument, toNumber } from '@leastwise/base'
 import type { ImageSignatures } from '../../admit/admit.ts'
 import { type ImageReference } from '../../admit/image-reference.ts'
 import { isPem, type Rule } from '../../admit/policy.ts'
@@ -81,7 +81,7 @@ export async function imageSignatures(
   image: string,
   search: ImageSearch = {},
 ): Promise<ImageSignatures | null> {
-  const { credentials, now = Date.now } = search
+  const { credentials, now = Date.now } = copyArgument(search)
   const reference = requireImage(image)
   const rules = repository === null ? [] : possibleImageRules(repository, reference)
   if (!rules.some(({ signers }) => signers.some(isPem))) return null

@@ -1,4 +1,4 @@
-import { createDeadline, type JoinedSignal } from '@leastwise/base'
+import { copyArgument, createDeadline, type JoinedSignal } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'
@@ -64,7 +64,7 @@ export async function resolveImage(
 ): Promise<ImageReference & { readonly sha256: string; readonly length: number }> {
   const { name, tag, sha256 } = requireImage(image)
   const host = name.slice(0, name.indexOf('/'))
-  const credentials = credentialsFor(host, search.credentials, false)
+  const credentials = copyArgument(credentialsFor(host, search.credentials, false))
   using deadline = searchDeadline(search)
   const manifest = await registryOf(name, credentials, deadline.signal)
     .manifest(sha256 === null ? (tag ?? '') : `sha256:${sha256}`)
