@@ -2,6 +2,7 @@ import type { NodeOptions } from '@leastwise/agent'
 import { keepLoadingContext } from '@leastwise/base'
 import {
   checkArgument,
+  copyOpenOptions,
   openWithRuntimeChecks,
   type ReceiptsCheck,
   refuseUndefinedOptions,
@@ -38,8 +39,9 @@ keepLoadingContext()
  * ```
  */
 export async function openManager<const States extends Deciders = Readonly<Record<string, AnyDecider>>>(
-  options: ManagerOptions<States>,
+  given: ManagerOptions<States>,
 ): Promise<Manager<States>> {
+  const options = copyOpenOptions(given)
   const managers = await import('@leastwise/manager/open-manager')
   return await openWithRuntimeChecks('openManager', options, async () => await managers.openManager(options))
 }
@@ -66,7 +68,8 @@ export async function openManager<const States extends Deciders = Readonly<Recor
  * await node.close()
  * ```
  */
-export async function openNode(options: NodeOptions): Promise<Node> {
+export async function openNode(given: NodeOptions): Promise<Node> {
+  const options = copyOpenOptions(given)
   const nodes = await import('@leastwise/runner/open-node')
   return await openWithRuntimeChecks('openNode', options, async () => await nodes.openNodeWithDependencies(options, {}))
 }
@@ -128,7 +131,8 @@ export async function openJournal<State, Event, Command = never>(
  * assert.equal(nodeId, manager.id)
  * ```
  */
-export async function restoreManager(options: RestoreOptions): Promise<Restored> {
+export async function restoreManager(given: RestoreOptions): Promise<Restored> {
+  const options = copyOpenOptions(given)
   const restoring = await import('@leastwise/manager/restore')
   return await openWithRuntimeChecks('restoreManager', options, async () => await restoring.restoreManager(options))
 }

@@ -1,4 +1,4 @@
-import { checkArgument } from '@leastwise/contract'
+import { checkArgument, copyOpenOptions } from '@leastwise/contract'
 import type { ConnectOptions, ManagerClient } from './manager-client.ts'
 
 // Each function loads its code on demand, so a program that uses only `callManager` starts quickly.
@@ -19,7 +19,8 @@ import type { ConnectOptions, ManagerClient } from './manager-client.ts'
  * await client.close()
  * ```
  */
-export async function connectManager(options: ConnectOptions): Promise<ManagerClient> {
+export async function connectManager(given: ConnectOptions): Promise<ManagerClient> {
+  const options = copyOpenOptions(given)
   const clients = await import('./manager-client.ts')
   return await clients.connectManager(options)
 }

@@ -1,4 +1,12 @@
-import { type Clock, createBackoff, createDeadline, createNotifier, joinSignals, type Notifier } from '@leastwise/base'
+import {
+  type Clock,
+  copyArgument,
+  createBackoff,
+  createDeadline,
+  createNotifier,
+  joinSignals,
+  type Notifier,
+} from '@leastwise/base'
 import {
   checkArgument,
   errorCodeOf,
@@ -121,7 +129,7 @@ export function buildTaskCreateMethod(
     })
     using joined = signal === undefined ? null : joinSignals(closed, signal)
     const until = joined?.signal ?? closed
-    const request = withSecretReferences('tasks.create', task)
+    const request = withSecretReferences('tasks.create', copyArgument(task))
     const { handler, nodeId, zone } = Object(request) as TaskRequest
     const readyWithinMs = givenMs ?? (handler === undefined ? 0 : HANDLER_READY_TIMEOUT_MS)
     // `SECRET_WRONG_ZONE` can also be temporary: a worker may still join in a zone that is allowed to have the secrets.

@@ -1,4 +1,4 @@
-import type { Clock } from '@leastwise/base'
+import { type Clock, copyArgument } from '@leastwise/base'
 import {
   type AuditMethods,
   applyService,
@@ -84,6 +84,19 @@ export type SecretCalls = SecretMethods
 export const createManagerMethods = <Where extends Place>(
   caller: OperationCaller<Where>,
   waiting: { readonly clock: Clock; readonly closed: AbortSignal },
+): ManagerMethods<Where> =>
+  methodsOf(
+    {
+      ...caller,
+      // A generator reads its arguments only when the host asks for the first part.
+      follow: (operation, args, options) => caller.follow(operation, args, copyArgument(options)),
+    },
+    waiting,
+  )
+
+const methodsOf = <Where extends Place>(
+  caller: OperationCaller<Where>,
+  waiting: Parameters<typeof createManagerMethods>[1],
 ): ManagerMethods<Where> => ({
   ...createAuditMethods(caller),
   ...createHealthMethods(caller),

@@ -1,4 +1,4 @@
-import { type Clock, joinSignals } from '@leastwise/base'
+import { type Clock, copyArgument, copyBytes, joinSignals } from '@leastwise/base'
 import {
   checkArgument,
   inspectSecret,
@@ -26,7 +26,7 @@ export const createSecretRotateMethod =
       value = createId(systemRandom) as string as Value,
       unfinished = null,
       signal = closed,
-    } = validateOptions('secrets.rotate', options, {
+    } = validateOptions('secrets.rotate', copyArgument(options), {
       change: 'a function?',
       signal: 'an AbortSignal?',
       unfinished: "'continue' or 'back'?",
@@ -45,7 +45,7 @@ export const createSecretRotateMethod =
         return await Promise.resolve({
           value,
           change: async () => {
-            await change?.({ next: value, signal: until })
+            await change?.({ next: copyBytes(value), signal: until })
           },
         })
       },

@@ -71,6 +71,7 @@ export async function runWithSecrets(
   const mayUseDisk = options[dangerouslyWriteSecretsToDisk] === true
   const words: [string, ...string[]] = [command[0], ...command.slice(1)]
   // Each program that imports `leastwise` loads this file, and few of them need the rest.
+  const variables = { ...env }
   const { runWithFiles } = await import('./programs/run-with-files.ts')
-  return await runWithFiles(values, words, { env, cwd, stopGraceMs, signal, mayUseDisk })
+  return await runWithFiles(values, words, { env: variables, cwd, stopGraceMs, signal, mayUseDisk })
 }

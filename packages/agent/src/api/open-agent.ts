@@ -1,4 +1,4 @@
-import { openWithRuntimeChecks } from '@leastwise/contract'
+import { copyOpenOptions, openWithRuntimeChecks } from '@leastwise/contract'
 import type { AgentOptions, StreamAgentOptions } from '../settings/node-options.ts'
 import type { Agent } from './agent.ts'
 import { openAgentWithDependencies } from './open-with-dependencies.ts'
@@ -27,6 +27,6 @@ export function openAgent(options: AgentOptions | StreamAgentOptions): Promise<A
 /** With this signature, `Parameters<typeof openAgent>` has the option `managers`. */
 export function openAgent(options: AgentOptions): Promise<Agent>
 export async function openAgent(options: AgentOptions | StreamAgentOptions): Promise<Agent> {
-  const open = async (): Promise<Agent> => await openAgentWithDependencies('openAgent', options, {})
+  const open = async (): Promise<Agent> => await openAgentWithDependencies('openAgent', copyOpenOptions(options), {})
   return await openWithRuntimeChecks('openAgent', options, open)
 }

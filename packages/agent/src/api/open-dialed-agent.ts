@@ -1,4 +1,4 @@
-import { openWithRuntimeChecks } from '@leastwise/contract'
+import { copyOpenOptions, openWithRuntimeChecks } from '@leastwise/contract'
 import type { DialedAgent, DialedAgentOptions } from './dialed/dialed-agent.ts'
 
 /**
@@ -8,7 +8,8 @@ import type { DialedAgent, DialedAgentOptions } from './dialed/dialed-agent.ts'
  * @throws ClusterError `ALREADY_RUNNING` if the agent has joined, and is open already.
  * @throws TypeError for an option that does not exist.
  */
-export async function openDialedAgent(options: DialedAgentOptions): Promise<DialedAgent> {
+export async function openDialedAgent(given: DialedAgentOptions): Promise<DialedAgent> {
+  const options = copyOpenOptions(given)
   const { startDialedAgent } = await import('./dialed/dialed-agent.ts')
   return await openWithRuntimeChecks('openAgent', options, async () => await startDialedAgent(options))
 }

@@ -1,5 +1,6 @@
+import { AsyncResource } from 'node:async_hooks'
 import { X509Certificate } from 'node:crypto'
-import { createBackoff, createDeadline, joinSignals } from '@leastwise/base'
+import { copyData, createBackoff, createDeadline, joinSignals } from '@leastwise/base'
 import {
   type AnnounceNodeEvent,
   ClusterError,
@@ -35,7 +36,7 @@ async function* watchValue<Value>(
     if (value === null || value === last) await changed.wait(joined.signal)
     else {
       last = value
-      yield value
+      yield copyData(value)
     }
   }
 }
@@ -80,7 +81,7 @@ function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiff
   return {
     spiffeId,
     get bundle() {
-      return requireBundle(parts)
+      return copyData(requireBundle(parts))
     },
     jwt: async (given) => {
       const all = new Set<string>(Array.isArray(given) ? given : [given])
@@ -118,6 +119,7 @@ export function openServiceIdentities(line: IdentityLine, announce: AnnounceNode
   const cache = createCredentialCache(line, follower)
   const parts = { ...follower, line, cache, announce }
   const identities = new Map<string, ServiceIdentity>()
+  const renewInBackground = AsyncResource.bind(keepRenewed)
   const waitForFirstView = async (): Promise<void> => {
     line.closed.throwIfAborted()
     if (view() === null) await ask(() => undefined)
@@ -140,12 +142,12 @@ export function openServiceIdentities(line: IdentityLine, announce: AnnounceNode
       const spiffeId = new X509Certificate(text).subjectAltName?.replace(/^URI:/, '') ?? ''
       const identity = createServiceIdentity(parts, name, spiffeId)
       identities.set(service, identity)
-      void keepRenewed(parts, name)
+      void renewInBackground(parts, name)
       return identity
     },
     bundle: async (): Promise<IdentityBundle> => {
       await waitForFirstView()
-      return requireBundle(follower)
+      return copyData(requireBundle(follower))
     },
     bundles: (signal: AbortSignal) => watchValue(line, signal, () => view()?.bundle ?? null),
   }

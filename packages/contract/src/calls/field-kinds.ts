@@ -1,3 +1,4 @@
+import { copyBytes, copyData } from '@leastwise/base'
 import type { Grantee } from '../secrets/grantee.ts'
 import type { ExpectedType } from '../system/options.ts'
 import type { TaskIdentity } from '../tasks/task-identity.ts'
@@ -93,11 +94,12 @@ export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules
     decode: parseJsonOrKeepAsIs,
   },
   id: { wanted: 'an id', refusesNull: true },
-  identity: { wanted: 'an object', refusesNull: true, copy: (value) => ({ ...value }) },
+  identity: { wanted: 'an object', refusesNull: true, copy: (value) => copyData({ ...value }) },
   integer: WHOLE_NUMBER_RULES,
-  json: { wanted: 'JSON', refusesNull: true },
+  json: { wanted: 'JSON', refusesNull: true, copy: (value) => copyData(value) },
   key: {
     wanted: 'bytes',
+    copy: (value) => copyBytes(value),
     encode: (value) => Buffer.from(value).toString('base64'),
     decode: (sent) => (typeof sent === 'string' ? Uint8Array.from(Buffer.from(sent, 'base64')) : sent),
   },

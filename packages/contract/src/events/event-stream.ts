@@ -1,5 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-import { createNotifier } from '@leastwise/base'
+import { copyData, createNotifier } from '@leastwise/base'
 import { validateOptions } from '../system/options.ts'
 import type { Announcement, MissedEventsNotice } from './events.ts'
 import { callListener } from './listener.ts'
@@ -124,7 +124,7 @@ export function createEventStream<Told extends Announcement>(
   }
   return {
     announce: (announcement) => {
-      const event: Event = Object.freeze({ at: now(), ...announcement })
+      const event: Event = Object.freeze({ at: now(), ...copyData(announcement) })
       counts.add(event)
       const size = JSON.stringify(event).length
       kept.push({ number: total, event, chars: size })

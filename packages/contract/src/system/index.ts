@@ -6,6 +6,7 @@ export {
   parseHostAndPort,
   parseManagerUrl,
 } from './address.ts'
+export { copyOpenOptions } from './copy-options.ts'
 export {
   certificateSerialOf,
   loadCredentials,

@@ -1,4 +1,4 @@
-import { joinSignals } from '@leastwise/base'
+import { copyData, joinSignals } from '@leastwise/base'
 import {
   type AnnounceManagerEvent,
   type AnyOperation,
@@ -89,7 +89,7 @@ export function createDispatcher(
   ): Answer => {
     try {
       caller.admit?.(operation, input)
-      return show(caller, operation, input, handlerOf(operation).run(input as never, caller)) as Answer
+      return copyData(show(caller, operation, input, handlerOf(operation).run(input as never, caller))) as Answer
     } catch (error) {
       throw refused(caller, operation, input, error)
     }
@@ -120,7 +120,8 @@ export function createDispatcher(
       return {
         call: async (operation, ...given) => {
           const input = validateMethodInput(operation, given)
-          return await inOrder(operation, input, async () => await ask(operation, input))
+          // An answer may have parts of the cluster's state, which the host must not be able to change.
+          return copyData(await inOrder(operation, input, async () => await ask<never>(operation, input)))
         },
         read: (operation, input, pick = (answer) => answer as never) =>
           pick(readNow(caller, operation, validateMethodInput(operation, [input as object]))),
@@ -131,7 +132,7 @@ export function createDispatcher(
           const input = validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' })
           const parts = await ask<StreamedAnswer<never>>(operation, input)
           using until = options.signal === undefined ? null : joinSignals(closed, options.signal)
-          yield* parts(until?.signal ?? closed)
+          for await (const part of parts(until?.signal ?? closed)) yield copyData(part)
         },
       }
     },

@@ -41,9 +41,10 @@ const defineLabels = createGetterDefiner('labels')
  * the node had at first. The property is enumerable only if there are labels, so that other peers compare as before.
  */
 function addLabels<Found extends Peer>({ state }: ClusterStore, peer: Found): Found {
-  const read = () => labelsOf(state().labels, 'nodes', peer.nodeId)
+  const { nodeId } = peer
+  const read = () => labelsOf(state().labels, 'nodes', nodeId)
   const first = read()
-  const get = () => (nodeOf(state().membership, peer.nodeId) === null ? first : read())
+  const get = () => (nodeOf(state().membership, nodeId) === null ? first : read())
   return defineLabels(peer, get, first !== NO_LABELS)
 }
 

@@ -106,11 +106,12 @@ export function createSigningHttpClient(options: SigningHttpClientOptions): Pick
       return { [PROOF_HEADER]: prove(dating.date(origin, true)) }
     },
     fetch: async (input, init) => {
+      const follows = init?.redirect === 'follow'
       let request = await readFetchArguments(input, init ?? {})
       for (let redirects = 0; ; redirects += 1) {
         const response = await send(request)
         // Only `init` can ask for redirects, because `follow` is also the default of each `Request`.
-        const next = init?.redirect === 'follow' ? toRedirectedRequest(request, response) : null
+        const next = follows ? toRedirectedRequest(request, response) : null
         if (next === null) {
           if (request.integrity !== '') await checkIntegrity(response, request.integrity)
           return redirects === 0 ? response : mark(response, REDIRECTED)

@@ -1,4 +1,4 @@
-import { awaitUnlessAborted, type Clock } from '@leastwise/base'
+import { awaitUnlessAborted, type Clock, copyArgument } from '@leastwise/base'
 import {
   asError,
   ClusterError,
@@ -211,7 +211,7 @@ export function createRequestVerifier(options: RequestVerifierOptions): Internal
   }
 
   const peerOf: RequestVerifier['peerOf'] = async (given, passed) => {
-    const settings = passed === undefined ? {} : validatePeerOfOptions(passed)
+    const settings = passed === undefined ? {} : validatePeerOfOptions(copyArgument(passed))
     const { onRefused, origin } = settings
     const origins = origin === undefined ? options.origins : parseOrigins('http.peerOf', origin)
     const request = toIncomingRequest(given)

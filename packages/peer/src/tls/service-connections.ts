@@ -1,7 +1,9 @@
+import { AsyncResource } from 'node:async_hooks'
 import type { Http2Session } from 'node:http2'
 import type { Server as HttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
+import { copySettings } from '@leastwise/base'
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
 import type { PeerIdentity, Role } from '@leastwise/identity/internal'
 import {
@@ -237,12 +239,15 @@ export function createServiceConnections(
 
   return {
     guardedBy,
-    peerOn: (socket) => (socket as { readonly [place]?: Peer | null } | undefined)?.[place] ?? null,
+    peerOn: (socket) => copySettings((socket as { readonly [place]?: Peer | null } | undefined)?.[place] ?? null),
     update: (next) => {
       identity = next
       for (const hot of all) hot.update(next)
     },
-    recheck: (changed) => [...open.values()].filter((judgeAgain) => judgeAgain(changed)).length,
+    // `admit` must not see the async context of the operator whose change has caused the check.
+    recheck: AsyncResource.bind(
+      (changed?: ReadonlySet<string>) => [...open.values()].filter((judgeAgain) => judgeAgain(changed)).length,
+    ),
     end: (reason) => {
       ended = reason
       const stopCutting = endless.cutSoon()

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks'
 import type { TaskRunOptions, Waiting } from '../checked-start.ts'
 import { handlerNameOf } from './handler-registry.ts'
 
@@ -50,11 +51,14 @@ export function createHandlerQueue(
     )
     return timer
   }
-  handlers?.added.listen(() => {
-    const turns = [...kept.values()].flatMap(({ turn }) => (mustWait(turn) ? [] : [turn]))
-    for (const { task } of turns) remove(task.id)
-    release(turns)
-  })
+  // The release also starts other tasks, so it must not have the async context of a call of `run`.
+  handlers?.added.listen(
+    AsyncResource.bind(() => {
+      const turns = [...kept.values()].flatMap(({ turn }) => (mustWait(turn) ? [] : [turn]))
+      for (const { task } of turns) remove(task.id)
+      release(turns)
+    }),
+  )
   return {
     keep: (turn) => {
       const { id } = turn.task

@@ -1,3 +1,4 @@
+import { copySettings } from '@leastwise/base'
 import { checkArgument, validateOptions } from '@leastwise/contract'
 import { parseCfsslUrl } from '@leastwise/identity/internal'
 import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '../../ports/root-signer.ts'
@@ -23,7 +24,7 @@ export type ExternalRootKeyLocation =
  * keys stay in the token until you delete them.
  */
 export function hsmRoot(options: HsmSettings): ExternalRootKeyLocation {
-  const settings = validateOptions('hsmRoot', options, {
+  const settings = validateOptions('hsmRoot', copySettings(options), {
     key: 'a string',
     library: 'a string',
     pin: 'a string',
@@ -60,6 +61,6 @@ export function externalRoot(options: ExternalRootOptions): ExternalRootKeyLocat
     ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
     ...({ root: 'a string?', serverRoots: 'a string?', urls: 'a list of strings' } as const),
   }
-  const { urls, ...settings } = validateOptions('externalRoot', options, names)
+  const { urls, ...settings } = validateOptions('externalRoot', copySettings(options), names)
   return { kind: 'external-ca', settings: { ...settings, urls: urls.map(parseCfsslUrl) } }
 }
