@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm'
-import { copyArgument, copyBytes, copyData } from '@leastwise/base'
+import { copyArgument, copyBytes, copyData, copyWithKeys } from '@leastwise/base'
 import { expect, test } from 'vitest'
 
 const MARK = Symbol('mark')
@@ -79,4 +79,17 @@ test('cycles, deep nesting, __proto__ and other realms are copied', () => {
   const copy = copyData(given)
   expect(Object.keys(copy)).toEqual(Object.keys(given))
   expect([copy['role'], copy['self'] === copy, copy['foreign'] === given['foreign']]).toEqual([undefined, true, false])
+})
+
+test('a proxy that forwards to a store stays, and an empty object is copied', () => {
+  const given = { store: new Proxy({}, { get: (_, name) => (name === 'read' ? () => [] : undefined) }), labels: {} }
+  const copy = copyArgument(given)
+  expect([copy.store === given.store, copy.labels === given.labels]).toEqual([true, false])
+})
+
+test("a wipe reaches each copied key, and none of the host's", () => {
+  const given = { keys: [Uint8Array.of(1)], signer: { key: Uint8Array.of(2), sign: () => 0 } }
+  const [copy, wipe] = copyWithKeys(given)
+  wipe()
+  expect([copy.keys[0]?.[0], given.keys[0]?.[0], given.signer.key[0]]).toEqual([0, 1, 2])
 })

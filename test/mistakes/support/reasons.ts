@@ -36,6 +36,9 @@ export const EXCEPTIONS = {
   live: 'The host gives this object so that the call sees its later changes, or writes into it.',
   signed: 'All followers get the same signed bytes, to save memory. A receiver refuses changed bytes.',
   derived: 'The field is part of a verified peer or of a state. No host fills it in.',
+  readOnly: 'A Raft storage returns the bytes that it holds, as its manual says. A copy would slow each read.',
+  owned: 'The call takes these bytes over, and wipes them when it is done with them.',
+  content: 'JSON shows the decrypted content of a storage, which programs read today. The manual warns of that.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
   author: 'The callback reports a change in the context of its author, whose call may have returned.',
 } as const

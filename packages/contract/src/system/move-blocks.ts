@@ -1,5 +1,6 @@
 // Gives the move of `base` the errors of `identity`. Both load on demand, so `leastwise/stores` stays small.
 
+import { copyWithKeys } from '@leastwise/base'
 import type { MoveBlocksOptions } from '@leastwise/base/node'
 
 /**
@@ -24,7 +25,12 @@ import type { MoveBlocksOptions } from '@leastwise/base/node'
  * ```
  */
 export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
-  const { runMove } = await import('@leastwise/base/node/move')
-  const { IdentityError } = await import('@leastwise/identity/internal')
-  await runMove(options, IdentityError)
+  const [own, wipe] = copyWithKeys(options)
+  try {
+    const { runMove } = await import('@leastwise/base/node/move')
+    const { IdentityError } = await import('@leastwise/identity/internal')
+    await runMove(own, IdentityError)
+  } finally {
+    wipe()
+  }
 }

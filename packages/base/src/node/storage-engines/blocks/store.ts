@@ -1,3 +1,5 @@
+import { copyBytes } from '../../../copy-argument.ts'
+
 /** A record of a {@link Store}, with its position. */
 export interface StoredRecord {
   readonly index: number
@@ -45,11 +47,16 @@ export function memoryStore(): Store {
     return records.slice(Math.max(0, from - (records[0]?.index ?? 0)))
   }
   return {
-    read: async (name, from) => await Promise.resolve(tail(name, from)),
+    read: async (name, from) =>
+      await Promise.resolve(tail(name, from).map(({ index, record }) => ({ index, record: copyBytes(record) }))),
     append: async (name, index, record) => {
       const records = names.get(name) ?? []
       const isNext = index === (records.at(-1)?.index ?? -1) + 1
-      if (isNext) names.set(name, records).get(name)?.push({ index, record })
+      if (isNext)
+        names
+          .set(name, records)
+          .get(name)
+          ?.push({ index, record: copyBytes(record) })
       return await Promise.resolve(isNext)
     },
     trim: async (name, before) => {

@@ -1,4 +1,5 @@
 import { isRefusedWrite } from '../../../failure-reason.ts'
+import { bindContext } from '../../bind-context.ts'
 import type { Emit } from './block-events.ts'
 import type { StoreReader } from './store-reader.ts'
 
@@ -19,10 +20,12 @@ export function createWriteDoubt(reader: Pick<StoreReader<unknown>, 'last' | 'li
   let doubtfulIndex = -1
   let lacksEvents = false
   const isOpen = (): boolean => doubtfulIndex > (reader.last()?.position.index ?? -1)
+  // The event belongs to no caller, and any caller's read may find the record.
+  const send = emit && bindContext(emit)
   const report = (): void => {
     if (!lacksEvents || isOpen()) return
     lacksEvents = false
-    emit?.({ event: 'missed', count: 1 })
+    send?.({ event: 'missed', count: 1 })
   }
   reader.listen(report)
   return {

@@ -1,4 +1,5 @@
 import { asError, type ErrorClass } from '../../../coded-errors.ts'
+import { handOver } from '../../../hand-over.ts'
 import { isDiskFullError } from '../../directory/data-directory.ts'
 
 interface Snapshot {
@@ -160,7 +161,7 @@ export async function openLogStore<State, Command, Event>(
     durableIndex = index
     for (const listener of listeners) listener(change)
   }
-  const snapshotNow = async (): Promise<Snapshot> => await snapshotOf(durable, durableIndex, FIXED_LOG_TERM)
+  const snapshotNow = async (): Promise<Snapshot> => handOver(await snapshotOf(durable, durableIndex, FIXED_LOG_TERM))
 
   const keepSnapshot = async (): Promise<void> => {
     // When the state has shrunk, the next snapshot is due earlier, so that removed data is deleted from the disk

@@ -1,4 +1,5 @@
 // These functions only check their arguments. The code of the stores is loaded by the first call of a store.
+import { copyBytes } from '../../../copy-argument.ts'
 import { describePollMs, isPollMs } from '../blocks/poll-interval.ts'
 import { memoryStore } from '../blocks/store.ts'
 import {
@@ -33,7 +34,10 @@ function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engine
   }
   return {
     read: async (name, from) => await (await load(name, from)).read(name, from),
-    append: async (name, index, record) => await (await load(name, index)).append(name, index, record),
+    append: async (name, index, record) => {
+      const own = copyBytes(record)
+      return await (await load(name, index)).append(name, index, own)
+    },
     trim: async (name, before) => await (await load(name, before)).trim(name, before),
     ...(pollMs === undefined ? {} : { pollMs }),
   }

@@ -1,6 +1,6 @@
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
-import { isError } from '@leastwise/base'
+import { copyArgument, copyData, isError } from '@leastwise/base'
 import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
 import { createByteScanner, MAX_MARK_BYTES, mayLeak } from './leak-bytes.ts'
 import { type FileFinding, leaksInName, type UnreadReason } from './leak-finding.ts'
@@ -72,10 +72,11 @@ const kindOf = (entry: Typed): Kind =>
  * @returns The findings. Files are read only as the caller iterates. No finding contains a secret.
  * @throws RangeError if `maxFileBytes` is negative or not an integer.
  */
-export async function* scanFiles(
-  paths: Iterable<string>,
-  options: ScanFilesOptions,
-): AsyncGenerator<FileFinding, void, void> {
+export function scanFiles(paths: Iterable<string>, options: ScanFilesOptions): AsyncGenerator<FileFinding, void, void> {
+  return scanPaths(copyData(paths), copyArgument(options))
+}
+
+async function* scanPaths(paths: Iterable<string>, options: ScanFilesOptions): AsyncGenerator<FileFinding, void, void> {
   const { signal, maxFileBytes = MAX_SCANNED_FILE_BYTES } = options
   if (!Number.isSafeInteger(maxFileBytes) || maxFileBytes < 0) {
     throw new RangeError('maxFileBytes must be a non-negative integer')
