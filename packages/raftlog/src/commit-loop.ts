@@ -1,3 +1,4 @@
+import { keepAsyncContext } from '@leastwise/base'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from './entry.ts'
 import { RaftLogError } from './errors.ts'
 import { ENTRY_OVERHEAD_BYTES } from './format/frame.ts'
@@ -116,8 +117,10 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
     running = null
   }
 
+  // A frame has the entries of many callers. So the host's anchor and files get the async context of the opening.
+  const inOpeningContext = keepAsyncContext()
   const wake = (): void => {
-    running ??= run()
+    running ??= inOpeningContext(run)
   }
 
   const openCommit = (term: bigint, count: number, size: number, mayJoin: boolean): OpenCommit => {
@@ -141,12 +144,13 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
     },
     exclusive: async <T>(task: () => Promise<T>): Promise<T> => {
       if (failure !== null) throw failure
+      const inCallersContext = keepAsyncContext()
       return await new Promise<T>((resolve, reject) => {
         queue.push({
           kind: 'task',
           reject,
           run: async () => {
-            resolve(await task())
+            resolve(await inCallersContext(task))
           },
         })
         wake()

@@ -1,4 +1,4 @@
-import { recognizeCopiesOf } from '@leastwise/base'
+import { hideCredentials, recognizeCopiesOf } from '@leastwise/base'
 
 /** All error codes of this package. `docs/reference/errors.md` explains each one. */
 export const RAFT_LOG_ERROR_CODES = [
@@ -223,7 +223,7 @@ export class RaftLogError extends Error {
   /** The details of a `ROLLED_BACK` error, or null. */
   readonly rollback: Rollback | null
   constructor(code: RaftLogErrorCode, message: string, options?: RaftLogErrorOptions) {
-    super(message, options)
+    super(hideCredentials(message), options)
     this.code = code
     this.place = options?.place ?? null
     this.shares = options?.shares ?? []

@@ -1,9 +1,11 @@
+import { copyArgument, isThenable } from '@leastwise/base'
 import { checkSnapshot } from './append-rules.ts'
 import type { Snapshot } from './entry.ts'
 import { readNewest } from './files/snapshot-file.ts'
 import { keyChange } from './key-change.ts'
 import { checkLock, isClear } from './keys/key-wrapper.ts'
 import type { OpenLogParts } from './open-log-parts.ts'
+import { copySnapshot } from './own-copies.ts'
 import type { KeyWrapper } from './ports.ts'
 import type { RotationOptions, SealedLog } from './sealed-log.ts'
 
@@ -14,15 +16,18 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
   let nextRotation: Promise<void> | null = null
 
   const rotate = async ({ snapshot, signal }: RotationOptions, wrapper?: KeyWrapper): Promise<void> => {
+    let wipe = (): void => undefined
     const fromHost = async (atLeast: bigint): Promise<Snapshot | null> => {
       if (atLeast === 0n) return null
-      const made = await snapshot(atLeast)
+      const given = snapshot(atLeast)
+      const made = copySnapshot(isThenable(given) ? await given : given)
+      wipe = made.wipe
       const last = segments.last()
       // Refuse a snapshot before `atLeast`. It would leave an unlimited number of entries to encrypt again.
       checkSnapshot(made, atLeast, last.index, last.term)
       return made
     }
-    await changeKey(fromHost, { signal, ...(wrapper === undefined ? {} : { wrapper }) })
+    await changeKey(fromHost, { signal, ...(wrapper === undefined ? {} : { wrapper }) }).finally(() => wipe())
   }
 
   const encryptAllAgain = async (wrapper: KeyWrapper): Promise<void> => {
@@ -30,8 +35,9 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
   }
 
   return {
-    rotateDek: async (options) => {
+    rotateDek: async (given) => {
       checkWritable()
+      const options = copyArgument(given)
       // Share a rotation that has not started yet. A running rotation cannot be shared, because it may already have
       // taken its snapshot.
       nextRotation ??= maintain(async () => {
@@ -54,8 +60,9 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
         if (refused !== null) throw refused.refusal
       })
     },
-    lock: async (wrapper, options?: RotationOptions) => {
+    lock: async (wrapper, given?: RotationOptions) => {
       checkWritable()
+      const options = copyArgument(given)
       checkLock(wrapper)
       await maintain(async () => {
         await (options === undefined ? encryptAllAgain(wrapper) : rotate(options, wrapper))

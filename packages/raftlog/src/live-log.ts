@@ -9,6 +9,7 @@ import { keyMethods } from './key-methods.ts'
 import { logReads } from './log-reads.ts'
 import { type KeptSnapshot, logSnapshots } from './log-snapshots.ts'
 import { logWrites } from './log-writes.ts'
+import { copySnapshot, copyState } from './own-copies.ts'
 import type { Repair, SealedLog } from './sealed-log.ts'
 
 /** Options of {@link liveLog}. */
@@ -63,10 +64,11 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       return segments.last().term
     },
     get state() {
-      return segments.state()
+      return copyState(segments.state())
     },
     get snapshotAt() {
-      return snapshots.at()
+      const at = snapshots.at()
+      return at && { ...at }
     },
     get rotating() {
       return log.keys.state().phase === 'rotating'
@@ -78,11 +80,12 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     ...logWrites(parts),
     ...logReads(segments, snapshots.at, check),
     ...keyMethods(parts),
-    saveSnapshot: async (snapshot) => {
+    saveSnapshot: async (given) => {
       checkWritable()
+      const snapshot = copySnapshot(given)
       await maintain(async () => {
         await snapshots.save(snapshot)
-      })
+      }).finally(snapshot.wipe)
     },
     loadSnapshot: async () => {
       check()

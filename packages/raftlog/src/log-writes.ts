@@ -1,7 +1,10 @@
 import { checkAt, checkEntries, checkInstalled, checkState, checkTerm, checkTruncation } from './append-rules.ts'
 import type { Queued } from './commit-loop.ts'
+import type { Snapshot } from './entry.ts'
+import type { HardState } from './format/hard-state.ts'
 import type { OpenLogParts } from './open-log-parts.ts'
-import type { AppendOptions, SealedLog } from './sealed-log.ts'
+import { copySnapshot, copyState } from './own-copies.ts'
+import type { SealedLog } from './sealed-log.ts'
 
 /**
  * Creates the methods that move the end of an open log, or its hard state. Each call is validated against the log as it
@@ -25,7 +28,7 @@ export function logWrites({
     checkWritable()
   }
 
-  const install: SealedLog['installSnapshot'] = async (snapshot, { state } = {}) => {
+  const install = async (snapshot: Snapshot, state: HardState | undefined): Promise<void> => {
     checkInstalled(snapshot, snapshots.at()?.index ?? 0n, queuedState?.commit ?? 0n)
     if (state !== undefined) checkState(state, queuedState, snapshot.index)
     queuedState = state ?? queuedState
@@ -36,7 +39,7 @@ export function logWrites({
     loop.skipTo(index + 1n)
   }
 
-  const add = (entries: readonly Uint8Array[], { term, at, state }: Omit<AppendOptions, 'signal'>): Queued => {
+  const add = (entries: readonly Uint8Array[], term?: bigint, at?: bigint, state?: HardState): Queued => {
     const { index: last, term: lastTerm } = queued.last()
     const first = at ?? last + 1n
     if (at !== undefined) checkAt(at, { snapshot: snapshots.covered(), commit: queuedState?.commit ?? 0n, last })
@@ -54,17 +57,20 @@ export function logWrites({
       checkWritable()
       options.signal?.throwIfAborted()
       checkEntries(entries)
+      const { term, at } = options
+      const state = copyState(options.state)
       let own = entries
       if (installing !== null) {
         own = entries.map((data) => new Uint8Array(data))
         await installed()
       }
-      const { first, last, durable } = add(own, options)
+      const { first, last, durable } = add(own, term, at, state)
       await durable
       return { first, last }
     },
-    saveState: async (state) => {
+    saveState: async (given) => {
       checkWritable()
+      const state = copyState(given)
       if (installing !== null) await installed()
       checkState(state, queuedState, queued.last().index)
       queuedState = state
@@ -83,15 +89,17 @@ export function logWrites({
       queued.put(from, term, 0n)
       await loop.append([], term, { at: from }).durable
     },
-    installSnapshot: async (snapshot, options) => {
+    installSnapshot: async (given, options = {}) => {
       checkWritable()
+      const state = copyState(options.state)
+      const snapshot = copySnapshot(given)
       await maintain(async () => {
-        const running = install(snapshot, options).finally(() => {
+        const running = install(snapshot, state).finally(() => {
           installing = null
         })
         installing = running.catch(() => undefined)
         await running
-      })
+      }).finally(snapshot.wipe)
     },
   }
 }

@@ -17,6 +17,7 @@ import {
 import type { Entry, Snapshot } from './entry.ts'
 import { flatten } from './flatten.ts'
 import type { HardState } from './format/hard-state.ts'
+import { copyState } from './own-copies.ts'
 import type { EntryRange, SealedLog } from './sealed-log.ts'
 
 async function* read(
@@ -105,7 +106,7 @@ export function memoryLog(): SealedLog {
       return newest === null ? null : { index: newest.index, term: newest.term }
     },
     get state() {
-      return state
+      return copyState(state)
     },
     rotating: false,
     repair: null,
@@ -119,7 +120,7 @@ export function memoryLog(): SealedLog {
       const chosen = term ?? (lastTerm === 0n ? 1n : lastTerm)
       checkTerm(chosen, (at(first - 1n) ?? dropped).term)
       if (sent !== undefined) checkState(sent, state, first + BigInt(added.length) - 1n)
-      state = sent ?? state
+      state = copyState(sent) ?? state
       entries = entries.slice(0, Number(first - dropped.index) - 1)
       for (const data of added) entries.push({ index: last().index + 1n, term: chosen, data: new Uint8Array(data) })
       return await Promise.resolve({ first, last: last().index })
@@ -127,7 +128,7 @@ export function memoryLog(): SealedLog {
     saveState: async (next) => {
       check()
       checkState(next, state, last().index)
-      state = next
+      state = copyState(next)
       await Promise.resolve()
     },
     truncate: async (from) => {
@@ -162,7 +163,7 @@ export function memoryLog(): SealedLog {
       check()
       checkInstalled(snapshot, newest?.index ?? 0n, state?.commit ?? 0n)
       if (sent !== undefined) checkState(sent, state, snapshot.index)
-      state = sent ?? state
+      state = copyState(sent) ?? state
       set(snapshot)
       entries = []
       dropped = { index: snapshot.index, term: snapshot.term }

@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import { type AnchorGuard, openAnchorGuard } from '../anchor/anchor-guard.ts'
 import { anchoredKeys, proveKeys, settleKeys } from '../anchor/anchored-keys.ts'
 import { anchoredSegments } from '../anchor/anchored-segments.ts'
@@ -80,7 +81,8 @@ async function whileLocked(
  *   keys cannot be opened. With an anchor also an `ANCHOR_` code, or `ROLLED_BACK` if the anchor already knows a log.
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
-export async function createSealedLog(parts: SealedLogParts): Promise<SealedLog> {
+export async function createSealedLog(given: SealedLogParts): Promise<SealedLog> {
+  const parts = copyArgument(given)
   checkParts(parts)
   checkLock(parts.wrapper)
   await parts.files.enter({ create: true })
@@ -111,7 +113,8 @@ export async function createSealedLog(parts: SealedLogParts): Promise<SealedLog>
  *   also `ROLLED_BACK` or an `ANCHOR_` code.
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
-export async function openSealedLog(parts: SealedLogParts): Promise<SealedLog> {
+export async function openSealedLog(given: SealedLogParts): Promise<SealedLog> {
+  const parts = copyArgument(given)
   checkParts(parts)
   if (!(await parts.files.enter({ create: false }))) {
     throw new RaftLogError(

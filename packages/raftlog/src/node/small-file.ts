@@ -1,6 +1,6 @@
 import { constants, type Stats } from 'node:fs'
 import { open, unlink } from 'node:fs/promises'
-import { checkBytes } from '@leastwise/base'
+import { checkBytes, copyBytes } from '@leastwise/base'
 import { replaceAtomically } from '@leastwise/base/node'
 import { guarded, ifThere } from './system-error.ts'
 
@@ -35,9 +35,10 @@ export async function readSmallFile(
  */
 export async function replaceFile(path: string, bytes: Uint8Array): Promise<void> {
   checkBytes('the content of a file', bytes)
+  const own = copyBytes(bytes)
   const temporary = `${path}.tmp`
   await guarded(async () => {
     await unlink(temporary).catch(() => undefined)
-    await replaceAtomically(path, temporary, [bytes])
-  })
+    await replaceAtomically(path, temporary, [own])
+  }).finally(() => own.fill(0))
 }

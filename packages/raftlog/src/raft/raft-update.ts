@@ -1,4 +1,12 @@
-import { checkArray, checkBytes, checkOptions, checkString, checkWholeNumber, OPTION_TYPES } from '@leastwise/base'
+import {
+  checkArray,
+  checkBytes,
+  checkOptions,
+  checkString,
+  checkWholeNumber,
+  hideCredentials,
+  OPTION_TYPES,
+} from '@leastwise/base'
 import { checkEntries, checkState, checkTerm } from '../append-rules.ts'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
@@ -23,7 +31,9 @@ export function copyEntry(entry: RaftEntry): RaftEntry {
   checkBytes('data', data)
   const other = Object.keys(entry).find((name) => !ENTRY_FIELDS.includes(name))
   if (other !== undefined)
-    throw new TypeError(`the field ${JSON.stringify(other)} of an entry or snapshot is not stored; encode it in data`)
+    throw new TypeError(
+      `the field ${JSON.stringify(hideCredentials(other))} of an entry or snapshot is not stored; encode it in data`,
+    )
   return { index, term, data: new Uint8Array(data) }
 }
 

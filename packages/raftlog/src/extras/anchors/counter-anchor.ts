@@ -1,4 +1,4 @@
-import { checkBytes, concatBytes, createSerialQueue, equalBytes, u64 } from '@leastwise/base'
+import { checkBytes, concatBytes, copyArgument, createSerialQueue, equalBytes, u64 } from '@leastwise/base'
 import { planAdvance } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../anchor/anchor-head.ts'
 import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
@@ -107,8 +107,12 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
   }
 
   return {
-    read: async (options) => await inOrder(async () => (await current(options)).head),
-    advance: async (head, after, options) => {
+    read: async (given) => {
+      const options = copyArgument(given)
+      return await inOrder(async () => (await current(options)).head)
+    },
+    advance: async (next, last, given) => {
+      const [head, after, options] = [copyArgument(next), copyArgument(last), copyArgument(given)]
       await inOrder(async () => {
         // `current` first finishes an interrupted advance. Otherwise two heads could get the same counter value.
         const { at, head: stored } = await current(options)

@@ -1,4 +1,4 @@
-import { createSerialQueue } from '@leastwise/base'
+import { copyArgument, createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '../../anchor/anchor-head.ts'
 import { RaftLogError } from '../../errors.ts'
@@ -45,13 +45,13 @@ const keyOf = ({ clusterId, logId }: { readonly clusterId: string; readonly logI
  * @throws RangeError if more than {@link MAX_KEPT_HEADS} heads are given, or two for one log.
  */
 export function headStore({ heads = [], keep }: HeadStoreParts = {}): HeadStore {
-  const kept = new Map(heads.map((head) => [keyOf(head), head]))
+  const kept = new Map(heads.map((head) => [keyOf(head), copyArgument(head)]))
   if (kept.size !== heads.length || kept.size > MAX_KEPT_HEADS) {
     throw new RangeError(`heads must be of different logs, and at most ${MAX_KEPT_HEADS}`)
   }
   const inOrder = createSerialQueue()
   return {
-    heads: () => [...kept.values()],
+    heads: () => copyArgument([...kept.values()]),
     answer: async (bytes, caller) => {
       const request = decodeAnchorRequest(bytes)
       const { nonce } = request
@@ -68,7 +68,7 @@ export function headStore({ heads = [], keep }: HeadStoreParts = {}): HeadStore 
         if (stored === null && kept.size >= MAX_KEPT_HEADS) return encodeAnchorAnswer({ kind: 'full', nonce, stored })
         const head = decodeAnchorHead(encodeAnchorHead(request.head))
         if (!mayAdvance(stored, head, request.after)) return encodeAnchorAnswer({ kind: 'conflict', nonce, stored })
-        await keep?.(head)
+        await keep?.(copyArgument(head))
         kept.set(key, head)
         return encodeAnchorAnswer({ kind: 'kept', nonce, stored: head })
       })

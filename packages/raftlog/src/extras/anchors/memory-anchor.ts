@@ -1,3 +1,4 @@
+import { copyData } from '@leastwise/base'
 import { planAdvance } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, decodeAnchorHead, encodeAnchorHead } from '../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
@@ -11,7 +12,7 @@ export function memoryAnchor(): RollbackAnchor {
   return {
     read: async (options) => {
       options?.signal?.throwIfAborted()
-      return await Promise.resolve(stored)
+      return await Promise.resolve(copyData(stored))
     },
     advance: async (head, after, options) => {
       options?.signal?.throwIfAborted()

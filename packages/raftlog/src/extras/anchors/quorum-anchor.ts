@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import type { AnchorHead } from '../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../errors.ts'
@@ -72,7 +73,8 @@ export function quorumAnchor(anchors: readonly RollbackAnchor[], options: Quorum
     )
   }
   return {
-    read: async (asking) => {
+    read: async (given) => {
+      const asking = copyArgument(given)
       asking?.signal?.throwIfAborted()
       const { results, failures } = await gather(
         all.map(async (anchor) => await anchor.read(asking)),
@@ -85,7 +87,9 @@ export function quorumAnchor(anchors: readonly RollbackAnchor[], options: Quorum
         null,
       )
     },
-    advance: async (head, after, asking) => {
+    advance: async (next, last, given) => {
+      // The slower anchors go on after this call has resolved.
+      const [head, after, asking] = [copyArgument(next), copyArgument(last), copyArgument(given)]
       asking?.signal?.throwIfAborted()
       const asked = all.map(async (anchor) => {
         await anchor.advance(head, after, asking)

@@ -1,4 +1,4 @@
-import { equalBytes } from '@leastwise/base'
+import { copyArgument, equalBytes } from '@leastwise/base'
 import { checkOwner } from '../../anchor/advance-rule.ts'
 import { type AnchorHead, isSameHead } from '../../anchor/anchor-head.ts'
 import type { AnchorOptions, RollbackAnchor } from '../../anchor/rollback-anchor.ts'
@@ -58,7 +58,8 @@ export function remoteAnchor({ clusterId, logId, random, exchange }: RemoteAncho
   return {
     read: async (options = {}): Promise<AnchorHead | null> =>
       (await ask({ kind: 'read', nonce: nonce(), clusterId, logId }, options)).stored,
-    advance: async (head, after, options = {}) => {
+    advance: async (next, after, options = {}) => {
+      const head = copyArgument(next)
       checkOwner(head, { clusterId, logId })
       const { kind, stored } = await ask({ kind: 'advance', nonce: nonce(), head, after }, options)
       if (kind === 'full') {

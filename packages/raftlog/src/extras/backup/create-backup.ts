@@ -1,4 +1,13 @@
-import { checkBigint, checkEpochMs, checkStringOrNumber, concatBytes, toBytes, u32, u64 } from '@leastwise/base'
+import {
+  checkBigint,
+  checkEpochMs,
+  checkStringOrNumber,
+  concatBytes,
+  copyWithKeys,
+  toBytes,
+  u32,
+  u64,
+} from '@leastwise/base'
 import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../../entry.ts'
 import { isLogId } from '../../format/file-header.ts'
 import type { HardState } from '../../format/hard-state.ts'
@@ -168,7 +177,22 @@ async function* contents(
  * assert.equal(Buffer.concat(chunks).includes('a private entry'), false)
  * ```
  */
-export async function* createBackup(
+export function createBackup(
+  log: BackupSource,
+  options: BackupOptions,
+): AsyncGenerator<Uint8Array<ArrayBuffer>, BackupReceipt, void> {
+  // A generator would read its options only when the first piece is asked for.
+  const [own, wipe] = copyWithKeys(options)
+  return (async function* () {
+    try {
+      return yield* backupPieces(log, own)
+    } finally {
+      wipe()
+    }
+  })()
+}
+
+async function* backupPieces(
   log: BackupSource,
   options: BackupOptions,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>, BackupReceipt, void> {

@@ -1,4 +1,4 @@
-import { concatBytes, formatHex } from '@leastwise/base'
+import { concatBytes, copyArgument, copyBytes, formatHex, handOver } from '@leastwise/base'
 import type { Entry, Position } from '../../entry.ts'
 import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
@@ -101,7 +101,7 @@ function importer(log: SealedLog, { snapshot }: BackupHeader) {
   const waiting: Promise<unknown>[] = []
   let isInstalled = snapshot === null
   const install = async (at: Position): Promise<void> => {
-    await log.installSnapshot({ ...at, data: concatBytes(pieces.splice(0)) })
+    await log.installSnapshot(handOver({ ...at, data: concatBytes(pieces.splice(0)) }))
     isInstalled = true
   }
   const settle = async (most: number): Promise<void> => {
@@ -151,7 +151,9 @@ export async function restoreBackup(
   source: AsyncIterable<Uint8Array>,
   options: RestoreOptions,
 ): Promise<RestoredBackup> {
-  const { wrapper, log: parts, signal } = options
+  const { wrapper, signal } = options
+  const parts = copyArgument(options.log)
+  const noted = copyBytes(options.digest)
   const { files, suite, clusterId } = parts
   const steps = walkBackup(source, { suite, wrapper, signal })
   const companions: BackupCompanion[] = []
@@ -186,7 +188,7 @@ export async function restoreBackup(
         await log.close()
       }
       if (digest === null) throw new RaftLogError('BACKUP_TRUNCATED', 'the end of the backup is missing; copy it again')
-      checkNoted(digest, options.digest)
+      checkNoted(digest, noted)
       await takeMark(files)
       return { header, ring: about?.ring ?? null, companions, digest }
     } finally {

@@ -1,4 +1,4 @@
-import { formatHex } from '@leastwise/base'
+import { copyArgument, formatHex } from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import { checkPlace, type LogContext, proveHeader } from '../../files/log-context.ts'
 import { type DecodedHeader, decodeHeader, FILE_KIND, MAX_HEADER_BYTES, versionOf } from '../../format/file-header.ts'
@@ -121,7 +121,11 @@ export interface InspectParts extends ToolIdentity {
  * @throws {@link RaftLogError} `LOG_MISSING`, `DIRECTORY_UNSAFE`, or with keys `KEYS_LOCKED`, `KEYS_WRONG`,
  *   `KEYS_MALFORMED`.
  */
-export async function* inspectLog(parts: InspectParts): AsyncGenerator<Inspected, void, void> {
+export function inspectLog(parts: InspectParts): AsyncGenerator<Inspected, void, void> {
+  return inspectAll(copyArgument(parts))
+}
+
+async function* inspectAll(parts: InspectParts): AsyncGenerator<Inspected, void, void> {
   const { files, signal } = parts
   if (!(await files.enter({ create: false }))) {
     throw new RaftLogError('LOG_MISSING', 'the log directory does not exist; check its path')

@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import type { Position } from '../../entry.ts'
 import { RaftLogError } from '../../errors.ts'
 import { SEGMENT_BYTES } from '../../files/file-log.ts'
@@ -83,7 +84,8 @@ export interface RepairReport {
  *   restored, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`, `DISK_FULL`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`,
  *   `LOG_FAILED` if a disk fails or the log changes during the repair.
  */
-export async function repairLog(parts: RepairParts): Promise<RepairReport> {
+export async function repairLog(given: RepairParts): Promise<RepairReport> {
+  const parts = copyArgument(given)
   await enterLog(parts.files)
   for (const files of [parts.target, parts.salvage]) await checkEmpty(files)
   const unlock = await lockForReading(parts.files, parts.lock)

@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import type { Position } from '../../entry.ts'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import { scanDirectory } from '../../files/directory-scan.ts'
@@ -84,7 +85,8 @@ export interface VerifyParts extends ToolIdentity {
  * @throws {@link RaftLogError} `LOG_MISSING`, `LOG_BUSY` if a process has the log open, `KEYS_LOCKED`, `KEYS_WRONG`,
  *   `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`.
  */
-export async function verifyLog(parts: VerifyParts): Promise<Verification> {
+export async function verifyLog(given: VerifyParts): Promise<Verification> {
+  const parts = copyArgument(given)
   await enterLog(parts.files)
   const unlock = await lockForReading(parts.files, parts.lock)
   try {

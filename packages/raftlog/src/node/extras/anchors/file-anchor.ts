@@ -1,4 +1,4 @@
-import { createSerialQueue } from '@leastwise/base'
+import { copyArgument, createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../../anchor/advance-rule.ts'
 import { decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'
 import type { RollbackAnchor } from '../../../anchor/rollback-anchor.ts'
@@ -32,7 +32,8 @@ export function fileAnchor(path: string): RollbackAnchor {
       options?.signal?.throwIfAborted()
       return await inOrder(load)
     },
-    advance: async (head, after, options) => {
+    advance: async (next, last, options) => {
+      const [head, after] = [copyArgument(next), copyArgument(last)]
       options?.signal?.throwIfAborted()
       await inOrder(async () => {
         // Read the file each time, because another process may have advanced the anchor.

@@ -10,6 +10,7 @@ import {
   sealWithSeed,
 } from '../../../extras/key-wrappers/kms-form.ts'
 import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
+import { onKeyCopy } from '../../../own-copies.ts'
 import type { Clock, KeyWrapper, RandomSource } from '../../../ports.ts'
 import type { KmsAnswer, KmsCall } from './kms-client.ts'
 
@@ -149,7 +150,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
 
   return {
     id: name === undefined ? 'kms-v2' : `kms-v2-${name}`,
-    wrap: async (key) => {
+    wrap: onKeyCopy(async (key) => {
       const seed = random.bytes(KMS_SEED_BYTES)
       try {
         const sealed = await withCalls(async (call) => {
@@ -166,7 +167,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
       } finally {
         seed.fill(0)
       }
-    },
+    }),
     unwrap: async (wrapped) => {
       const wrapping = decodeKmsWrapping(wrapped)
       if (wrapping === null) {

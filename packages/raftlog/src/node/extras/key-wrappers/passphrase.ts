@@ -1,5 +1,5 @@
 import { scrypt } from 'node:crypto'
-import { formatHex } from '@leastwise/base'
+import { copyArgument, copyBytes, formatHex } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import {
@@ -14,6 +14,7 @@ import {
   sealStretched,
 } from '../../../extras/key-wrappers/passphrase-form.ts'
 import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
+import { onKeyCopy } from '../../../own-copies.ts'
 import type { KeyWrapper, RandomSource } from '../../../ports.ts'
 import { nodeCipherSuite } from '../../cipher-suite.ts'
 
@@ -109,7 +110,8 @@ async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uin
  * ```
  */
 export function passphraseWrapper(passphrase: string, options: PassphraseWrapperOptions = {}): KeyWrapper {
-  const { cost = DEFAULT_SCRYPT_COST, random = systemRandom } = options
+  const { cost: wanted = DEFAULT_SCRYPT_COST, random = systemRandom } = options
+  const cost = copyArgument(wanted)
   const bounds = options[allowWeakScryptCost] === true ? 'weak' : 'strong'
   const secret = bytesOf(passphrase)
   if (!isAcceptedCost(cost, bounds)) {
@@ -132,13 +134,14 @@ export function passphraseWrapper(passphrase: string, options: PassphraseWrapper
 
   return {
     id: 'passphrase',
-    wrap: async (plain) => {
-      current ??= { cost: { ...cost }, salt: random.bytes(SCRYPT_SALT_BYTES) }
+    wrap: onKeyCopy(async (plain) => {
+      current ??= { cost, salt: random.bytes(SCRYPT_SALT_BYTES) }
       const at = current
       const key = await keyOf(at)
       return sealStretched(plain, { head: encodeStretch(at), nonce: random.bytes(BOX_NONCE_BYTES), key })
-    },
-    unwrap: async (wrapped) => {
+    }),
+    unwrap: async (given) => {
+      const wrapped = copyBytes(given)
       const at = decodeStretch(wrapped, bounds)
       if (at === null) return null
       const plain = openStretched(wrapped, await keyOf(at))

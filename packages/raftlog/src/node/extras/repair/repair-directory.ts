@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { realpath, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join, resolve, sep } from 'node:path'
+import { copyArgument } from '@leastwise/base'
 import { syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import { type RepairParts, type RepairReport, repairLog } from '../../../extras/repair/repair-log.ts'
@@ -71,7 +72,7 @@ async function unfinished(path: string): Promise<Unfinished> {
  * @throws RangeError if two of the three directories are the same, or if one is inside another.
  */
 export async function repairDirectory(options: RepairDirectoryOptions): Promise<RepairReport> {
-  const { directory, out, salvage, ...parts } = options
+  const { directory, out, salvage, ...parts } = copyArgument(options)
   const paths = await Promise.all([directory, out, salvage].map(realPath))
   if (paths.some((one, at) => paths.some((other, nth) => nth !== at && `${one}${sep}`.startsWith(`${other}${sep}`)))) {
     throw new RangeError('log, result and salvage must be three directories, none of them in another one')
