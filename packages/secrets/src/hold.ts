@@ -35,7 +35,7 @@ import type { Hold, HoldOptions } from './hold-types.ts'
  */
 export function createHold<Task extends AssignedTask>(options?: HoldOptions): Hold<Task> {
   const state = createHoldState<Task>(options)
-  const { values, tasks, unneeded, ended, leave, settle } = state
+  const { values, tasks, grants, unneeded, ended, leave, settle } = state
   let cursor = FRESH_CURSOR
 
   const clear = (): void => {
@@ -43,7 +43,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
     cursor = FRESH_CURSOR
   }
   /** Returns the value that a task gets for an id, or `undefined` if it is missing or not granted to the task. */
-  const find = (task: Task, id: string): HeldValue | undefined => {
+  const find = (task: AssignedTask, id: string): HeldValue | undefined => {
     if (task.secretIds.includes(id)) return values.get(ownId(id, task.id)) ?? values.get(id)
     // A task with its own value takes no part in the rotation of the shared value.
     const of = task.secretIds.find((secretId) => otherIds(secretId).includes(id))
@@ -62,7 +62,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
       read: async (id, { signal }) => {
         await Promise.resolve()
         signal.throwIfAborted()
-        const task = tasks.get(taskId)
+        const task = grants.get(taskId)
         const held = task === undefined ? undefined : find(task, id)
         if (held !== undefined) return held.value.clone()
         if (task?.secretIds.includes(id) !== true) {
@@ -75,7 +75,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
       },
     }),
     versions: (taskId) => {
-      const task = tasks.get(taskId)
+      const task = grants.get(taskId)
       const ids = task?.secretIds.flatMap((id) => [id, ...otherIds(id)]) ?? []
       return new Map(
         ids.flatMap((id) => {

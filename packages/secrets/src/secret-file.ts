@@ -13,3 +13,15 @@ export interface SecretFile extends FileOwner {
   readonly name: string
   readonly value: Secret
 }
+
+/** Copies an owner, whose fields may be inherited. */
+export const copyOwner = (owner: FileOwner): FileOwner => ({
+  ...owner,
+  uid: owner.uid,
+  gid: owner.gid,
+  mode: owner.mode,
+})
+
+/** Copies a list of files. The values still belong to the caller. */
+export const copyFiles = (files: readonly SecretFile[]): readonly SecretFile[] =>
+  files.map((file) => ({ ...copyOwner(file), name: file.name, value: file.value }))

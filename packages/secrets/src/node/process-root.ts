@@ -90,7 +90,11 @@ async function wipeAfterExit(root: string): Promise<() => void> {
   }
 }
 
-async function openRoot({ tmpfs, reach, name: fixed }: ProcessRootOptions): Promise<ProcessRoot> {
+async function openRoot(
+  tmpfs: string | undefined,
+  reach: ProcessRootOptions['reach'],
+  fixed?: string,
+): Promise<ProcessRoot> {
   if (!hasProcFile('/proc/self/mountinfo'))
     throw new SecretsError(
       'NOT_TMPFS',
@@ -168,5 +172,7 @@ const holdInMemory = /* @__PURE__ */ createRootPool<ProcessRoot['mount']>(
  * options share one directory, so a thousand callers need only one socket and one shell. Each call also wipes the
  * directories of dead processes.
  */
-export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> =>
-  await holdInMemory([options.reach, options.tmpfs, options.name], async () => await openRoot(options))
+export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> => {
+  const { reach, tmpfs, name } = options
+  return await holdInMemory([reach, tmpfs, name], async () => await openRoot(tmpfs, reach, name))
+}

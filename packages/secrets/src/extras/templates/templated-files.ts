@@ -1,3 +1,4 @@
+import { copyArgument, copyData } from '@leastwise/base'
 import type { GrantReference } from '../../catalogue/catalogue-events.ts'
 import { SecretsError } from '../../errors.ts'
 import type { SecretReader } from '../../ports.ts'
@@ -43,7 +44,9 @@ export function readTemplates(json: string): ReadonlyMap<string, Template> {
  */
 export function withTemplates({ references, reader }: TaskFiles, templates: ReadonlyMap<string, Template>): TaskFiles {
   // These ids cannot collide with the ids that a cluster gives to its secrets.
-  const made = new Map([...templates].map(([target, template], at) => [`template-${at}`, { target, template }]))
+  const made = new Map(
+    copyData([...templates]).map(([target, template], at) => [`template-${at}`, { target, template }]),
+  )
   const idOf = new Map(references.map(({ target, secretId }) => [target, secretId]))
   const read = async (template: Template, options: { readonly signal: AbortSignal }): Promise<Secret> => {
     const values = new Map<string, Secret>()
@@ -59,11 +62,14 @@ export function withTemplates({ references, reader }: TaskFiles, templates: Read
   }
   const owner = { uid: null, gid: null, mode: DEFAULT_FILE_MODE }
   return {
-    references: [...references, ...[...made].map(([secretId, { target }]) => ({ secretId, target, ...owner }))],
+    references: [
+      ...copyData(references),
+      ...[...made].map(([secretId, { target }]) => ({ secretId, target, ...owner })),
+    ],
     reader: {
       read: async (id, options) => {
         const one = made.get(id)
-        return one === undefined ? await reader.read(id, options) : await read(one.template, options)
+        return one === undefined ? await reader.read(id, options) : await read(one.template, copyArgument(options))
       },
     },
   }
