@@ -39,6 +39,7 @@ export const EXCEPTIONS = {
   readOnly: 'A Raft storage returns the bytes that it holds, as its manual says. A copy would slow each read.',
   owned: 'The call takes these bytes over, and wipes them when it is done with them.',
   content: 'JSON shows the decrypted content of a storage, which programs read today. The manual warns of that.',
+  handedOn: 'An authorizer gets the peer that the call then returns, so it can add fields. Later checks use a copy.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
   author: 'The callback reports a change in the context of its author, whose call may have returned.',
 } as const

@@ -222,7 +222,7 @@ describe('the cached identity of a socket', () => {
     }
     const trust = { ...trustOf(ours), verifier }
     const first = peerOf(seen, trust)
-    expect(peerOf(seen, { ...trust, now: trust.now + 1 })).toBe(first)
+    expect(peerOf(seen, { ...trust, now: trust.now + 1 })).toEqual(first)
     expect(checks).toBe(1)
     expect(peerOf(seen, { ...trust, roots: [...trust.roots] })).toEqual(first)
     expect(checks).toBe(2)
