@@ -1,4 +1,4 @@
-import { checkNumberType, checkOneOf, concatBytes, equalBytes } from '@leastwise/base'
+import { checkNumberType, checkOneOf, concatBytes, copyArgument, equalBytes } from '@leastwise/base'
 import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../collections/buckets.ts'
 import { IdentityError } from '../errors.ts'
 import { checkCommand } from '../helpers/argument-checks.ts'
@@ -118,7 +118,7 @@ function add(book: EvictionBook, evictions: readonly Eviction[]): readonly Evict
     const known = findEviction(book, eviction)
     if (eviction.until <= (fresh.get(target) ?? known ?? { until: 0 }).until) continue
     if (known === null && !fresh.has(target)) added += 1
-    fresh.set(target, eviction)
+    fresh.set(target, copyArgument(eviction))
   }
   if (book.size + added > MAX_EVICTIONS) {
     throw new IdentityError(

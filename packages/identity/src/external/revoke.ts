@@ -24,6 +24,9 @@ export async function revokeInOrder(
   signal: AbortSignal,
 ): Promise<void> {
   // cfssl's database has serial numbers in decimal, and key identifiers in hex.
+  // The error of `BigInt` would quote the text.
+  if (Number.isNaN(Number(`0x${serial}`)))
+    throw new SyntaxError('serial must be hexadecimal; give that of the certificate')
   const request = {
     serial: BigInt(`0x${serial}`).toString(),
     authority_key_id: subjectKeyId === null ? '' : formatHex(subjectKeyId),

@@ -32,9 +32,10 @@ const OTHER_MISTAKE =
   'is not a DNS name; use up to 253 characters, in labels of up to 63 letters, digits and inner hyphens'
 
 function malformedHost(text: string, at: number): TypeError {
-  // A URL may have a password.
-  const name = /[/@]/u.test(text) ? `item ${at + 1}` : JSON.stringify(text.slice(0, 80))
-  return new TypeError(`hosts: ${name} ${MISTAKES.find(([pattern]) => pattern.test(text))?.[1] ?? OTHER_MISTAKE}`)
+  // The text may be a token, or a URL with a password.
+  return new TypeError(
+    `hosts: item ${at + 1} ${MISTAKES.find(([pattern]) => pattern.test(text))?.[1] ?? OTHER_MISTAKE}`,
+  )
 }
 
 function parseHost(host: unknown, at: number): HostName {

@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { ClusterId, NodeId } from '../certificate/node-identity.ts'
 import { IdentityError } from '../errors.ts'
@@ -118,6 +119,7 @@ export function lastCertificateOf(node: NodeRecord, serial: string, evictions: E
  *   `NODE_UNKNOWN`, and the codes of {@link parseCsr} and {@link verifyCsr}.
  */
 export async function proveRecovery(request: RecoveryRequest, options: ProveRecoveryOptions): Promise<ProvenRecovery> {
+  request = copyArgument(request)
   const { nodeId, serial, csr: pem, challenge, signature } = request
   const { membership, clusterId, challenges, verifier, digest, now, evictions } = options
   // The cheapest checks come first, so that an unauthorized request costs little.

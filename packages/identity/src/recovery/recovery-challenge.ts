@@ -72,7 +72,7 @@ export function createRecoveryChallenges(options: {
     check: (challenge, now) => {
       checkComparableTime('now', now)
       if (challenge.length !== RECOVERY_CHALLENGE_BYTES) throw refused()
-      const instant = challenge.slice(0, INSTANT_BYTES)
+      const instant = Uint8Array.from(challenge.subarray(0, INSTANT_BYTES))
       if (!sameTag(tagOf(instant), challenge.subarray(INSTANT_BYTES))) throw refused()
       const age = now - Number(new DataView(instant.buffer).getBigUint64(0))
       // The limit also applies to a timestamp in the future, so that setting the clock back does not keep a challenge

@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import type { Validity } from '../certificate/validity.ts'
 import type { Clock } from '../ports.ts'
 import { RENEWAL_BASE_MS, renewalDelay, retryDelay } from './renewal-schedule.ts'
@@ -102,7 +103,14 @@ export interface RenewalOptions<Identity extends Validity> {
  * }
  * ```
  */
-export async function* renewals<Identity extends Validity>(
+export function renewals<Identity extends Validity>(
+  current: Identity,
+  options: RenewalOptions<Identity>,
+): AsyncGenerator<Identity, void, void> {
+  return renewRepeatedly(current, copyArgument(options))
+}
+
+async function* renewRepeatedly<Identity extends Validity>(
   current: Identity,
   options: RenewalOptions<Identity>,
 ): AsyncGenerator<Identity, void, void> {
@@ -112,7 +120,8 @@ export async function* renewals<Identity extends Validity>(
   let lastError: unknown = null
   let clockSkew: ClockSkew | null = null
   let requestedFrom = -Infinity
-  const report = (nextRenewalAt: number | null): void => onState?.({ nextRenewalAt, lastError, attempts, clockSkew })
+  const report = (nextRenewalAt: number | null): void =>
+    onState?.({ nextRenewalAt, lastError, attempts, clockSkew: clockSkew && { ...clockSkew } })
 
   // Waits until the clock reaches `dueAt`, or until a renewal is requested. It sleeps for at most `longestMs` in total,
   // even if the clock is set back.

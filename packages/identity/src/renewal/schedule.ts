@@ -1,3 +1,4 @@
+import { describeNumber } from '../helpers/describe-number.ts'
 import { createInstantHeap } from './instant-heap.ts'
 import { createTrigger } from './trigger.ts'
 
@@ -56,15 +57,16 @@ export interface ScheduleOptions {
 export function createSchedule(options: ScheduleOptions = {}): Schedule {
   const { capacity = 0 } = options
   if (!Number.isSafeInteger(capacity) || capacity < 0 || capacity > MAX_SCHEDULED)
-    throw new RangeError(`capacity must be a whole number up to ${MAX_SCHEDULED}, got ${capacity}`)
+    throw new RangeError(`capacity must be a whole number up to ${MAX_SCHEDULED}, got ${describeNumber(capacity)}`)
   const heap = createInstantHeap(capacity)
   const earlier = createTrigger()
   return {
     size: heap.size,
     add: (id, at) => {
       if (!Number.isInteger(id) || id < 0 || id >= MAX_SCHEDULED)
-        throw new RangeError(`id must be a whole number from 0 to ${MAX_SCHEDULED - 1}, got ${id}`)
-      if (!Number.isFinite(at)) throw new RangeError(`a timestamp must be a finite number of milliseconds, got ${at}`)
+        throw new RangeError(`id must be a whole number from 0 to ${MAX_SCHEDULED - 1}, got ${describeNumber(id)}`)
+      if (!Number.isFinite(at))
+        throw new RangeError(`a timestamp must be a finite number of milliseconds, got ${describeNumber(at)}`)
       const before = heap.firstAt()
       heap.set(id, at)
       if (at < before) earlier.request()

@@ -1,4 +1,4 @@
-import { checkComparableTime, equalBytes } from '@leastwise/base'
+import { checkComparableTime, copyData, equalBytes } from '@leastwise/base'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import {
   authorityProblem,
@@ -62,7 +62,8 @@ const unfit = (problem: string, remedy = 'ask its issuer for a suitable CA certi
  *   invalid, and the codes of parsing certificates, such as `CERTIFICATE_UNSUPPORTED` for a weak key or signature.
  */
 export async function importAuthority(options: ImportOptions): Promise<AuthorityRoot> {
-  const { signer, privateKey, now, lifetimeMs, verifier } = options
+  const { signer, now, lifetimeMs, verifier } = options
+  const privateKey = copyData(options.privateKey)
   checkRootKey(privateKey)
   checkComparableTime('now', now)
   const brought = options.chain.map((pem) => parseCertificate(pem))
@@ -106,7 +107,7 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
       'has extended key usages other than serverAuth and clientAuth, or a wrong critical flag on an extension',
     )
   if (!(await isKeyOf(signer, issuing, verifier))) throw keyMismatch(signer, issuing)
-  const kept = { certificate: root.pem, privateKey: privateKey?.slice() ?? null }
+  const kept = { certificate: root.pem, privateKey: privateKey ?? null }
   return root === issuing ? kept : { ...kept, intermediates: [issuing.pem] }
 }
 

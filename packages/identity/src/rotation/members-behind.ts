@@ -1,3 +1,4 @@
+import { wrongArgument } from '@leastwise/base'
 import { hasCome, isUnderWay, lastAsked, progressOf } from './progress.ts'
 import type { NodeProgress, Rotation } from './rotation-state.ts'
 
@@ -32,8 +33,15 @@ export interface RotationMembers {
 }
 
 /** Converts a list of members to {@link RotationMembers}. A value that already has that form is returned unchanged. */
-export const membersOf = (given: readonly RotationMember[] | RotationMembers): RotationMembers =>
-  'behind' in given ? given : memberList(given)
+export function membersOf(given: readonly RotationMember[] | RotationMembers): RotationMembers {
+  checkMembers(given)
+  return 'behind' in given ? given : memberList(given)
+}
+
+/** The error of the operator `in` would quote a text. */
+export function checkMembers(given: unknown): void {
+  if (typeof given === 'string') throw wrongArgument('members', 'an array, or a result of roster.of', given)
+}
 
 /** Creates {@link RotationMembers} from a list. Each query reads the whole list. */
 export const memberList = (members: readonly RotationMember[]): RotationMembers => ({

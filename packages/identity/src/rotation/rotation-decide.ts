@@ -1,10 +1,10 @@
-import { checkNumberType, checkString } from '@leastwise/base'
+import { checkNumberType, checkString, copyArgument, copyData } from '@leastwise/base'
 import { parseCertificate } from '../certificate/certificate.ts'
 import { IdentityError, type IdentityErrorCode } from '../errors.ts'
 import { checkRootKey } from '../helpers/argument-checks.ts'
 import { checkTarget } from './check-target.ts'
 import type { FoundedAuthority } from './founded.ts'
-import { memberList, membersOf } from './members-behind.ts'
+import { checkMembers, memberList, membersOf } from './members-behind.ts'
 import { checkPolicy, type RotationPolicy } from './policy.ts'
 import { aimOf, asksNodes, progressOf } from './progress.ts'
 import { rootIdOf } from './root-id.ts'
@@ -51,7 +51,7 @@ function start(
   checkString('certificate', certificate)
   checkString('crossSigned', command.crossSigned)
   checkRootKey(privateKey)
-  const kept: AuthorityRoot = { certificate, privateKey: privateKey?.slice() ?? null }
+  const kept: AuthorityRoot = { certificate, privateKey: copyData(privateKey) ?? null }
   const target =
     command.root.intermediates === undefined ? kept : { ...kept, intermediates: [...command.root.intermediates] }
   const { crossSigned } = command
@@ -92,6 +92,7 @@ function finish(
   const rotation = underWay(state)
   if (!asksNodes(rotation)) throw wrongPhase(rotation, 'finish it after the new root has begun to issue')
   const aim = aimOf(rotation, state.roots[0])
+  checkMembers(members)
   const all = 'behind' in members ? members : memberList(members.map((nodeId) => ({ nodeId, reachable: false })))
   const { count } = all.behind(rotation, aim, now)
   if (count > 0) {
@@ -113,7 +114,7 @@ export function decideRotation(state: FoundedAuthority, command: RotationCommand
   switch (command.type) {
     case 'plan-rotation':
       checkPolicy(command.policy)
-      return [{ type: 'rotation-planned', policy: command.policy, at: command.now }]
+      return [{ type: 'rotation-planned', policy: copyArgument(command.policy), at: command.now }]
     case 'start-rotation':
       return start(state, command)
     case 'begin-reissue': {
@@ -134,7 +135,7 @@ export function decideRotation(state: FoundedAuthority, command: RotationCommand
         const longer = rootId === aim && notAfter > rotation.latestNotAfter
         return longer || presents !== rootId || presentedFor !== rotation.aim
       })
-      return news.length === 0 ? [] : [{ type: 'nodes-observed', nodes: news, at: command.now }]
+      return news.length === 0 ? [] : [{ type: 'nodes-observed', nodes: copyData(news), at: command.now }]
     }
     case 'abort-rotation': {
       const rotation = underWay(state)

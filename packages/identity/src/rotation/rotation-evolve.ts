@@ -1,3 +1,4 @@
+import { copyData } from '@leastwise/base'
 import { emptyShardedMap, withEntry } from '../collections/sharded-map.ts'
 import { type FoundedAuthority, withRotation } from './founded.ts'
 import { DEFAULT_ROTATION_POLICY, type RotationPolicy } from './policy.ts'
@@ -86,15 +87,15 @@ export function evolveRotation(state: FoundedAuthority, event: RotationEvent): F
     case 'rotation-planned':
       return withRotation(
         state,
-        rotation === null ? planned(event.policy, event.at) : { ...rotation, policy: event.policy },
+        rotation === null ? planned(copyData(event.policy), event.at) : { ...rotation, policy: copyData(event.policy) },
       )
     case 'rotation-started': {
-      const { root, rootId, crossSigned, at } = event
+      const { root, rootId, crossSigned, at } = copyData(event)
       return towards(state, { phase: 'cross-signed', target: { root, rootId, crossSigned } }, at)
     }
     case 'rotation-restored': {
-      const { aims, bridges } = event
-      const restored = event.rotation === null ? null : { ...event.rotation, progress: emptyShardedMap<NodeProgress>() }
+      const { aims, bridges, rotation: stored } = copyData(event)
+      const restored = stored === null ? null : { ...stored, progress: emptyShardedMap<NodeProgress>() }
       return { ...withRotation(state, restored), aims, bridges }
     }
     case 'rotation-closed':

@@ -1,3 +1,5 @@
+import { copyArgument } from '@leastwise/base'
+import { describeNumber } from '../../helpers/describe-number.ts'
 import type { Clock } from '../../ports.ts'
 import type { Schedule } from '../../renewal/schedule.ts'
 import { sleepOrWake } from '../../renewal/sleep-or-wake.ts'
@@ -38,14 +40,15 @@ export interface DueOptions {
  * @returns Batches that are never empty. If the signal aborts, the iterator rejects with its reason.
  * @throws RangeError unless `batchSize` is an integer of 1 or more and `spacingMs` is 1 or more.
  */
-export async function* dueRenewals(
-  schedule: Schedule,
-  options: DueOptions,
-): AsyncGenerator<readonly number[], void, void> {
+export function dueRenewals(schedule: Schedule, options: DueOptions): AsyncGenerator<readonly number[], void, void> {
+  return batchesOf(schedule, copyArgument(options))
+}
+
+async function* batchesOf(schedule: Schedule, options: DueOptions): AsyncGenerator<readonly number[], void, void> {
   const { clock, signal, batchSize = DEFAULT_BATCH_SIZE, spacingMs = DEFAULT_BATCH_SPACING_MS } = options
   if (!Number.isSafeInteger(batchSize) || batchSize < 1)
-    throw new RangeError(`batchSize must be a positive integer, got ${batchSize}`)
-  if (!(spacingMs >= 1)) throw new RangeError(`spacingMs must be at least 1, got ${spacingMs}`)
+    throw new RangeError(`batchSize must be a positive integer, got ${describeNumber(batchSize)}`)
+  if (!(spacingMs >= 1)) throw new RangeError(`spacingMs must be at least 1, got ${describeNumber(spacingMs)}`)
   for (;;) {
     signal.throwIfAborted()
     const now = clock.now()
