@@ -4,7 +4,7 @@ import { openJournal } from '@leastwise/raftlog/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { diskDirectory } from '../disk-directory.ts'
 import type { Effort } from '../harness.ts'
-import { INSTALL_PEERS, loadPeer } from '../peer-modules.ts'
+import { loadPeer } from '../peer-modules.ts'
 import { cpuMs } from '../process-use.ts'
 import type { Area, Row } from '../row.ts'
 import { compare, type Side } from './compare.ts'
@@ -16,19 +16,25 @@ interface Database {
 }
 type Sqlite = new (path: string) => Database
 
-const loadSqlite = (): Sqlite | null => loadPeer('better-sqlite3') as Sqlite | null
+const PLAIN = 'better-sqlite3'
+const ENCRYPTED = 'better-sqlite3-multiple-ciphers'
+
+/** The key is raw, as our unlock key is. So opening derives nothing from a passphrase. */
+function openSqlite(name: string, path: string): Database {
+  const database = new (loadPeer(name) as Sqlite)(path)
+  return name === ENCRYPTED ? database.exec(`PRAGMA key = 'raw:${'42'.repeat(32)}'`) : database
+}
 
 const JOBS = 20_000
 const jobOf = (at: number) => ({ id: `job${at}`, state: 'running', note: 'v'.repeat(100), at })
 type StoredJob = ReturnType<typeof jobOf>
 
-const sides = (ours: Side['call'], theirs: Side['call'], atMost?: number): readonly Side[] => [
-  { name: 'leastwise', pid: process.pid, call: ours },
-  { name: 'better-sqlite3', pid: process.pid, call: theirs, ...(atMost === undefined ? {} : { atMost }) },
-]
-
-/** SQLite does not encrypt, and blocks its caller. Reopening loads all jobs. */
-async function* compareJournal(directory: string, Database: Sqlite, effort: Effort): AsyncGenerator<Row, void, void> {
+/** SQLite blocks its caller. Reopening loads all jobs. */
+async function* compareJournal(directory: string, name: string, effort: Effort): AsyncGenerator<Row, void, void> {
+  const sides = (ours: Side['call'], theirs: Side['call'], atMost?: number): readonly Side[] => [
+    { name: 'leastwise', pid: process.pid, call: ours },
+    { name, pid: process.pid, call: theirs, ...(atMost === undefined ? {} : { atMost }) },
+  ]
   const [unlockKey, path] = [generateUnlockKey(), join(directory, 'jobs.db')]
   const evolve = (jobs: Map<string, StoredJob>, job: StoredJob) => jobs.set(job.id, job)
   const open = async () =>
@@ -39,7 +45,7 @@ async function* compareJournal(directory: string, Database: Sqlite, effort: Effo
       evolve,
     })
   const journal = await open()
-  const database = new Database(path).exec(
+  const database = openSqlite(name, path).exec(
     'PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; CREATE TABLE jobs (id PRIMARY KEY, job)',
   )
   const insert = database.prepare('INSERT OR REPLACE INTO jobs VALUES (?, ?)')
@@ -63,7 +69,7 @@ async function* compareJournal(directory: string, Database: Sqlite, effort: Effo
   await journal.close()
   database.close()
   const load = (): unknown => {
-    const again = new Database(path)
+    const again = openSqlite(name, path)
     const rows = again.prepare('SELECT * FROM jobs').all()
     again.close()
     return new Map(rows.map(({ id, job }) => [id, JSON.parse(job!) as unknown]))
@@ -72,17 +78,22 @@ async function* compareJournal(directory: string, Database: Sqlite, effort: Effo
   yield* compare({ job: `reopening with ${JOBS} jobs`, calls: 1, callers: 1 }, sides(reopen, load, 5), effort)
 }
 
-/** A journal in a directory beside better-sqlite3, by the CPU time of this process. */
+/** A journal in a directory beside SQLite, by the CPU time of this process. */
 export const journal: Area = async function* (effort) {
-  const Database = loadSqlite()
-  if (Database === null || cpuMs(process.pid) === null) {
-    yield { job: 'a journal', versus: 'better-sqlite3', absent: `it needs Linux, and ${INSTALL_PEERS}` }
-    return
-  }
-  const directory = diskDirectory()
-  try {
-    yield* compareJournal(directory, Database, effort)
-  } finally {
-    rmSync(directory, { recursive: true, force: true })
+  for (const name of [PLAIN, ENCRYPTED]) {
+    if (loadPeer(name) === null || cpuMs(process.pid) === null) {
+      yield {
+        job: 'a journal',
+        versus: name,
+        absent: 'it needs Linux, and the installation of docs/contributing/benchmarks.md',
+      }
+      continue
+    }
+    const directory = diskDirectory()
+    try {
+      yield* compareJournal(directory, name, effort)
+    } finally {
+      rmSync(directory, { recursive: true, force: true })
+    }
   }
 }

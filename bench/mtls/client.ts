@@ -93,6 +93,7 @@ export function pooledSend(target: () => Target): Client['send'] {
 }
 
 export interface Key {
+  readonly key: string
   readonly csr: string
   readonly contextWith: (cert: string, ca: string) => SecureContext
 }
@@ -102,7 +103,11 @@ export async function createKeys(count: number): Promise<readonly Key[]> {
   while (keys.length < count) {
     const own = createNodeKey()
     const key = `-----BEGIN PRIVATE KEY-----\n${Buffer.from(exportPrivateKey(own)).toString('base64')}\n-----END PRIVATE KEY-----\n`
-    keys.push({ csr: (await createCsr(own)).pem, contextWith: (cert, ca) => createSecureContext({ key, cert, ca }) })
+    keys.push({
+      key,
+      csr: (await createCsr(own)).pem,
+      contextWith: (cert, ca) => createSecureContext({ key, cert, ca }),
+    })
   }
   return keys
 }

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { callEach } from '../blocks/compare.ts'
-import type { FleetSide, Worker } from './side.ts'
+import type { FleetSide, ReadingSide, Worker } from './side.ts'
 
 /** Enrols the missing workers, and gives each worker one service with the shared secret. */
 export async function fillFleet(side: FleetSide, size: number): Promise<void> {
@@ -9,11 +9,14 @@ export async function fillFleet(side: FleetSide, size: number): Promise<void> {
 }
 
 /** Lets all workers poll, and retry with the pauses of a real worker. Their starts are spread over `spreadMs`. */
-export function runFleets(sides: readonly FleetSide[], spreadMs = 0): Disposable & { readonly retries: () => number } {
+export function runFleets(
+  sides: readonly ReadingSide[],
+  spreadMs = 0,
+): Disposable & { readonly retries: () => number } {
   const stop = new AbortController()
   let retries = 0
   let turn = Promise.resolve()
-  const live = async (side: FleetSide, at: number): Promise<void> => {
+  const live = async (side: ReadingSide, at: number): Promise<void> => {
     let [pauseMs, failures] = [(at * spreadMs) / side.workers.length, 0]
     for (;;) {
       if (pauseMs > 0) await sleep(pauseMs, null, { ref: false })
@@ -43,7 +46,7 @@ export function runFleets(sides: readonly FleetSide[], spreadMs = 0): Disposable
   }
 }
 
-export async function untilAll({ name, workers }: FleetSide, isDone: (worker: Worker) => boolean): Promise<void> {
+export async function untilAll({ name, workers }: ReadingSide, isDone: (worker: Worker) => boolean): Promise<void> {
   for (const end = performance.now() + 300_000; !workers.every(isDone); ) {
     if (performance.now() > end) throw new Error(`some workers of ${name} are still missing after five minutes`)
     await sleep(20)

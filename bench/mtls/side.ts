@@ -48,6 +48,10 @@ export interface FleetSide extends AsyncDisposable {
   readonly watch: WorkerCall
 }
 
+/** A side whose workers only read. */
+export type ReadingSide = AsyncDisposable &
+  Pick<FleetSide, 'cpu' | 'name' | 'pauseMs' | 'put' | 'read' | 'start' | 'watch' | 'workers'>
+
 export async function kill(child: ChildProcess): Promise<void> {
   if (child.kill('SIGKILL')) await once(child, 'exit')
 }
