@@ -83,6 +83,11 @@ describe('redeemJoinToken with a used token', () => {
   })
 })
 
+it('refuses a certificate object with an extension that its bytes lack', async () => {
+  const certificate = { ...root, extKeyUsage: [identity.CLIENT_AUTH] }
+  await expect(identity.openAuthority({ certificate, signer }, ports)).rejects.toThrowCode('CERTIFICATE_MALFORMED')
+})
+
 it('asks isRevokedIssuer also about the object that the host has given', async () => {
   const ca = await identity.openAuthority({ certificate: root, signer }, ports)
   const grant = { clusterId: 'c'.repeat(25), nodeId: 'n'.repeat(25), role: 'worker', lifetimeMs: 3_600_000 } as const

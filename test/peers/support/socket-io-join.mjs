@@ -40,7 +40,8 @@ const ROUTES = {
   verify: (certificate) => verifyPeer([certificate], cluster),
 }
 const http = createServer()
-const server = new Server(http).on('connection', (socket) => {
+const server = new Server(http)
+server.on('connection', (socket) => {
   for (const [name, route] of Object.entries(ROUTES))
     socket.on(name, (message, reply) =>
       route(message).then(reply, (error) => reply({ code: error.code ?? error.message })),
