@@ -1,17 +1,15 @@
-import { copyArgument, isBytes } from '@leastwise/base'
+import { copyWithKeys } from '@leastwise/base'
 
 type Call = (...given: unknown[]) => unknown
 
 const copying =
   (call: Call): Call =>
   async (...given) => {
-    const copies = given.map((one) => copyArgument(one))
+    const copies = given.map((one) => copyWithKeys(one))
     try {
-      return await call(...copies)
+      return await call(...copies.map(([copy]) => copy))
     } finally {
-      // The copy of a value to seal.
-      const { value } = Object(copies[0]) as { readonly value?: unknown }
-      if (isBytes(value) && copies[0] !== given[0]) value.fill(0)
+      for (const [, wipe] of copies) wipe()
     }
   }
 

@@ -1,11 +1,10 @@
 import { dirname } from 'node:path'
 import {
-  copyArgument,
+  copyWithKeys,
   createSerialQueue,
   describeConversion,
   equalBytes,
   errorCodeOf,
-  isBytes,
   type SerialQueue,
 } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
@@ -265,10 +264,8 @@ export async function openKeyFile(
       }),
     load: async (wrapper) => await inTurn(async () => await load(wrapper)),
     save: async (given, wrapper) => {
-      const content = copyArgument(given)
-      await inTurn(async () => await save(content, wrapper)).finally(() => {
-        if (isBytes(content.privateKey)) content.privateKey.fill(0)
-      })
+      const [content, wipe] = copyWithKeys(given)
+      await inTurn(async () => await save(content, wrapper)).finally(wipe)
     },
     update: async (change, wrapper, next = wrapper) => {
       await inTurn(async () => {

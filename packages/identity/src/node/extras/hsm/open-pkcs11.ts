@@ -1,4 +1,4 @@
-import { copyArgument, copyBytes, isBytes } from '@leastwise/base'
+import { copyArgument, copyWithKeys } from '@leastwise/base'
 import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
 import type { Signer } from '../../../ports.ts'
 import { hsmError } from './p11-failure.ts'
@@ -152,14 +152,14 @@ function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKe
   const call =
     (operation: 'encrypt' | 'decrypt'): TokenWrappingKey['subtle']['encrypt'] =>
     async (parameters, { id }, bytes) => {
-      const [algorithm, data] = [copyArgument(parameters), copyBytes(bytes)]
+      const [{ algorithm, data }, wipe] = copyWithKeys({ algorithm: parameters, data: bytes })
       return await turns
         .use(
           'repeatable',
           async (crypto) =>
             await crypto.subtle[operation](algorithm, await resolve(crypto, 'wrapping', id, known), data),
         )
-        .finally(() => isBytes(data) && data.fill(0))
+        .finally(wipe)
     }
   return { facts, key: { id: facts.id }, subtle: { encrypt: call('encrypt'), decrypt: call('decrypt') } }
 }
