@@ -30,6 +30,8 @@ export interface TestPostgres {
   readonly port: number
   /** Writes files into the data directory, and reloads the configuration. */
   readonly configure: (files: Readonly<Record<string, string>>) => Promise<void>
+  /** Starts a read-only standby that follows this server, and returns its port. */
+  readonly startStandby: () => Promise<number>
   /** Ends the server without a checkpoint, and starts it again with its files. */
   readonly crash: () => Promise<void>
   readonly close: () => Promise<void>
@@ -77,6 +79,7 @@ export async function startPostgres(...more: readonly string[]): Promise<TestPos
   const pooler = start(program('pgbouncer'), 'pgbouncer.ini')
   await until('PostgreSQL', () => query(admin, 'CREATE ROLE app LOGIN').catch(() => null))
   await until('PgBouncer', () => query(urlOf('postgres', pooledPort, 'postgres'), 'SELECT 1').catch(() => null))
+  const standbys: ChildProcess[] = []
   let count = 0
   return {
     createDatabase: async () => {
@@ -109,6 +112,13 @@ export async function startPostgres(...more: readonly string[]): Promise<TestPos
       await query(admin, 'SELECT pg_reload_conf()')
       await until('the new configuration', async () => (await loadTime()) !== before)
     },
+    startStandby: async () => {
+      const [name, own] = [`standby${standbys.length}`, await freePort()]
+      await run(bin('pg_basebackup'), ['-d', admin, '-D', name, '-R', '-c', 'fast', '--no-sync'], options)
+      standbys.push(start(bin('postgres'), ...flags, '-D', name, '-p', String(own)))
+      await until('the standby', () => query(urlOf('postgres', own, 'postgres'), 'SELECT 1').catch(() => null))
+      return own
+    },
     crash: async () => {
       postgres.kill('SIGQUIT')
       await once(postgres, 'exit')
@@ -116,7 +126,7 @@ export async function startPostgres(...more: readonly string[]): Promise<TestPos
       await until('PostgreSQL', () => query(admin, 'SELECT 1').catch(() => null))
     },
     close: async () => {
-      for (const server of [pooler, postgres]) {
+      for (const server of [pooler, ...standbys, postgres]) {
         if (server.exitCode !== null) continue
         server.kill(server === pooler ? 'SIGTERM' : 'SIGINT')
         await once(server, 'exit')

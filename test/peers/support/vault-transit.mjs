@@ -56,6 +56,13 @@ const CASES = {
       await assert.rejects(open(former), { code: 'KEYS_WRONG' })
       former = next
     }
+    // Vault calls the ciphertext of `other-kek` too old for this key, and the wrapper throws that error.
+    await transit('keys/last-kek', {})
+    await transit('keys/last-kek/rotate', {})
+    await transit('keys/last-kek/config', { min_decryption_version: 2 })
+    await assert.rejects(open(vaultWrapper('last-kek')), /too old/)
+    await open([vaultWrapper('last-kek'), former])
+    assert.deepEqual((await open(vaultWrapper('last-kek'))).decrypt('a', record), DATA)
   },
 
   async 'encryption-only'() {
