@@ -80,6 +80,7 @@ for (const lists of [false, true])
       return {
         bad: { readerKey, ...(lists ? { unsealedSecrets: ['db-test'] } : {}) },
         good: { unsealedSecrets: ['db'] },
+        reused: 'prepares',
         run: async (options) => {
           await using agent = await open(options)
           return await agent.secrets.get('db')

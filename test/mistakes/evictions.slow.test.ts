@@ -108,6 +108,7 @@ for (const [what, change] of Object.entries({
     bad: { ...valid, ...change },
     good: valid,
     run: async ({ bytes, ...options }) => await identity.verifyEvictionList(bytes, options),
+    ...('view' in change ? { reused: 'state' } : {}),
   })
 
 decision('withEvictionList refuses an older list', {
@@ -121,6 +122,7 @@ decision('holdEvictions refuses a list that is older than its stored view', {
   good: { view: identity.noEvictions },
   run: async (options) => await identity.holdEvictions(options).take(valid.bytes, trust),
   accepts: optional('view', 'null'),
+  reused: 'state',
 })
 
 decision('createCrl lists a revoked certificate', {

@@ -63,6 +63,7 @@ decision('verifyCsr refuses a forged CSR', {
 decision('an intermediate vouches for no node of another zone', {
   bad: { zones: [identity.parseZone('web-pay')] },
   good: { zones: ['web'] },
+  reused: 'prepares',
   run: async (limits) => await createMember('worker', await createIntermediate(limits)),
   accepts: optional('zones'),
 })

@@ -36,6 +36,7 @@ decision('a join rule refuses a JWT with another claim', {
       async ({ open, jwtWith }) => await open('job', () => jwtWith({ ref: 'refs/heads/ma' })),
     ),
   nested: ['claims'],
+  reused: 'prepares',
   accepts: { 'claims: omitted': 'optional', 'claims.ref: omitted': 'optional' },
 })
 

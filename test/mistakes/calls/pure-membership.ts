@@ -38,7 +38,7 @@ pure(
     identity.listNodes(state)
     return [identity.listNodes(state), ...identity.changedNodes(state, after), ...identity.membershipEvents(state)]
   },
-  { reused: STATES, logged: { 'member() 0.role error': 'derived' } },
+  { reused: STATES },
 )
 
 pure(

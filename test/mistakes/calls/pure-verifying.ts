@@ -15,28 +15,24 @@ import { applyAll, crossSigned, lateVerifier, STATES } from '../support/pure-fix
 
 const { chain, peer } = delegated
 
-pure(
-  'verifying',
-  async ({ identity, together, runsAs, fails }) => {
-    await together(async (user) => {
-      const isRevokedIssuer = () => {
-        runsAs(user)
-        return false
-      }
-      await identity.verifyPeer(chain, { ...trust, digest, trustDomain, isRevokedIssuer, verifier: lateVerifier })
-    })
-    identity.verifyPeerSync(chain, trust)
-    const rules = { roots: [root], now, verifier, purposes: [identity.CLIENT_AUTH] }
-    await identity.verifyPath(chain, rules)
-    identity.verifyPathSync(chain, rules)
-    await identity.verifyTrustBundleRoots(identity.parseTrustBundle(root.pem + otherRoot.pem), trust)
-    await fails(async () => await identity.verifyTrustBundleRoots({ roots: [root, crossSigned] } as never, trust))
-    identity.allOf(identity.allowRoles('worker'), identity.inCluster(clusterId))(peer)
-    identity.managerOfIntermediate(chain[1]!)
-    identity.selfIssuedBridges(chain, trust)
-  },
-  { logged: { 'allOf() 0.role error': 'derived' } },
-)
+pure('verifying', async ({ identity, together, runsAs, fails }) => {
+  await together(async (user) => {
+    const isRevokedIssuer = () => {
+      runsAs(user)
+      return false
+    }
+    await identity.verifyPeer(chain, { ...trust, digest, trustDomain, isRevokedIssuer, verifier: lateVerifier })
+  })
+  identity.verifyPeerSync(chain, trust)
+  const rules = { roots: [root], now, verifier, purposes: [identity.CLIENT_AUTH] }
+  await identity.verifyPath(chain, rules)
+  identity.verifyPathSync(chain, rules)
+  await identity.verifyTrustBundleRoots(identity.parseTrustBundle(root.pem + otherRoot.pem), trust)
+  await fails(async () => await identity.verifyTrustBundleRoots({ roots: [root, crossSigned] } as never, trust))
+  identity.allOf(identity.allowRoles('worker'), identity.inCluster(clusterId))(peer)
+  identity.managerOfIntermediate(chain[1]!)
+  identity.selfIssuedBridges(chain, trust)
+})
 
 pure(
   'SPIFFE',

@@ -1,10 +1,12 @@
 import { expect, it, type TestOptions } from 'vitest'
 import { warned } from '../../../packages/base/src/unchecked.ts'
 import { collectWarnings } from '../../support/warnings.ts'
+import { type Lines, leaksIn, print } from '../sweeps/logged-secrets.ts'
 import { mistakesIn } from './mistakes.ts'
-import { type Accepted, REASONS } from './reasons.ts'
+import { type Accepted, type EXCEPTIONS, REASONS } from './reasons.ts'
+import { hasCalls, isData, mapData } from './values.ts'
 
-/** One row of the table: a security decision, with an input that it must refuse. */
+/** An entry of the catalogue for a security decision, with an input that it must refuse. */
 export interface Decision<Input> {
   readonly bad: Input
   /** The change with which the input is accepted. It proves that `bad` is refused for the intended reason. */
@@ -19,6 +21,8 @@ export interface Decision<Input> {
   readonly foreign?: object
   /** Exactly the mistakes with which `bad` is accepted. */
   readonly accepts?: Accepted
+  /** Why the objects in `bad` may not be filled with `good` while the call runs. */
+  readonly reused?: keyof typeof EXCEPTIONS
 }
 
 /** Returns the expected outcome of each accepted mistake. */
@@ -30,6 +34,19 @@ const outcomesOf = (accepts: Accepted): Record<string, string> =>
     }),
   )
 
+const isReusable = (value: unknown): value is object => isData(value) && !hasCalls(value)
+const copyOf = (value: unknown): unknown => (isReusable(value) ? mapData(value, '', copyOf) : value)
+
+/** Writes the fields of the next call into the objects of a call that still runs. */
+function fillIn(target: object, next: object): void {
+  if (Array.isArray(target) && Array.isArray(next)) target.length = next.length
+  for (const [key, value] of Object.entries<unknown>({ ...next })) {
+    const present: unknown = Reflect.get(target, key)
+    if (isReusable(present) && isReusable(value)) fillIn(present, value)
+    else Reflect.set(target, key, value)
+  }
+}
+
 async function tryMistakes<Input extends object>(row: Decision<Input>): Promise<void> {
   const { bad, good, run, nested = [], more = {}, foreign = {}, accepts = {} } = row
   const warnings = collectWarnings('LEASTWISE_UNCHECKED')
@@ -40,7 +57,12 @@ async function tryMistakes<Input extends object>(row: Decision<Input>): Promise<
     if (result === false || result === null) return 'refuses'
     return warnings().length > before ? 'warns' : 'accepts'
   }
-  const outcomeOf = async (input: object): Promise<string> => await decide(input).catch(() => 'refuses')
+  const logged: Lines = []
+  const outcomeOf = async (input: object): Promise<string> =>
+    await decide(input).catch((error: unknown) => {
+      logged.push(['an error', print(error)])
+      return 'refuses'
+    })
 
   expect(await outcomeOf(bad), 'the bad input').toBe('refuses')
   expect(await decide({ ...bad, ...good }), 'the good input').toBe('accepts')
@@ -54,6 +76,12 @@ async function tryMistakes<Input extends object>(row: Decision<Input>): Promise<
   }
   for (const [name, value] of Object.entries<unknown>({ ...foreign }))
     if ((await outcomeOf({ ...bad, ...good, [name]: value })) === 'accepts') found[`${name}: foreign`] = 'accepts'
+  const reused = mapData(bad, '', copyOf)
+  const running = outcomeOf({ ...reused })
+  if (row.reused === undefined) fillIn(reused, good)
+  if ((await running) !== 'refuses') found['input: reused'] = 'accepts'
+
+  expect(leaksIn([...logged, ['a warning', print(warnings())]])).toEqual([])
   expect(found, `fix each new mistake, or give it a reason: ${Object.keys(REASONS).join(', ')}`).toEqual(
     outcomesOf(accepts),
   )

@@ -35,11 +35,11 @@ export const EXCEPTIONS = {
   hostsOwn: "The call hands the host's own value back to it, and decides nothing by that value.",
   live: 'The host gives this object so that the call sees its later changes, or writes into it.',
   signed: 'All followers get the same signed bytes, to save memory. A receiver refuses changed bytes.',
-  derived: 'The field is part of a verified peer or of a state. No host fills it in.',
   readOnly: 'A Raft storage returns the bytes that it holds, as its manual says. A copy would slow each read.',
   owned: 'The call takes these bytes over, and wipes them when it is done with them.',
   content: 'JSON shows the decrypted content of a storage, which programs read today. The manual warns of that.',
   handedOn: 'An authorizer gets the peer that the call then returns, so it can add fields. Later checks use a copy.',
+  prepares: 'The entry itself awaits something, and makes the call only then.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
   author: 'The callback reports a change in the context of its author, whose call may have returned.',
 } as const

@@ -6,13 +6,15 @@ import { runEntry, SECRET, SEED, type Sweep } from '../support/entry.ts'
 import { fieldsOf, hasCalls, isData, replaceIn } from '../support/values.ts'
 import { type Around, type Call, raw } from '../support/watch.ts'
 
+export type Lines = (readonly [place: string, text: string])[]
+
 const KNOWN_FORMS = /PRIVATEKEY-----(\\n|['+])*[\w+/]{20}|SWM(TKN|KEY)-\d-[\w+/-]{20}/
 const hex = (length: number): string => Buffer.from(seededRandom(SEED).bytes(length)).toString('hex').slice(length)
 const TOKEN = `SWMTKN-1-${hex(50)}-${hex(25)}`
 const WHOLE = { depth: 12, maxArrayLength: null, maxStringLength: null, breakLength: Number.POSITIVE_INFINITY }
 
 /** Prints without white space, and without the indexes that JSON gives to bytes. */
-function print(value: unknown): string {
+export function print(value: unknown): string {
   let text = inspect(value, WHOLE)
   try {
     text += JSON.stringify(value, (_, one: unknown) => (typeof one === 'bigint' ? String(one) : one))
@@ -57,7 +59,7 @@ function* misplaced(name: string, given: unknown[]): Generator<readonly [string,
 export const loggedSecrets: Sweep = async (entry, isExcepted) => {
   const warnings = collectWarnings('')
   const forms = formsOf(SECRET)
-  const lines: (readonly [place: string, text: string])[] = []
+  const lines: Lines = []
   const blocks = new Map<Call | undefined, unknown>()
   const repeats = new Map<string, (() => unknown)[]>()
 
@@ -102,11 +104,15 @@ export const loggedSecrets: Sweep = async (entry, isExcepted) => {
   for (const [place, calls] of [...repeats])
     for (const call of calls) await (async () => await call())().catch((error: unknown) => log(`${place} error`, error))
   log('warning', warnings())
+  return leaksIn(lines, forms)
+}
 
+/** Returns a finding for each place whose text has a canary. */
+export function leaksIn(lines: Lines, forms = formsOf(SECRET)): string[] {
   const findings = new Map<string, string>()
   for (const [place, text] of lines) {
     const at = Math.max(text.search(KNOWN_FORMS), ...forms.map((form) => text.indexOf(form)))
     if (at >= 0) findings.set(place, `${place} prints ${text.slice(Math.max(0, at - 60), at + 12)}`)
   }
-  return findings.values()
+  return [...findings.values()]
 }

@@ -30,7 +30,7 @@ export interface FollowersOptions {
 /** The reason to send a list: a heartbeat, or new evictions. */
 type Why = 'beat' | 'news'
 
-const OVER: IteratorReturnResult<undefined> = { done: true, value: undefined }
+const over = (): IteratorReturnResult<undefined> => ({ done: true, value: undefined })
 
 /**
  * The peers that subscribe to the eviction lists of one publisher. An idle peer costs one object and one promise, and
@@ -133,7 +133,7 @@ class Follower implements AsyncGenerator<Piece, void, void> {
       this.#signal?.throwIfAborted()
       this.#resolve = resolve
       this.#reject = reject
-      if (this.#isOver) resolve(OVER)
+      if (this.#isOver) resolve(over())
       else {
         if (this.#number === null) this.#join()
         this.#go()
@@ -142,8 +142,8 @@ class Follower implements AsyncGenerator<Piece, void, void> {
   }
   async return(): Promise<IteratorResult<Piece, void>> {
     this.#end()
-    this.#resolve?.(OVER)
-    return await Promise.resolve(OVER)
+    this.#resolve?.(over())
+    return await Promise.resolve(over())
   }
   async throw(error: unknown): Promise<IteratorResult<Piece, void>> {
     await this.return()

@@ -1,6 +1,5 @@
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import { IdentityError } from '../errors.ts'
-import { describeNumber } from '../helpers/describe-number.ts'
 import type { HttpAnswer } from './ports.ts'
 
 /**
@@ -98,9 +97,7 @@ function codeOf(answer: unknown): unknown {
 }
 
 const factsOf = (status: number, code: unknown): string =>
-  Number.isSafeInteger(code)
-    ? `HTTP status ${describeNumber(status)}, code ${String(code)}`
-    : `HTTP status ${describeNumber(status)}`
+  Number.isSafeInteger(code) ? `HTTP status ${status}, code ${String(code)}` : `HTTP status ${status}`
 
 /**
  * Creates the error `EXTERNAL_CA_REFUSED`, with the status and the code of the answer. The server's message is left
