@@ -1,21 +1,45 @@
 // Stock clients get only the root. Each test maps its names to loopback, without DNS.
-import { execFile } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFile, execFileSync } from 'node:child_process'
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { generateUnlockKey, openIdentity } from '@leastwise/identity/node'
+import { runInNewContext } from 'node:vm'
+import { issueHostCertificate, openAuthority, selfSignedRoot } from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, generateUnlockKey, openIdentity, systemPorts } from '@leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { openServer } from '../identity/blocks/protocol/support.ts'
-import { HOST, hosts, serveHost, signPair, visit, watchPairs } from '../identity/hosts/support.ts'
+import { DOWN, openServer } from '../identity/blocks/protocol/support.ts'
+import { memoryCa, newCsr } from '../identity/blocks/support.ts'
+import {
+  HOST,
+  type HostPair,
+  hosts,
+  serveHost,
+  servePair,
+  signPair,
+  visit,
+  watchPairs,
+} from '../identity/hosts/support.ts'
+import { BINDS_NAMES, forgedCa } from '../identity/support/forged-ca.ts'
 import { tempDir } from '../support/temp-dir.ts'
-import sample from '../vectors/identity/host-certificate.json' with { type: 'json' }
 import { formerRelease, lacksFormerRelease } from './support/former-release.ts'
 import { freePort } from './support/free-port.ts'
 import { describePeer, needs, program } from './support/needs.ts'
 import { startPostgres } from './support/postgres.ts'
-import { BUILD_LIMIT_MS, installProject } from './support/user-project.ts'
+import { BUILD_LIMIT_MS, installProject, readPage } from './support/user-project.ts'
 import { startNginx } from './support/web-proxies.ts'
 
 const WRONG = 'other.internal'
+const PAGE = readPage('blocks/host-certificates.md')
+
+const verifying = (port: number): string =>
+  `hostaddr=127.0.0.1 port=${port} user=postgres sslmode=verify-full sslrootcert=root.pem gssencmode=disable`
+
+/** Issues for 10.0.0.5, below a root with a permitted domain. */
+async function issueForAddress(csr: string) {
+  const ca = await forgedCa(1, { ...BINDS_NAMES, notBefore: Date.UTC(2020, 0), notAfter: Date.UTC(2049, 0) })
+  const grant = { hosts: ['10.0.0.5'], lifetimeMs: 3_600_000 }
+  const { pem } = await issueHostCertificate(await openAuthority(ca, systemPorts), csr, grant, systemPorts)
+  return { root: ca.certificate.pem, cert: pem }
+}
 
 /** Runs a program without the proxies and roots of the environment, and returns all its output. */
 const runIn =
@@ -82,11 +106,16 @@ describePeer('a host certificate at Python in strict mode', needs('python3'), ()
 })
 
 describePeer('a host certificate at Chromium', needs('chromium', 'certutil'), () => {
-  it('is accepted for its name, and refused for another one', async () => {
+  it("is accepted only for its name, and only from the roots that the manual's commands import", async () => {
     const { directory, port, run } = await openService()
     mkdirSync(join(directory, '.pki/nssdb'), { recursive: true })
-    for (const words of ['-N --empty-password', '-A -t C,, -n root -i root.pem'])
-      expect(await run(program('certutil'), ['-d', 'sql:.pki/nssdb', ...words.split(' ')])).toBe('')
+    const key = createNodeKey()
+    const { pem: root } = await selfSignedRoot(key, { ...systemPorts, commonName: 'Example root 2' })
+    const next = new URL(await servePair(await signPair(await memoryCa({ root, key: exportPrivateKey(key) }))))
+    writeFileSync(join(directory, 'new-root.pem'), root)
+    const [importOld, importNew, removeOld] = PAGE.match(/(?<=`)certutil [^`]+/g)!
+    for (const command of ['certutil -d sql:.pki/nssdb -N --empty-password', importOld, importNew!])
+      expect(await run('sh', ['-c', command])).toBe('')
     const rules = `--host-resolver-rules=MAP ${HOST} 127.0.0.1, MAP ${WRONG} 127.0.0.1, MAP * ~NOTFOUND`
     const flags = [
       '--headless',
@@ -96,10 +125,13 @@ describePeer('a host certificate at Chromium', needs('chromium', 'certutil'), ()
       '--disable-background-networking',
       rules,
     ]
-    const get = async (name: string) =>
-      await run(program('chromium'), [...flags, '--dump-dom', `https://${name}:${port}`])
+    const get = async (name: string, at = port) =>
+      await run(program('chromium'), [...flags, '--dump-dom', `https://${name}:${at}`])
     expect(await get(HOST)).toContain('>served<')
     expect(await get(WRONG)).toContain('ERR_CERT_COMMON_NAME_INVALID')
+    expect(await run('sh', ['-c', removeOld!])).toBe('')
+    expect(await get(HOST, next.port)).toContain('>served<')
+    expect(await get(HOST)).toContain('ERR_CERT_AUTHORITY_INVALID')
   })
 })
 
@@ -129,7 +161,7 @@ describePeer('a host certificate of PostgreSQL at psql with verify-full', needs(
     onTestFinished(postgres.close)
     const { cert, key } = await signPair(ca)
     await postgres.configure({ 'server.crt': cert, 'server.key': key, 'postgresql.auto.conf': 'ssl = on\n' })
-    const target = `hostaddr=127.0.0.1 port=${postgres.port} user=postgres sslmode=verify-full sslrootcert=root.pem gssencmode=disable`
+    const target = verifying(postgres.port)
     const query = async (name: string) =>
       await run(program('psql'), ['-Atc', "SELECT 'served'", `host=${name} ${target}`])
     expect(await query(HOST)).toBe('served\n')
@@ -137,27 +169,81 @@ describePeer('a host certificate of PostgreSQL at psql with verify-full', needs(
   })
 })
 
-describePeer('an identity with a host certificate at the last release', lacksFormerRelease(), () => {
-  it('opens from a directory and a store, and keeps its zone', { timeout: 2 * BUILD_LIMIT_MS }, async () => {
+describePeer("the manual's listener beside PostgreSQL", needs('root', 'initdb', 'pgbouncer', 'psql'), () => {
+  it('gives it each new certificate, in a file that no other user can read', async () => {
+    const [{ ca, run }, postgres] = [await openService(), await startPostgres()]
+    const directory = mkdtempSync('/tmp/lw-')
+    onTestFinished(postgres.close)
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    chmodSync(directory, 0o755)
+    const file = join(directory, 'host.pem')
+    const body = /^await identity.watchHostCertificate\(\(\{ cert, key \}\) => \{$([^]*?)^\}\)/m.exec(PAGE)![1]!
+    for (const name of [HOST, 'db.internal']) {
+      runInNewContext(body.replaceAll('/etc/ssl', directory), {
+        ...(await signPair(ca, [name])),
+        ...{ writeFileSync, renameSync, service: 'postgresql', owner: 'nobody' },
+        // `configure` reloads the server in place of systemd.
+        execFileSync: (command: string, args: string[]) => command === 'systemctl' || execFileSync(command, args),
+      })
+      await postgres.configure({
+        'postgresql.auto.conf': `ssl = on\nssl_cert_file = '${file}'\nssl_key_file = '${file}'\n`,
+      })
+      const target = `host=${name} ${verifying(postgres.port)}`
+      expect(await run(program('psql'), ['-Atc', "SELECT 'served'", target])).toBe('served\n')
+      expect(statSync(file).mode & 0o777).toBe(0o600)
+    }
+  })
+})
+
+describePeer('a host certificate at GnuTLS', needs('certtool', 'openssl'), () => {
+  it("is accepted for only an address below a root with permitted domains, from the manual's request", async () => {
+    const directory = tempDir()
+    const run = runIn(directory)
+    await run('sh', ['-c', `${/openssl req .*/.exec(PAGE)![0]} > db.csr`])
+    expect(statSync(join(directory, 'db.key')).mode & 0o777).toBe(0o600)
+    const { root, cert } = await issueForAddress(readFileSync(join(directory, 'db.csr'), 'utf8'))
+    writeFileSync(join(directory, 'root.pem'), root)
+    writeFileSync(join(directory, 'host.pem'), cert)
+    const flags = '--verify --load-ca-certificate root.pem --infile host.pem --verify-hostname'.split(' ')
+    expect(await run(program('certtool'), [...flags, '10.0.0.5'])).toContain('Chain verification output: Verified')
+    expect(await run(program('certtool'), [...flags, '10.0.0.6'])).toContain('does not match')
+  })
+})
+
+describePeer('host certificates at the last release', lacksFormerRelease(), () => {
+  it('are served from the storage of the other release, renewed, and refused as nodes', {
+    timeout: 2 * BUILD_LIMIT_MS,
+  }, async () => {
     const [project, { url, newToken }] = [tempDir(), await openServer({ hosts })]
     await installProject(project, [], await formerRelease())
-    const options = { directory: tempDir(), unlockKey: generateUnlockKey(), url }
-    const worker = await openIdentity({ ...options, token: await newToken({ zone: 'api' }) })
-    await watchPairs(worker).finally(worker.close)
+    const options = { directory: tempDir(), unlockKey: generateUnlockKey() }
+    const worker = await openIdentity({ ...options, url, token: await newToken({ zone: 'api' }) })
+    const [ours] = await watchPairs(worker).finally(worker.close)
 
-    const script = `import { createManualClock, memoryStore, openIdentity } from 'leastwise/identity/node'
-      const [options, { now, unlockKey, records }] = JSON.parse(process.argv[1])
-      const worker = await openIdentity(options)
-      await worker.renewNow()
-      const [store, clock] = [memoryStore(), createManualClock({ now })]
-      for (const [index, record] of records.entries()) await store.append('identity', index, Buffer.from(record, 'base64'))
-      const stored = await openIdentity({ store, unlockKey, clock, renew: () => '' })
-      console.log(worker.nodeId, worker.zone, stored.zone)
-      await Promise.all([worker.close(), stored.close()])`
-    const args = ['--input-type=module', '-e', script, JSON.stringify([options, sample])]
-    expect(await runIn(project)(process.execPath, args)).toBe(`${worker.nodeId} api api\n`)
+    // Without a server, a listener can get only the stored certificate.
+    const script = `import { parseCertificate, verifyPeer } from 'leastwise/identity'
+      import { openIdentity, systemPorts } from 'leastwise/identity/node'
+      const [options, urls, { root, cert }] = JSON.parse(process.argv[1])
+      const pairs = []
+      let worker
+      for (const url of urls) {
+        worker = await openIdentity({ ...options, url, onRenewalFailed() {} })
+        if (pairs.length > 0) await worker.renewNow()
+        await worker.watchHostCertificate((pair) => pairs.push(pair))
+        await worker.close()
+      }
+      const { nodeId, zone, clusterId } = worker
+      const trust = { ...systemPorts, clusterId, roots: [parseCertificate(root)] }
+      const refusal = await verifyPeer([parseCertificate(cert)], trust).catch(({ code }) => code)
+      console.log(JSON.stringify({ nodeId, zone, pairs, refusal }))`
+    const given = JSON.stringify([options, [DOWN, url], await issueForAddress(await newCsr())])
+    const output = await runIn(project)(process.execPath, ['--no-warnings', '--input-type=module', '-e', script, given])
+    const { pairs, ...facts } = JSON.parse(output) as { pairs: readonly HostPair[] }
+    expect(facts).toEqual({ nodeId: worker.nodeId, zone: 'api', refusal: 'PEER_PROFILE_INVALID' })
+    expect(pairs).toEqual([ours, expect.not.objectContaining({ key: ours!.key })])
 
-    await using upgraded = await openIdentity(options)
-    expect(await visit((await serveHost(upgraded)).url, upgraded.trustBundle)).toBe('served')
+    await using upgraded = await openIdentity({ ...options, url: DOWN, onRenewalFailed: () => undefined })
+    const served = await serveHost(upgraded)
+    expect([served.pairs, await visit(served.url, upgraded.trustBundle)]).toEqual([[pairs[1]], 'served'])
   })
 })

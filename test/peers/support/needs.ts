@@ -9,6 +9,7 @@ const PACKAGES = {
   'age-keygen': 'age',
   busybox: 'busybox-static',
   caddy: 'caddy',
+  certtool: 'gnutls-bin',
   certutil: 'libnss3-tools',
   cfssl: 'golang-cfssl',
   chromium: 'chromium',
