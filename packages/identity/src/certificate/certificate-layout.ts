@@ -33,8 +33,7 @@ export interface Layout {
   readonly issuerEnd: number
   readonly notBefore: number
   readonly notAfter: number
-  // The subject is parsed at once, because almost every user of a certificate needs it.
-  readonly subject: DistinguishedName
+  readonly subjectAt: number
   readonly key: PublicKeyPlace
   readonly tbsAt: number
   readonly tbsEnd: number
@@ -44,6 +43,7 @@ export interface Layout {
   readonly extensions: ExtensionsLayout
   /** This field and the following ones cache decoded values. Each is `null` until its first use. */
   issuer: DistinguishedName | null
+  subject: DistinguishedName | null
   publicKey: Uint8Array<ArrayBuffer> | null
   altNames: readonly AltName[] | null
   critical: readonly string[] | null
@@ -51,8 +51,11 @@ export interface Layout {
 
 const WITH_EXTENSIONS = 'make it again with basic constraints'
 
-/** Validates the DER of a whole certificate, and returns the offsets of its fields. */
-export function readLayout(der: Uint8Array<ArrayBuffer>): Layout {
+/**
+ * Validates the DER of a whole certificate, and returns the offsets of its fields. By default it decodes the subject at
+ * once, because everyone but the issuer needs it.
+ */
+export function readLayout(der: Uint8Array<ArrayBuffer>, decoding: 'eager' | 'lazy' = 'eager'): Layout {
   const reader = openDer(der, CERTIFICATE_REFUSAL)
   const afterAll = descend(reader, SEQUENCE)
   const tbsAt = reader.at
@@ -68,7 +71,9 @@ export function readLayout(der: Uint8Array<ArrayBuffer>): Layout {
   const notBefore = readTime(reader)
   const notAfter = readTime(reader)
   ascend(reader, afterValidity)
-  const subject = readName(reader)
+  const subjectAt = reader.at
+  const subject = decoding === 'eager' ? readName(reader) : null
+  if (subject === null) skipName(reader)
   const key = skipPublicKey(reader, 'CERTIFICATE_UNSUPPORTED')
   // The unique identifiers [1] and [2] are forbidden (RFC 5280 section 4.1.2.8). So the extensions must come next.
   if (reader.at === reader.end) throw fault(reader, 'has no extensions', WITH_EXTENSIONS)
@@ -92,6 +97,7 @@ export function readLayout(der: Uint8Array<ArrayBuffer>): Layout {
     issuerEnd,
     notBefore,
     notAfter,
+    subjectAt,
     subject,
     key,
     tbsAt,

@@ -2,7 +2,8 @@
 // could bring its own extensions. `given-object.ts` keeps such parts out. This is the second guard.
 
 import { equalBytes } from '@leastwise/base'
-import { type Certificate, readCertificate } from '../certificate/certificate.ts'
+import { type Certificate, ownCertificate } from '../certificate/certificate.ts'
+import { readLayout } from '../certificate/certificate-layout.ts'
 import { IdentityError } from '../errors.ts'
 
 const REMEDY = 'pass the request as PEM, and change no parsed object'
@@ -13,15 +14,15 @@ const REMEDY = 'pass the request as PEM, and change no parsed object'
  * @param extensions - The field `extensions` of the profile in DER, with its tag.
  */
 export function readIssued(der: Uint8Array<ArrayBuffer>, publicKey: Uint8Array, extensions: Uint8Array): Certificate {
-  const certificate = readCertificate(der)
-  const { publicKey: found, tbs } = certificate
-  if (!equalBytes(found, publicKey))
+  const layout = readLayout(der, 'lazy')
+  const { key, tbsEnd } = layout
+  if (!equalBytes(der.subarray(key.start, key.end), publicKey))
     throw new IdentityError('ISSUED_KEY_MISMATCH', `the new certificate has another key than its request; ${REMEDY}`)
   // The parser allows only the extensions after the key.
-  if (!equalBytes(tbs.subarray(found.byteOffset + found.length - tbs.byteOffset), extensions))
+  if (!equalBytes(der.subarray(key.end, tbsEnd), extensions))
     throw new IdentityError(
       'ISSUED_EXTENSION_UNEXPECTED',
       `the new certificate has other extensions than its profile; ${REMEDY}`,
     )
-  return certificate
+  return ownCertificate(der, layout)
 }
