@@ -53,7 +53,10 @@ it.each([
   const { setTimeout: realSet, clearTimeout: realClear } = timers
   const time = controlTime()
   // The search for orphans does not use the global timers.
-  const useTimers = (given: object): void => (Object.assign(timers, given), syncBuiltinESMExports())
+  const useTimers = (given: object): void => {
+    Object.assign(timers, given)
+    syncBuiltinESMExports()
+  }
   useTimers({ setTimeout, clearTimeout })
   onTestFinished(() => useTimers({ setTimeout: realSet, clearTimeout: realClear }))
   await using bed = await openOutageBed(time, kind, { temporary: { zones: ['ci'] } })
