@@ -1,5 +1,5 @@
 import type { NodeOptions } from '@leastwise/agent'
-import { keepLoadingContext } from '@leastwise/base'
+import { copyWithKeys, keepLoadingContext } from '@leastwise/base'
 import {
   checkArgument,
   copyOpenOptions,
@@ -107,8 +107,9 @@ export async function openNode(given: NodeOptions): Promise<Node> {
 export async function openJournal<State, Event, Command = never>(
   options: JournalOptions<State, Event, Command> | StoreJournalOptions<State, Event, Command>,
 ): Promise<DeciderJournal<State, Command, Event>> {
+  const [own, wipe] = copyWithKeys(options)
   const journals = await import('./journal.ts')
-  return await openWithRuntimeChecks('openJournal', options, async () => await journals.openJournal(options))
+  return await openWithRuntimeChecks('openJournal', own, async () => await journals.openJournal(own)).finally(wipe)
 }
 
 /**

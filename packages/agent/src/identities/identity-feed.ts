@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks'
 import { type Clock, createNotifier } from '@leastwise/base'
 import { type AnnounceNodeEvent, createSharedAbortController } from '@leastwise/contract'
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'
@@ -24,7 +25,10 @@ export function createIdentityFeed(clock: Clock, announce: AnnounceNodeEvent): I
     closed: closed.signal,
     clock,
   }
-  const load = async () => (await import('./service-identities.ts')).openServiceIdentities(line, announce)
+  // The work in the background must not have the async context of the first caller.
+  const load = AsyncResource.bind(async () =>
+    (await import('./service-identities.ts')).openServiceIdentities(line, announce),
+  )
   let loading: ReturnType<typeof load> | undefined
   const open = async () => await (loading ??= load())
   return {
