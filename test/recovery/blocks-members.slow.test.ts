@@ -1,13 +1,15 @@
 // Each test steals a credential, derives more from it, follows docs/operations/after-a-leak.md, and tries all again.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { createCsr } from '@leastwise/identity'
+import { createNodeKey, exportPrivateKey, memoryStore, openIdentity } from '@leastwise/identity/node'
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose'
 import { describe, expect, it } from 'vitest'
 import { createJwtSigner, jobClaims } from '../cluster/support/jwt-issuer.ts'
 import { blocks } from '../docs/blocks.ts'
+import { send } from '../identity/blocks/protocol/support.ts'
 import { closedAtEnd } from '../identity/blocks/support.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { collectWarnings } from '../support/warnings.ts'
@@ -114,6 +116,45 @@ describe('the blocks after the steps for a leak', () => {
 
     // Verify
     await expectRecovery({ refused, members: [await start((await invite()).token)] })
+  })
+
+  it("refuse a server's logged key and its renewal, and give the server a new identity", async () => {
+    collectWarnings()
+    const { server, url, directory, invite, start, read, restart, awaitRotation, expectRecovery } =
+      await openBlocksCluster()
+
+    // Steal
+    const [logged, formerRoot] = [keyOf(server.me), server.ca.trustBundle]
+    expect(await read(logged)).not.toBe('refused')
+
+    // Derive
+    const key = createNodeKey()
+    const [, body] = await send(
+      `${url}/.leastwise/v1/renew`,
+      { ...logged, method: 'POST' },
+      JSON.stringify({ csr: (await createCsr(key)).pem }),
+    )
+    const renewed = {
+      ...logged,
+      cert: (JSON.parse(body) as { certificate: string }).certificate,
+      key: exportPrivateKey(key, 'pem'),
+    }
+    expect(await read(renewed)).not.toBe('refused')
+
+    // Recover
+    await server.ca.evict(server.me.nodeId)
+    await server.close()
+    rmSync(join(directory, 'identity.key'))
+    await restart()
+    for (const { id } of server.tokens.list()) await server.tokens.revoke(id)
+    await server.ca.rotateRoot()
+    await awaitRotation()
+    await server.secrets.put('card', 'new')
+
+    // Verify
+    const joined = await start((await invite()).token)
+    expect(joined.trustBundle).not.toContain(formerRoot)
+    await expectRecovery({ refused: [logged, renewed], members: [joined] })
   })
 
   it("undo the tokens, grants and promotions that were made with an operator's login", async () => {

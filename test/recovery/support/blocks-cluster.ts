@@ -82,7 +82,7 @@ export async function openBlocksCluster(more: Pick<ServerOptions, 'wrapTokens'> 
   const honest = await start((await invite()).token)
 
   return {
-    ...{ server, url, directory, firstKey, events, honest, invite, start, read },
+    ...{ server, url, directory, firstKey, events, honest, invite, start, read, restart },
     /** Follows "The unlock key of the blocks". */
     changeUnlockKey: async (): Promise<void> => {
       const next = generateUnlockKey()
