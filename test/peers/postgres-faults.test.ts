@@ -23,6 +23,7 @@ const failureOf = async (work: Promise<unknown>): Promise<Error> =>
     () => expect.unreachable('the call has succeeded'),
     (error: unknown) => error as Error,
   )
+const commandIn = ({ message }: Error): string => message.split(' run ')[1]!
 const conditionsOf = async (manager: Manager) => (await manager.status()).conditions ?? []
 const waitingIn = async ({ admin, name }: TestDatabase) =>
   (await admin(`SELECT wait_event FROM pg_stat_activity WHERE datname = '${name}' AND usename = 'app'`)).map(
@@ -195,9 +196,11 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     for (const work of [() => manager.secrets.update('db', 'never'), () => open()])
       expect(await failureOf(work())).toMatchObject({
         code: 'ETCD_REFUSED',
-        message: expect.stringContaining('DISABLE ROW LEVEL SECURITY') as string,
+        message: expect.stringContaining('row-level security') as string,
       })
-    await database.query('CREATE POLICY replicas ON public.leastwise_keys TO app USING (true)')
+    await database.query(commandIn(await failureOf(open())))
+    await database.admin('CREATE ROLE visitor; GRANT SELECT ON public.leastwise_keys TO visitor')
+    await database.admin(`SET ROLE visitor; DO $$ BEGIN ASSERT NOT EXISTS (SELECT FROM public.leastwise_keys); END $$`)
     await until('a write', () => manager.secrets.update('db', 'egret').catch(() => null))
     expect(secretNames(await open())).toEqual(['db'])
   })
@@ -317,6 +320,9 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       const { open, database } = await replicasOn(postgres)
       await database.restore(schema.replace('COLLATE pg_catalog."C"', 'COLLATE "und-x-icu"'))
       await expect(open()).rejects.toThrow('TYPE text COLLATE "C"')
+      await database.restore(data)
+      await database.query(commandIn(await failureOf(open())))
+      expect(secretNames(await open({ unlockKey: source.unlockKey }))).toEqual(['db'])
     })
 
     it('the rights in the manual are enough for a replica, and keep other roles out', async () => {

@@ -153,6 +153,10 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
     await query('ALTER TABLE block_records SET UNLOGGED; ALTER TABLE leastwise_keys SET UNLOGGED')
     closedAtEnd(await openManager({ ...options, log: postgresLog({ pool }) }))
     await expectWarning(postgresStore(pool), /postgresLog: .*fsync.*UNLOGGED[^]*postgresStore: .*UNLOGGED/)
+    await postgresStore(pool).append('a', 0, RECORD)
+    await query('ALTER TABLE block_records SET LOGGED; ALTER TABLE block_names SET LOGGED')
+    expect(await query("SELECT FROM pg_class WHERE relname LIKE 'block%' AND relpersistence = 'u'")).toEqual([])
+    expect(await postgresStore(pool).read('a', 0)).toHaveLength(1)
   })
 
   it('warns if postgresLog gets a single connection', () => {

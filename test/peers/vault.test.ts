@@ -8,6 +8,7 @@ import { type VaultSourceOptions, vaultSource } from '@leastwise/cluster/sources
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { ROUND_MS, sourceBench } from '../cluster/support/source-bench.ts'
 import { secretSourceContract, textFrom } from '../ports/secret-source.ts'
+import { until } from '../support/until.ts'
 import { freePort } from './support/free-port.ts'
 import { type LoopbackServer, startServer } from './support/image-servers.ts'
 import { describePeer, needs, program } from './support/needs.ts'
@@ -111,6 +112,15 @@ describePeer('Vault', needs('vault', 'setpriv'), () => {
     await put('first/db', { text: 'heron' })
     for (const token of [TOKEN, await newToken(await policy('first', 'first/db'))])
       expect(await refusal('db#text', { mount: 'first', token })).toContain('engine of version 1')
+
+    // The printed upgrade keeps the value. As its message says, the former policy no longer fits.
+    const [, command] = /run vault (.*) MOUNT/.exec((await refusal('db#text', { mount: 'first' })) as string)!
+    await vault(...command!.split(' '), 'first')
+    expect(await until('the upgrade', () => textFrom(source({ mount: 'first' }), 'db#text').catch(() => null))).toBe(
+      'heron',
+    )
+    const former = source({ mount: 'first', token: await newToken(await policy('first', 'first/db')) })
+    await expect(former.read('db#text', { signal })).rejects.toThrowCode('SECRET_NOT_GRANTED')
   })
 
   it('has its tokens renewed by managers: a periodic one, one from an agent, and one up to its maximum', async () => {

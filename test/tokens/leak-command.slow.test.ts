@@ -403,6 +403,8 @@ describe('leastwise-scan-leaks --history', requires('git'), () => {
       status: 2,
       err: expect.stringContaining('git fetch --unshallow') as string,
     })
+    git(clone, 'fetch', '--unshallow')
+    expect(run(clone, ['--history'])).toEqual({ status: 0, out: '', err: '' })
     expect(run(tempDir(), ['--history']).status).toBe(2)
     expect(run(dir, ['--history', 'file']).status).toBe(2)
   })

@@ -1,6 +1,7 @@
 import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { until } from '../../support/until.ts'
 import { closedAtEnd, machineOptions, memoryCa, newGrant } from './support.ts'
 
 /** Each result of `open` stands for one process on the store. */
@@ -97,6 +98,24 @@ describe('two processes on the store of one identity', () => {
     const slow = await open({ renew: overtaken })
     await expect(slow.renewNow()).rejects.toThrowCode('ALREADY_RUNNING')
     expect(overtaken).toHaveBeenCalledTimes(3)
+  })
+
+  it('do not begin a join again if the host reports that code, and the store is unchanged', async () => {
+    const { open, join } = await machine()
+    join.mockRejectedValueOnce(Object.assign(new Error('busy'), { code: 'ALREADY_RUNNING' }))
+    await expect(open()).rejects.toThrow('busy')
+  })
+
+  it('do not store a replaced key together with a new root', async () => {
+    const { ca, open, renew } = await machine()
+    const [first, second] = [await open(), await open()]
+    await first.renewNow()
+    renew.mockRejectedValue(new Error('the server is down'))
+    await ca.rotateRoot()
+    await second.updateEvictions(await ca.evictions())
+    await until('a request for the new root', () => renew.mock.calls.length > 1)
+    expect([second.certificate, (await open()).certificate]).toEqual([first.certificate, first.certificate])
+    expect(second.trustBundle).toContain(ca.nextRoot)
   })
 
   it('never store a late answer over a newer certificate', async () => {

@@ -67,7 +67,7 @@ export const looksLikeKvVersion1Answer = (answer: VaultAnswer): boolean =>
 
 const mountIsKvVersion1Error = (): Error =>
   sourceFailedError(
-    'the mount is a key-value engine of version 1 (KV v1); upgrade it with vault kv enable-versioning, or name a mount of version 2',
+    'the mount is a key-value engine of version 1 (KV v1); name a mount of version 2, or run vault kv enable-versioning MOUNT, after which all its clients and policies need new paths',
   )
 
 const mountIsNotKvVersion2Error = (): Error =>
