@@ -1,4 +1,4 @@
-import { copyBytes, copyData } from '@leastwise/base'
+import { copyData } from '@leastwise/base'
 import type { Grantee } from '../secrets/grantee.ts'
 import type { ExpectedType } from '../system/options.ts'
 import type { TaskIdentity } from '../tasks/task-identity.ts'
@@ -99,7 +99,6 @@ export const RULES_BY_FIELD_KIND: { readonly [Kind in FieldKind]: FieldKindRules
   json: { wanted: 'JSON', refusesNull: true, copy: (value) => copyData(value) },
   key: {
     wanted: 'bytes',
-    copy: (value) => copyBytes(value),
     encode: (value) => Buffer.from(value).toString('base64'),
     decode: (sent) => (typeof sent === 'string' ? Uint8Array.from(Buffer.from(sent, 'base64')) : sent),
   },

@@ -73,10 +73,12 @@ export interface EventStream<Told extends Announcement> {
  */
 export function createEventStream<Told extends Announcement>(
   name: 'manager' | 'node',
-  onEvent: (event: Told & { readonly at: number }) => void = () => undefined,
+  onEvent?: (event: Told & { readonly at: number }) => void,
   now: () => number = Date.now,
 ): EventStream<Told> {
   type Event = Told & { readonly at: number }
+  // An event may have parts of the state, so each of its readers gets a copy.
+  const copyOf = (event: Event): Event => Object.freeze(copyData(event))
   const subscribed = channel(`leastwise:${name}`)
   const changed = createNotifier()
   /** The buffered events, in order. A gap in the numbers means that an event was dropped. */
@@ -117,14 +119,14 @@ export function createEventStream<Told extends Announcement>(
       if (count > 0) yield { at: now(), event: 'missed', count }
       if (entry !== undefined) {
         next += 1
-        yield entry.event
+        yield copyOf(entry.event)
       } else if (isClosed) return
       else await changed.wait(signal)
     }
   }
   return {
     announce: (announcement) => {
-      const event: Event = Object.freeze({ at: now(), ...copyData(announcement) })
+      const event: Event = Object.freeze({ at: now(), ...announcement })
       counts.add(event)
       const size = JSON.stringify(event).length
       kept.push({ number: total, event, chars: size })
@@ -133,8 +135,8 @@ export function createEventStream<Told extends Announcement>(
       chars += size
       while (kept.length > MAX_BUFFERED_EVENTS || chars > MAX_BUFFERED_CHARS) makeRoom(event.event)
       changed.notify()
-      subscribed.publish(event)
-      callListener(onEvent, event)
+      if (subscribed.hasSubscribers) subscribed.publish(copyOf(event))
+      if (onEvent !== undefined) callListener(onEvent, copyOf(event))
     },
     read: (options = {}) =>
       read(validateOptions('events', options, { signal: 'an AbortSignal?' }).signal ?? new AbortController().signal),

@@ -1,3 +1,4 @@
+import { copyWithKeys } from '@leastwise/base'
 import type { RootAnswer } from '../answers/ca.ts'
 import { type Abortable, type OperationCaller, type Place, type Reading, readFirstPart } from '../calls/caller.ts'
 import type { CallOperation, NoFields, ReadOperation, StreamOperation } from '../calls/operation.ts'
@@ -130,7 +131,10 @@ export const createRootMethods = <Where extends Place>({
   read,
   follow,
 }: OperationCaller<Where>): RootMethods<Where> => ({
-  rotate: async (options = {}) => await call(rotateRoot, {}, await convertRootKeyOptionToDer(options)),
+  rotate: async (options = {}) => {
+    const [own, wipe] = copyWithKeys(options)
+    return await call(rotateRoot, {}, await convertRootKeyOptionToDer(own).finally(wipe))
+  },
   rotated: async (options) => await readFirstPart(follow(awaitRootRotation, {}, options)),
   status: () => read(readRootStatus, {}),
   abort: async () => await call(abortRootRotation, {}),

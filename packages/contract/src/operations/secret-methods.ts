@@ -8,7 +8,7 @@ import type { Grantee } from '../secrets/grantee.ts'
 import type { Receipt } from '../secrets/receipt.ts'
 import type { RotateSecret, RotationEnd } from '../secrets/rotation-stage.ts'
 import { hasSealedMember, toSealedFields } from '../secrets/sealed-value.ts'
-import { emitBlankWarning, warnOfBlankValue } from '../secrets/warn-of-blank-value.ts'
+import { emitBlankWarning, prepareBlankWarning } from '../secrets/warn-of-blank-value.ts'
 import { warnOnce } from '../system/warn-once.ts'
 import {
   createSecret,
@@ -179,9 +179,10 @@ export const createSecretMethods = <Where extends Place>({
 }: OperationCaller<Where>): Omit<SecretMethods<Where>, 'rotate'> => ({
   create: async (secret) => {
     if (!hasSealedMember(secret)) {
+      const warnIfBlank = prepareBlankWarning(Reflect.get(Object(secret) as object, 'value'))
       const { blank, ...created } = await call(createSecret, { keepsSame: true, isSealed: false }, secret)
       if (blank === true) emitBlankWarning(describeBlankValue(created.name))
-      warnOfBlankValue(created.name, Reflect.get(secret, 'value'))
+      warnIfBlank(created.name)
       return created
     }
     const { sealed, ...others } = secret
@@ -191,8 +192,9 @@ export const createSecretMethods = <Where extends Place>({
   },
   update: async (secret, value, options = {}) => {
     const fields = hasSealedMember(value) ? toSealedFields('secrets.update', value.sealed) : { value, isSealed: false }
+    const warnIfBlank = prepareBlankWarning(value)
     const updated = await call(updateSecret, { secret, ...fields }, options)
-    warnOfBlankValue(updated.name, value)
+    warnIfBlank(updated.name)
     return updated
   },
   import: async (content, options = {}) => {

@@ -4,8 +4,15 @@ export function emitBlankWarning(message: string): void {
   process.emitWarning(message, { code: 'LEASTWISE_BLANK_VALUE' })
 }
 
+/** Looks at the value now, because the host may wipe it. The function warns once the secret's name is known. */
+export function prepareBlankWarning(value: unknown): (name: string) => void {
+  const isBlank = (typeof value === 'string' || value instanceof Uint8Array) && isBlankValue(value)
+  return (name) => {
+    if (isBlank) emitBlankWarning(describeBlankValue(name))
+  }
+}
+
 /** Warns of a value of only white space. Anything but a string or bytes is ignored. */
 export function warnOfBlankValue(name: string, value: unknown): void {
-  if ((typeof value === 'string' || value instanceof Uint8Array) && isBlankValue(value))
-    emitBlankWarning(describeBlankValue(name))
+  prepareBlankWarning(value)(name)
 }
