@@ -1,3 +1,4 @@
+import { isThenable } from '@leastwise/base'
 import {
   checkAt,
   checkCompaction,
@@ -82,7 +83,8 @@ export function memoryLog(): SealedLog {
     const end = last().index
     const atLeast = settledIndex(last(), state, newest)
     if (atLeast === 0n) return
-    const made = await snapshot(atLeast)
+    const given = snapshot(atLeast)
+    const made = isThenable(given) ? await given : given
     keep(made, atLeast)
     compact(made.index < end ? made.index : end)
   }

@@ -76,7 +76,7 @@ export function decodeKmsWrapping(wrapped: Uint8Array): KmsWrapping | null {
       key: decodeText(cursor.bytes(cursor.u8())) ?? '',
       value: cursor.bytes(cursor.u16()),
     }))
-    const head = wrapped.slice(0, cursor.offset())
+    const head = new Uint8Array(wrapped.subarray(0, cursor.offset()))
     const nonce = cursor.bytes(BOX_NONCE_BYTES)
     const box = cursor.bytes(cursor.remaining())
     if (keyId === null || box.length < BOX_OVERHEAD_BYTES) return null
