@@ -40,6 +40,8 @@ export const EXCEPTIONS = {
   content: 'JSON shows the decrypted content of a storage, which programs read today. The manual warns of that.',
   handedOn: 'An authorizer gets the peer that the call then returns, so it can add fields. Later checks use a copy.',
   prepares: 'The entry itself awaits something, and makes the call only then.',
+  inner:
+    'The runtime quotes a field of a state or a frame. Only our own calls fill in that field, and never with text.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
   author: 'The callback reports a change in the context of its author, whose call may have returned.',
 } as const
