@@ -4,10 +4,18 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, st
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { issueHostCertificate, openAuthority, selfSignedRoot } from '@leastwise/identity'
-import { createNodeKey, exportPrivateKey, generateUnlockKey, openIdentity, systemPorts } from '@leastwise/identity/node'
+import {
+  createNodeKey,
+  exportPrivateKey,
+  generateUnlockKey,
+  memoryStore,
+  openCa,
+  openIdentity,
+  systemPorts,
+} from '@leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
 import { DOWN, openServer } from '../identity/blocks/protocol/support.ts'
-import { memoryCa, newCsr } from '../identity/blocks/support.ts'
+import { newCsr } from '../identity/blocks/support.ts'
 import {
   HOST,
   type HostPair,
@@ -111,7 +119,8 @@ describePeer('a host certificate at Chromium', needs('chromium', 'certutil'), ()
     mkdirSync(join(directory, '.pki/nssdb'), { recursive: true })
     const key = createNodeKey()
     const { pem: root } = await selfSignedRoot(key, { ...systemPorts, commonName: 'Example root 2' })
-    const next = new URL(await servePair(await signPair(await memoryCa({ root, key: exportPrivateKey(key) }))))
+    await using nextCa = await openCa({ store: memoryStore(), root, key: exportPrivateKey(key) })
+    const next = new URL(await servePair(await signPair(nextCa)))
     writeFileSync(join(directory, 'new-root.pem'), root)
     const [importOld, importNew, removeOld] = PAGE.match(/(?<=`)certutil [^`]+/g)!
     for (const command of ['certutil -d sql:.pki/nssdb -N --empty-password', importOld, importNew!])

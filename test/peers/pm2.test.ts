@@ -138,14 +138,16 @@ describePeer("the manual's worker in the cluster mode of PM2", lacksPackage(), (
       (await ca.nodes()).filter(({ tokenId }) => tokenId === id).map(({ nodeId }) => nodeId)
     const pids = async () => (await pm2('pid worker')).stdout.trim().split('\n')
     try {
-      await pm2(start!)
+      await pm2(start)
       await until('both joins', async () => (await nodesOfMachine()).length === 2)
       const nodes = await nodesOfMachine()
       for (const node of nodes) await until('each instance', async () => (await call()) === node)
       /** Sends requests until `isDone`, and then until each instance has responded again. */
       const expectServiceUntil = async (isDone: () => boolean): Promise<void> => {
         const deadline = Date.now() + BUILD_LIMIT_MS
-        for (const seen = new Set<string>(); seen.size < nodes.length; await pause(50)) {
+        const seen = new Set<string>()
+        while (seen.size < nodes.length) {
+          await pause(50)
           const [wasDone, response] = [isDone(), await call()]
           expect(nodes).toContain(response)
           expect(Date.now()).toBeLessThan(deadline)
