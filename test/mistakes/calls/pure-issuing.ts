@@ -51,7 +51,7 @@ pure('issuing', async ({ identity }) => {
   await identity.issueIntermediate(ca, csr, { manager: manager.leaf, zones: [grant.zone], trustDomain }, ports)
   await identity.crossSignRoot({ ...ports, root: nextRoot, issuer: root, signer: rootKey, serial: random.bytes(20) })
   identity.longestLifetimeMs(ca, now)
-  return [identity.localAuthority(ca, ports).intermediates, ca.intermediates]
+  return [identity.localAuthority(ca, ports).intermediates, ...ca.intermediates]
 })
 
 pure('an external CA', async ({ identity }) => {
