@@ -50,7 +50,7 @@ pure('issuing', async ({ identity }) => {
   await identity.issueOperatorCertificate(ca, csr, operatorGrant, ports)
   await identity.issueIntermediate(ca, csr, { manager: manager.leaf, zones: [grant.zone], trustDomain }, ports)
   await identity.crossSignRoot({ ...ports, root: nextRoot, issuer: root, signer: rootKey, serial: random.bytes(20) })
-  identity.longestLifetimeMs(ca, now)
+  identity.longestLifetimeMs(ca, identity.systemPorts.now())
   return [identity.localAuthority(ca, ports).intermediates, ...ca.intermediates]
 })
 

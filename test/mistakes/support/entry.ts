@@ -6,7 +6,7 @@ import type { EXCEPTIONS } from './reasons.ts'
 import { type Around, watcher } from './watch.ts'
 
 /** The same changes in each run. Set `SEED` to try others. */
-export const SEED = Number(process.env.SEED ?? 1)
+export const SEED = Number(process.env['SEED'] ?? 1)
 
 /** The value for each secret, passphrase and log entry. Tokens, unlock keys and keys in PEM are known by their form. */
 export const SECRET = 'canary-7f3a-of-a-secret'

@@ -12,8 +12,14 @@ export interface Call {
 /** Makes the call through `proceed`, and returns what the caller gets. */
 export type Around = (call: Call, given: unknown[], proceed: (given: unknown[]) => unknown) => unknown
 
-/** Each function of the SDK that an entry has called. */
+/** Each function of the SDK that an entry has called, also as `codeOf` gives it. */
 export const called = new Set<unknown>()
+
+/** Each method that a result has offered, by its name. */
+export const methods = new Map<string, string>()
+
+/** Two openings, such as `createLog` and `openLog`, return different functions with the same code. */
+const codeOf = (name: string, method: Callable): string => `${name.split('.').at(-1)} ${String(method)}`
 
 const originals = new WeakMap<object, unknown>()
 
@@ -33,7 +39,7 @@ export function watcher(around: Around): <Value extends object>(value: Value, na
     const apply = (_: unknown, self: unknown, given: unknown[]) =>
       around({ name, kind: 'callback', parent }, given, (passed) => Reflect.apply(value, self, passed))
     // `off` must get the same listener as `on`.
-    if (!callbacks.has(value)) callbacks.set(value, new Proxy(value, { apply }))
+    if (!callbacks.has(value)) callbacks.set(value, new Proxy<Callable>(value, { apply }))
     return callbacks.get(value)
   }
 
@@ -45,7 +51,7 @@ export function watcher(around: Around): <Value extends object>(value: Value, na
     )
 
   function invoke(call: Call, target: Callable, given: unknown[], proceed: (given: unknown[]) => unknown): unknown {
-    called.add(target)
+    called.add(target).add(codeOf(call.name, target))
     const passed = given.map((one, at) => replaceIn(one, `${call.name} ${at}`, (v, path) => toSdk(v, path, call)))
     return toHost(around(call, passed, proceed), call)
   }
@@ -60,6 +66,8 @@ export function watcher(around: Around): <Value extends object>(value: Value, na
   }
 
   function watchObject(target: object, prefix: string, parent?: Call): object {
+    for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(target)))
+      if (isCallable(value) && key !== 'close') methods.set(`${prefix}.${key}`, codeOf(key, value))
     const fields = new Map<unknown, unknown>()
     const get = (_: unknown, key: string | symbol): unknown => {
       const value: unknown = Reflect.get(target, key)

@@ -37,7 +37,8 @@ function trap(value: object, report: (key: string) => void): Undo {
   Reflect.setPrototypeOf(value, new Proxy(Object.create(prototype) as object, { get }))
   return () => {
     Reflect.setPrototypeOf(value, prototype)
-    for (const [key, field] of Object.entries(fields)) if (field.configurable) Reflect.defineProperty(value, key, field)
+    for (const [key, field] of Object.entries(fields))
+      if (field.configurable === true) Reflect.defineProperty(value, key, field)
   }
 }
 
@@ -144,7 +145,8 @@ export const reusedObjects: Sweep = async (entry, isExcepted) => {
   for (const place of paths.length > 0 ? wiped : []) {
     const outcome = await disturbed((one) => one === place)
     const [path] = differing(expected, outcome, paths)
-    if (path !== undefined) findings.set(place, `is wiped, which changes: ${(outcome.get('error') as string) ?? path}`)
+    if (path !== undefined)
+      findings.set(place, `is wiped, which changes: ${(outcome.get('error') as string | undefined) ?? path}`)
   }
   if (paths.length > 0 && findings.size === 0) findings.set(paths[0]!, 'changes')
   return [...findings].map((finding) => finding.join(' '))
