@@ -1,4 +1,4 @@
-import { type Clock, copyArgument, copyBytes, joinSignals } from '@leastwise/base'
+import { type Clock, copyArgument, joinSignals } from '@leastwise/base'
 import {
   checkArgument,
   inspectSecret,
@@ -45,7 +45,7 @@ export const createSecretRotateMethod =
         return await Promise.resolve({
           value,
           change: async () => {
-            await change?.({ next: copyBytes(value), signal: until })
+            await change?.({ next: value, signal: until })
           },
         })
       },

@@ -10,9 +10,10 @@ import {
   memoryStore,
   openCa,
 } from '@leastwise/identity/node'
-import { localAuthority, parseCertificate, parseCertificateChain } from '@leastwise/identity/parts'
+import { issueCertificate, localAuthority, parseCertificate, parseCertificateChain } from '@leastwise/identity/parts'
 import * as undici from 'undici'
 import { expect, vi } from 'vitest'
+import { collectWarnings } from '../../support/warnings.ts'
 import { entry } from '../support/catalogue.ts'
 import { ca as authority, HOUR_MS, manager, newId, ports, root, rootKey, worker } from '../support/cluster.ts'
 import { askEcho, createEcho } from '../support/echo.ts'
@@ -121,6 +122,19 @@ entry('a server, and a machine that joins at its URL', async ({ identity, log, t
   }
   await fails(() => identity.openIdentity({ store: memoryStore(), url: token, token }))
   await fails(() => identity.openIdentity({ store: memoryStore(), url, token: `${token.slice(0, -5)}00000` }))
+})
+
+entry('a peer whose certificate the CA has lost', async ({ identity }) => {
+  const warnings = collectWarnings('LEASTWISE_CA_RESTORED')
+  await using ca = await openCa({ store: memoryStore(), root: root.pem, key: rootKey })
+  await using me = await identity.openIdentity({ store: memoryStore(), ca })
+  const grant = { nodeId: newId(), role: 'worker', clusterId: ca.clusterId, lifetimeMs: HOUR_MS } as const
+  const { pem: cert } = await issueCertificate(authority, worker.csr, grant, ports)
+  const server = createSecureServer({ ...raw(me).serverOptions(), allowHTTP1: true }, (request, response) =>
+    response.end(me.peerOf(request).role),
+  )
+  await isServed(await listen(server), { cert, key: exportPrivateKey(worker.key, 'pem'), rejectUnauthorized: false })
+  await expect.poll(() => warnings().join(), { timeout: 30_000 }).toContain(grant.nodeId)
 })
 
 entry('a recipe for joins that clears its grant', async ({ identity }) => {

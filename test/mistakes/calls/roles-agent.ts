@@ -95,7 +95,8 @@ entry('the services of a manager', async ({ watch, log, together, runsAs }) => {
   const served = isServed(await listen(server), { agent: agent.tls.agent({ role: 'manager' }) })
   const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
   log('request', request)
-  for (const _ of [1, 2]) tls.peerOf(request)
+  Object.assign(tls.peerOf(request)!, { role: 'manager' })
+  expect(tls.peerOf(request)).toMatchObject({ role: 'worker', labels })
   await together(async (user) => await shared.nodes.label(agent.id, { set: { user } }))
   response.end()
   await served
@@ -109,13 +110,13 @@ entry('the services of a manager', async ({ watch, log, together, runsAs }) => {
 
   const plain = createHttpServer()
   const [origin, body] = [`http://127.0.0.1:${await listen(plain)}`, Buffer.from('a body')]
-  const sent = agent.http.fetch(origin, { method: 'POST', body })
+  const sent = agent.http.fetch(origin, { method: 'POST', body }).catch(String)
   const [signed, answer] = (await once(plain, 'request')) as [IncomingMessage, ServerResponse]
   expect(await http.peerOf(signed, { origin, body })).not.toBeNull()
   const renamed = Object.assign((await shared.http.peerOf(signed, { origin, body }))!, { nodeId: shared.id })
   expect(renamed.labels).toMatchObject(labels)
   answer.end()
-  await sent
+  expect(await sent).toBeInstanceOf(Response)
 })
 
 entry('an agent that the manager dials', async ({ watch, together, runsAs }) => {
@@ -125,7 +126,8 @@ entry('an agent that the manager dials', async ({ watch, together, runsAs }) => 
   shared.acceptSocket(client, { labels })
   const socket = await new Promise<Socket>((resolve) => void server.once('connection', resolve))
   await together(async (_, at) => at === 0 && (await dialed.join(socket, token)))
-  for (const _ of [1, 2]) expect(await dialed.managerOf(socket)).toMatchObject({ role: 'manager' })
+  Object.assign((await dialed.managerOf(socket))!, { role: 'changed' })
+  expect(await dialed.managerOf(socket)).toMatchObject({ role: 'manager' })
   client.close()
 })
 

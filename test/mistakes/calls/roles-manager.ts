@@ -1,15 +1,19 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { createServer } from 'node:https'
 import { join } from 'node:path'
 import * as cluster from '@leastwise/cluster'
 import { etcdLog } from '@leastwise/cluster/etcd'
 import * as operator from '@leastwise/cluster/operator'
 import * as roots from '@leastwise/cluster/root'
-import { createNodeKey, exportPrivateKey, memoryStore } from '@leastwise/identity/node'
+import { createNodeKey, exportPrivateKey, memoryStore, secureContextOptions } from '@leastwise/identity/node/parts'
 import { selfSignedRoot } from '@leastwise/identity/parts'
-import { expect } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'
+import { collectWarnings } from '../../support/warnings.ts'
 import { entry } from '../support/catalogue.ts'
-import { ports, signal, worker } from '../support/cluster.ts'
+import { ports, manager as serving, signal, worker } from '../support/cluster.ts'
 import { SECRET } from '../support/entry.ts'
+import * as network from '../support/network.ts'
 import { port } from '../support/values.ts'
 import { raw } from '../support/watch.ts'
 
@@ -21,6 +25,7 @@ entry(
   'a manager and its operators',
   async ({ watch, together, runsAs, fails, canary }) => {
     const [sdk, directory, unlockKey] = [watch(CLUSTER), tempDir(), cluster.createUnlockKey()]
+    const warnings = collectWarnings('LEASTWISE_BLANK_VALUE')
     await using manager = await sdk.openManager({
       ...{ directory, listen, unlockKey, trustDomain: 'shop.test' },
       onEvent: (event) => {
@@ -35,6 +40,7 @@ entry(
     await manager.secrets.rotate('bob', { value: Buffer.from(`${SECRET} 2`), change: async () => undefined })
     await manager.tokens.create({ role: 'worker', labels: { team: 'shop' } })
     await manager.services.apply({ name: 'api', zone: 'web', spec: { queues: ['mail'] }, secrets: { db: 'alice' } })
+    await manager.services.apply({ name: 'jobs', zone: 'web', spec: {}, identity: { audiences: ['vault'] } })
     await fails(() => manager.tasks.create({ spec: { queues: ['mail'] } }, { readyWithinMs: 20 }))
     for (const _ of [1, 2]) {
       for (const { list } of [manager.secrets, manager.tokens, manager.services, manager.nodes]) list()
@@ -45,6 +51,7 @@ entry(
 
     await using client = await sdk.connectManager({ directory })
     await client.secrets.update('carol', value)
+    expect(warnings()).toEqual([])
     const events = client.events({ signal })
     await events.next()
     await events.return()
@@ -75,6 +82,31 @@ entry("a manager's own state on a store", async ({ watch, together, runsAs }) =>
   await together(async (user) => await raw(manager).commit('users', { user }))
   await together(async (user) => await manager.commit('users', { user, reply: new URL('https://shop.test') }))
   return manager.state('users')
+})
+
+entry("readers of a manager's events that change them", async () => {
+  const clear = (event: unknown): unknown => (event as { targets?: unknown[] }).targets?.splice(0)
+  subscribe('leastwise:manager', clear)
+  onTestFinished(() => void unsubscribe('leastwise:manager', clear))
+  const manager = await cluster.openManager({ directory: tempDir(), listen, onEvent: clear })
+  await manager.tokens.create({ role: 'worker' })
+  await manager.close()
+  for (const _ of [1, 2]) {
+    const targets: unknown[] = []
+    for await (const event of manager.events()) targets.push(clear(event))
+    expect(targets).toContainEqual([expect.objectContaining({ kind: 'token' })])
+  }
+})
+
+entry('a remote manager whose list has two pages', async ({ watch }) => {
+  const pages = ['second', null].map((next) => JSON.stringify({ answer: { items: [], next } }))
+  const server = createServer(secureContextOptions(serving.tls), (_, response) => response.end(pages.shift() ?? '{}'))
+  const target = {
+    address: { host: '127.0.0.1', port: await network.listen(server) },
+    identity: { ...worker.tls, managers: port({}) },
+  }
+  await watch(CLUSTER).listFromManager(target, { list: 'secret/ls', filters: ['name=db'] })
+  await watch(CLUSTER).callManager(target, { path: 'status' })
 })
 
 entry('a journal from the main entry point', async ({ watch }) => {

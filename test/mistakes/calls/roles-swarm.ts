@@ -1,5 +1,7 @@
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
+import { connect, createServer as createTcpServer } from 'node:net'
+import { pipeline } from 'node:stream'
 import { createServer } from 'node:tls'
 import { openManager } from '@leastwise/cluster'
 import { systemClock as clock, createPendingKey, peerOf, serverContextOptions } from '@leastwise/identity/node/parts'
@@ -29,11 +31,18 @@ const idle: pureSwarm.Worker = port({
 
 entry(
   'an agent of the node protocol',
-  async ({ watch, canary, log, runsAs }) => {
+  async ({ watch, canary, fails, log, runsAs }) => {
     const swarm = watch(SWARM)
     await using manager = await openManager({ directory: tempDir(), listen: '127.0.0.1:0' })
     const { token } = await manager.tokens.create({ role: 'worker' })
-    const [managers, ports] = [[manager.address] as const, { clock, random, signal }]
+    // Behind a proxy, the agent learns another address, and saves it.
+    const proxy = createTcpServer((socket) =>
+      pipeline(socket, connect(pureSwarm.parseManagerAddress(manager.address)), socket, pass),
+    )
+    const [managers, ports] = [[`127.0.0.1:${await listen(proxy)}`] as const, { clock, random, signal }]
+    await fails(() =>
+      swarm.joinCluster({ addresses: managers, token, byRule: { rule: 'none', jwt: async () => 'a.b.c' }, ...ports }),
+    )
     const credentials = await swarm.joinCluster({
       addresses: managers,
       token,
@@ -92,6 +101,7 @@ entry(
     for (const link of [direct, tunnelled, inProcess]) await raw(link).ca.getRootCACertificate({})
 
     for (const { peer } of [...remote.sessions(), ...local.sessions()]) Object.assign(peer!, { nodeId: newId() })
+    for (const session of raw(local).sessions()) Object.assign(session, { peer: null })
     evicted.add(worker.peer.nodeId)
     expect([...raw(remote).recheck(), ...raw(local).recheck()]).toHaveLength(3)
     for (const one of [tunnels, remote, local]) await one.close({ graceMs: 0 })

@@ -14,6 +14,7 @@ import { root as certificate, worker } from '../support/cluster.ts'
 import { SECRET } from '../support/entry.ts'
 import { listen, respond } from '../support/network.ts'
 import { port } from '../support/values.ts'
+import { raw } from '../support/watch.ts'
 
 const TRUST = { ...pureTrust, ...nodeTrust, ...images }
 const rescue = await nodeTrust.createAgeKey()
@@ -44,7 +45,7 @@ entry(
     const repository = await (await trust.openTrust(parts)).refresh()
     for (const _ of [1, 2]) {
       trust.admit(repository, task, { zone: null }, Date.now())
-      trust.listSignedManagers(repository)
+      expect((pureTrust.listSignedManagers(raw(repository)) as string[]).splice(0)).toEqual([sha256])
       expect(trust.signedFieldsFor(repository, task)).toHaveLength(1)
     }
     expect(Buffer.from(await reader.verify(repository, 'card', file, Date.now())()).toString()).toBe(SECRET)
