@@ -5,6 +5,7 @@ import * as cluster from '@leastwise/cluster'
 import { etcdLog } from '@leastwise/cluster/etcd'
 import * as operator from '@leastwise/cluster/operator'
 import * as roots from '@leastwise/cluster/root'
+import { createTestbed } from '@leastwise/cluster/testing'
 import { createNodeKey, exportPrivateKey, memoryStore, secureContextOptions } from '@leastwise/identity/node/parts'
 import { selfSignedRoot } from '@leastwise/identity/parts'
 import { expect, onTestFinished } from 'vitest'
@@ -40,7 +41,7 @@ entry(
     await manager.secrets.rotate('bob', { value: Buffer.from(`${SECRET} 2`), change: async () => undefined })
     await manager.tokens.create({ role: 'worker', labels: { team: 'shop' } })
     await manager.services.apply({ name: 'api', zone: 'web', spec: { queues: ['mail'] }, secrets: { db: 'alice' } })
-    await manager.services.apply({ name: 'jobs', zone: 'web', spec: {}, identity: { audiences: ['vault'] } })
+    await manager.services.apply({ name: 'jobs', zone: 'web', spec: {}, identity: { jwt: { token: 'vault' } } })
     await fails(() => manager.tasks.create({ spec: { queues: ['mail'] } }, { readyWithinMs: 20 }))
     for (const _ of [1, 2]) {
       for (const { list } of [manager.secrets, manager.tokens, manager.services, manager.nodes]) list()
@@ -110,9 +111,16 @@ entry('a remote manager whose list has two pages', async ({ watch }) => {
 })
 
 entry('a journal from the main entry point', async ({ watch }) => {
-  const storage = { store: memoryStore(), unlockKey: Buffer.from(cluster.createUnlockKey()) }
+  const storage = { store: memoryStore(), unlockKey: [cluster.createUnlockKey()] }
   await using journal = await watch(CLUSTER).openJournal({ ...storage, initial: 0, evolve: (sum) => sum + 1 })
   return journal.state
+})
+
+entry('a testbed', async ({ watch }) => {
+  await using testbed = watch(createTestbed, 'createTestbed')()
+  const manager = await testbed.openManager({ directory: 'manager', listen, origin: ['https://shop.test'] })
+  const { token } = await raw(manager).tokens.create({ role: 'worker' })
+  await testbed.openAgent({ directory: 'agent', managers: [manager.address], token, origin: ['https://shop.test'] })
 })
 
 entry('the places of a root and of a log', async ({ watch, fails }) => {

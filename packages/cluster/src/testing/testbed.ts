@@ -10,7 +10,13 @@ import {
 } from '@leastwise/agent'
 import { joinSignals } from '@leastwise/base'
 import { retryUntilDirectoryFree } from '@leastwise/base/node'
-import { ClusterError, checkArgument, createSharedAbortController, validateOptions } from '@leastwise/contract'
+import {
+  ClusterError,
+  checkArgument,
+  copyOpenOptions,
+  createSharedAbortController,
+  validateOptions,
+} from '@leastwise/contract'
 import type { Node } from '@leastwise/runner/open-node'
 import type { openManager, openNode } from '../opening.ts'
 import type { InMemoryManagerStorage } from './memory-manager.ts'
@@ -173,12 +179,13 @@ export function createTestbed(): Testbed {
 
   const openManagerHere: typeof openManager = async (options) => {
     over.signal.throwIfAborted()
-    const opening = startManager(options)
+    const opening = startManager(copyOpenOptions(options))
     openings.managers.add(opening)
     return await opening
   }
 
-  const openNodeHere = async (call: OpenCall, options: AnyNodeOptions): Promise<Agent> => {
+  const openNodeHere = async (call: OpenCall, given: AnyNodeOptions): Promise<Agent> => {
+    const options = copyOpenOptions(given)
     over.signal.throwIfAborted()
     const { containers, directory, signal = over.signal } = validateNodeOptions(call, options)
     if (options.connect !== undefined) refuseStreams()

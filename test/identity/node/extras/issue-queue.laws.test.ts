@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -25,6 +26,7 @@ function ask(count: number): Asked {
     now: 0,
     signal: stop.signal,
     results: [],
+    caller: new AsyncResource('test'),
     open: count,
     done: () => {
       asked.done += 1
