@@ -43,5 +43,4 @@ export const EXCEPTIONS = {
   inner:
     'The runtime quotes a field of a state or a frame. Only our own calls fill in that field, and never with text.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
-  author: 'The callback reports a change in the context of its author, whose call may have returned.',
 } as const

@@ -12,7 +12,7 @@ export interface Call {
 /** Makes the call through `proceed`, and returns what the caller gets. */
 export type Around = (call: Call, given: unknown[], proceed: (given: unknown[]) => unknown) => unknown
 
-/** Each function of the SDK that an entry has called, also as `codeOf` gives it. */
+/** Each function of the SDK that an entry has called, with its name and its code. */
 export const called = new Set<unknown>()
 
 /** Each method that a result has offered, by its name. */
@@ -51,7 +51,7 @@ export function watcher(around: Around): <Value extends object>(value: Value, na
     )
 
   function invoke(call: Call, target: Callable, given: unknown[], proceed: (given: unknown[]) => unknown): unknown {
-    called.add(target).add(codeOf(call.name, target))
+    called.add(target).add(call.name).add(codeOf(call.name, target))
     const passed = given.map((one, at) => replaceIn(one, `${call.name} ${at}`, (v, path) => toSdk(v, path, call)))
     return toHost(around(call, passed, proceed), call)
   }
