@@ -94,7 +94,7 @@ entry(
 entry('an external CA that changes the grant which it gets', async ({ identity, fails }) => {
   const signing = localAuthority(authority, ports)
   const issue: typeof signing.issue = async (csr, grant, options) =>
-    await signing.issue(csr, grant.zone ? Object.assign(grant, { role: 'manager' }) : grant, options)
+    await signing.issue(csr, grant.zone === 'web' ? Object.assign(grant, { role: 'manager' }) : grant, options)
   await using ca = await identity.openCa({ store: memoryStore(), root: root.pem, external: { ...signing, issue } })
   await fails(() => ca.sign(worker.csr.pem, { nodeId: newId(), role: 'worker', zone: 'web' }))
 })

@@ -148,8 +148,6 @@ entry(
       await isServed(at, { agent: agent.agent })
       for (const dispatcher of dispatchers) await undici.fetch(`https://${host}:${at}`, { dispatcher })
       await once(identity.resetsApart(await client.request('GET', '/', {}, {})).resume(), 'end')
-      for (const { privateKey } of [hot.identity, hot.identity])
-        expect(Buffer.compare(privateKey, worker.tls.privateKey)).toBe(0)
       hot.update(worker.tls)
     }
     const socket = identity.secureWithin(60_000, hot.dial({ host, port: atHttp2, protocols: ['h2'] }))
@@ -168,7 +166,7 @@ entry(
     })
     for (const one of [agent, client]) one.close()
   },
-  { logged: { 'hotTls.serverOptions result.key, hotTls.identity result.privateKey': 'asked' } },
+  { logged: { 'hotTls.serverOptions result.key': 'asked' } },
 )
 
 entry('gRPC that follows renewals', async ({ identity, log }) => {

@@ -60,12 +60,22 @@ entry(
         await values.next()
         await values.return()
       }
-      return identity.bundle
     })
+    const own = await raw(agent).identity('api')
+    const fromWatch = async () => (await own.watch().next()).value!.bundle
+    for (const read of [raw(agent).identityBundle, async () => own.bundle, fromWatch]) {
+      const bundle = await read()
+      expect(bundle).toBe(own.bundle)
+      bundle.jwks.keys.length = 0
+      expect(own.bundle.jwks.keys).not.toEqual([])
+    }
     await shared.identities.revoke(grant)
     await expect.poll(() => events, PATIENT).toContain('identity-delayed')
   },
-  { logged: { 'openAgent.secrets.* result, openAgent.identity.watch.next result.value.key': 'asked' } },
+  {
+    reused: { 'openAgent.identityBundle result, openAgent.identity.watch.next result.value.bundle': 'lent' },
+    logged: { 'openAgent.secrets.* result, openAgent.identity.watch.next result.value.key': 'asked' },
+  },
 )
 
 entry('tasks that wait for their function', async ({ watch, together, runsAs }) => {

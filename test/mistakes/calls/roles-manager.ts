@@ -28,7 +28,7 @@ entry(
     const [sdk, directory, unlockKey] = [watch(CLUSTER), tempDir(), cluster.createUnlockKey()]
     const warnings = collectWarnings('LEASTWISE_BLANK_VALUE')
     await using manager = await sdk.openManager({
-      ...{ directory, listen, unlockKey, trustDomain: 'shop.test' },
+      ...{ directory, listen, unlockKey, trustDomain: 'shop.test', issuer: 'https://shop.test' },
       onEvent: (event) => {
         if (event.event === 'changed' && 'name' in event.by) runsAs(event.by.name)
       },
@@ -47,7 +47,7 @@ entry(
       for (const { list } of [manager.secrets, manager.tokens, manager.services, manager.nodes]) list()
       manager.secrets.inspect('alice')
       manager.services.inspect('api')
-      await manager.audit()
+      manager.audit()
     }
 
     await using client = await sdk.connectManager({ directory })
@@ -119,8 +119,9 @@ entry('a journal from the main entry point', async ({ watch }) => {
 entry('a testbed', async ({ watch }) => {
   await using testbed = watch(createTestbed, 'createTestbed')()
   const manager = await testbed.openManager({ directory: 'manager', listen, origin: ['https://shop.test'] })
-  const { token } = await raw(manager).tokens.create({ role: 'worker' })
-  await testbed.openAgent({ directory: 'agent', managers: [manager.address], token, origin: ['https://shop.test'] })
+  const { token } = await raw(manager).tokens.create({ role: 'worker', uses: 2 })
+  for (const call of ['openAgent', 'openNode'] as const)
+    await testbed[call]({ directory: call, managers: [manager.address], token, origin: ['https://shop.test'] })
 })
 
 entry('the places of a root and of a log', async ({ watch, fails }) => {

@@ -111,7 +111,15 @@ entry(
 
 entry('calls that arrive on several connections in one turn', async ({ together, runsAs }) => {
   const enqueue = createCallQueues()
-  await together(async (user) => await new Promise((begun) => enqueue(user, () => begun(runsAs()))))
+  await together(
+    async (user) =>
+      await new Promise<void>((begun) =>
+        enqueue(user, () => {
+          runsAs()
+          begun()
+        }),
+      ),
+  )
 })
 
 entry('reports about secrets', async ({ watch }) => {

@@ -42,5 +42,6 @@ export const EXCEPTIONS = {
   prepares: 'The entry itself awaits something, and makes the call only then.',
   inner:
     'The runtime quotes a field of a state or a frame. Only our own calls fill in that field, and never with text.',
+  lent: 'Programs compare this copy by its identity, so it is replaced only after a change. The entry checks that.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
 } as const

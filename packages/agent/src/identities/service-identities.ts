@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks'
 import { X509Certificate } from 'node:crypto'
-import { copyData, createBackoff, createDeadline, joinSignals } from '@leastwise/base'
+import { createBackoff, createDeadline, joinSignals } from '@leastwise/base'
 import {
   type AnnounceNodeEvent,
   ClusterError,
@@ -9,7 +9,7 @@ import {
   toPublicError,
   validateOptions,
 } from '@leastwise/contract'
-import { withCurrentCertificate } from '@leastwise/identity/node/internal'
+import { lend, withCurrentCertificate } from '@leastwise/identity/node/internal'
 import { parseService } from '@leastwise/secrets/internal'
 import { type CredentialCache, createCredentialCache } from './credential-cache.ts'
 import type { IdentityBundle, ServiceIdentity } from './identity-api.ts'
@@ -36,7 +36,7 @@ async function* watchValue<Value>(
     if (value === null || value === last) await changed.wait(joined.signal)
     else {
       last = value
-      yield copyData(value)
+      yield value
     }
   }
 }
@@ -81,7 +81,7 @@ function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiff
   return {
     spiffeId,
     get bundle() {
-      return copyData(requireBundle(parts))
+      return lend(requireBundle(parts))
     },
     jwt: async (given) => {
       const all = new Set<string>(Array.isArray(given) ? given : [given])
@@ -101,12 +101,15 @@ function createServiceIdentity(parts: IdentityParts, name: CredentialName, spiff
     },
     watch: (options = {}) => {
       const { signal } = validateOptions('identity.watch', options, { signal: 'an AbortSignal?' })
+      let seen: { readonly cert: string; readonly bundle: IdentityBundle } | undefined
       return watchValue<{ cert: string; key: string; bundle: IdentityBundle }>(line, signal, (last) => {
         const credential = cache.last(name)
         if (credential === null && !cache.isGranted(name)) throw notGrantedError(name)
         if (credential === null) return null
         const next = { cert: credential.text, key: credential.key, bundle: requireBundle(parts) }
-        return next.cert === last?.cert && next.bundle === last.bundle ? last : next
+        if (next.cert === seen?.cert && next.bundle === seen.bundle) return last
+        seen = next
+        return { ...next, bundle: lend(next.bundle) }
       })
     },
   }
@@ -147,7 +150,7 @@ export function openServiceIdentities(line: IdentityLine, announce: AnnounceNode
     },
     bundle: async (): Promise<IdentityBundle> => {
       await waitForFirstView()
-      return copyData(requireBundle(follower))
+      return lend(requireBundle(follower))
     },
     bundles: (signal: AbortSignal) => watchValue(line, signal, () => view()?.bundle ?? null),
   }

@@ -184,8 +184,7 @@ export function createTestbed(): Testbed {
     return await opening
   }
 
-  const openNodeHere = async (call: OpenCall, given: AnyNodeOptions): Promise<Agent> => {
-    const options = copyOpenOptions(given)
+  const openNodeHere = async (call: OpenCall, options: AnyNodeOptions): Promise<Agent> => {
     over.signal.throwIfAborted()
     const { containers, directory, signal = over.signal } = validateNodeOptions(call, options)
     if (options.connect !== undefined) refuseStreams()
@@ -264,8 +263,8 @@ export function createTestbed(): Testbed {
 
   return {
     openManager: openManagerHere,
-    openNode: async (options) => (await openNodeHere('openNode', options)) as Node,
-    openAgent: async (options) => await openNodeHere('openAgent', options),
+    openNode: async (options) => (await openNodeHere('openNode', copyOpenOptions(options))) as Node,
+    openAgent: async (options) => await openNodeHere('openAgent', copyOpenOptions(options)),
     now: clock.now,
     sleep: async (ms, options = {}) => {
       checkArgument('sleep', 'ms', ms, 'a number')

@@ -1,4 +1,4 @@
-import { copyData, joinSignals } from '@leastwise/base'
+import { joinSignals } from '@leastwise/base'
 import {
   type AnnounceManagerEvent,
   type AnyOperation,
@@ -15,6 +15,7 @@ import {
 } from '@leastwise/contract'
 import { createCallOrder } from './call-order.ts'
 import { type Caller, showParts } from './caller-check.ts'
+import { copyAnswer } from './copy-answer.ts'
 import type { OperationHandler } from './handler.ts'
 import { describeRefusedCall } from './refused-call.ts'
 
@@ -89,7 +90,7 @@ export function createDispatcher(
   ): Answer => {
     try {
       caller.admit?.(operation, input)
-      return copyData(show(caller, operation, input, handlerOf(operation).run(input as never, caller))) as Answer
+      return copyAnswer(show(caller, operation, input, handlerOf(operation).run(input as never, caller))) as Answer
     } catch (error) {
       throw refused(caller, operation, input, error)
     }
@@ -120,8 +121,7 @@ export function createDispatcher(
       return {
         call: async (operation, ...given) => {
           const input = validateMethodInput(operation, given)
-          // An answer may have parts of the cluster's state, which the host must not be able to change.
-          return copyData(await inOrder(operation, input, async () => await ask<never>(operation, input)))
+          return copyAnswer(await inOrder(operation, input, async () => await ask<never>(operation, input)))
         },
         read: (operation, input, pick = (answer) => answer as never) =>
           pick(readNow(caller, operation, validateMethodInput(operation, [input as object]))),
@@ -132,7 +132,7 @@ export function createDispatcher(
           const input = validateMethodInput(operation, [args, options], { signal: 'an AbortSignal?' })
           const parts = await ask<StreamedAnswer<never>>(operation, input)
           using until = options.signal === undefined ? null : joinSignals(closed, options.signal)
-          for await (const part of parts(until?.signal ?? closed)) yield copyData(part)
+          for await (const part of parts(until?.signal ?? closed)) yield copyAnswer(part)
         },
       }
     },

@@ -1,4 +1,3 @@
-import { AsyncResource } from 'node:async_hooks'
 import type { Http2Session } from 'node:http2'
 import type { Server as HttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
@@ -244,10 +243,7 @@ export function createServiceConnections(
       identity = next
       for (const hot of all) hot.update(next)
     },
-    // `admit` must not see the async context of the operator whose change has caused the check.
-    recheck: AsyncResource.bind(
-      (changed?: ReadonlySet<string>) => [...open.values()].filter((judgeAgain) => judgeAgain(changed)).length,
-    ),
+    recheck: (changed) => [...open.values()].filter((judgeAgain) => judgeAgain(changed)).length,
     end: (reason) => {
       ended = reason
       const stopCutting = endless.cutSoon()

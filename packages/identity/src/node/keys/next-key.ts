@@ -1,6 +1,7 @@
 import { copyData, equalBytes, errorCodeOf } from '@leastwise/base'
 import { createCsr } from '../../request/csr.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
+import { lend } from './lend.ts'
 import { createNodeKey, exportPrivateKey } from './signer.ts'
 
 /** A key that has no certificate yet, and its certificate request. */
@@ -65,6 +66,7 @@ const NON_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
 
 export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOptions): PendingKeyStore {
   let current = copyData(kept)
+  if (current !== null && kept !== null) lend(current, kept)
   let held = false
   const drop = (): void => {
     current = null
@@ -79,11 +81,11 @@ export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOption
     take: async () => {
       held = false
       const known = pendingKey()
-      if (known !== null) return copyData(known)
+      if (known !== null) return lend(known)
       const fresh = await createPendingKey()
-      await save(copyData(fresh))
+      await save(lend(fresh))
       current = fresh
-      return copyData(fresh)
+      return lend(fresh)
     },
     hold: () => {
       held = true

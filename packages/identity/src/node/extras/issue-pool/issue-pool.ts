@@ -1,10 +1,8 @@
-import { AsyncResource } from 'node:async_hooks'
-import { copyData } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import type { Authority } from '../../../issuing/authority.ts'
 import type { RandomSource } from '../../../ports.ts'
 import { keyOfSigner } from '../../keys/signer.ts'
-import { type BatchRequest, type BatchResult, drawSerials, type Share } from './batch.ts'
+import { type BatchRequest, type BatchResult, beginBatch, type Share } from './batch.ts'
 import { issueHere } from './issue-here.ts'
 import { createIssueQueue } from './issue-queue.ts'
 import { CHUNKS_IN_HAND, type IssueThread, startIssueThread } from './issue-thread.ts'
@@ -158,24 +156,15 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
         )
       }
       if (count === 0) return []
-      const serials = drawSerials(count, random)
-      const results: BatchResult[] = []
-      const batch = {
-        requests: copyData(requests),
-        now,
-        signal,
-        serials,
-        results,
-        caller: new AsyncResource('leastwise'),
-      }
+      const batch = beginBatch(requests, random)
       queued += count
       try {
         await new Promise<void>((done) => {
-          queue.add({ batch: { ...batch, open: count, done }, from: 0, to: count })
+          queue.add({ batch: { ...batch, now, signal, done }, from: 0, to: count })
           pumpNextTurn()
         })
         signal.throwIfAborted()
-        return results
+        return batch.results
       } finally {
         queued -= count
       }
