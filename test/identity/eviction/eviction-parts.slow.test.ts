@@ -132,6 +132,21 @@ describe('an eviction list that is too large for one piece', () => {
     expect(asked()).toBe(1)
   })
 
+  it('has the signed times, also if its parts arrive as an Int8Array with the same hash', async () => {
+    // An Int8Array has a negative number for the byte 0x80, so this time would be 194 days earlier.
+    const until = 0x6b_80_00_00 * 1000
+    const all = await listsOf(
+      bookWith(evictionBook.initial, ...victims(0, MANY / 2).map((one) => ({ ...one, at: 0, until }))),
+      0,
+    )
+    const { holder } = holding()
+    await giveAll(
+      holder.intake(),
+      all.map((piece) => new Int8Array(piece) as never),
+    )
+    expect(isNodeEvicted(holder.view.set, victim(0), START)).toBe(true)
+  })
+
   it('may be a delta since a sequence number, and small lists may follow it', async () => {
     const before = bookWith(evictionBook.initial, ofNode(victim(MANY), START))
     const later = bookWith(before, ...victims(0, MANY))

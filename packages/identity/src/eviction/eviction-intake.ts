@@ -3,7 +3,7 @@ import { unionOf } from './eviction-set.ts'
 import { checkFollows, type EvictionView, grown, withEvictionList } from './eviction-view.ts'
 import { type ListHead, readEntries } from './list-codec.ts'
 import { noParts, type PartDigests, type PartsSoFar, withPart } from './list-parts.ts'
-import { proveList, type VerifyEvictionListOptions } from './signed-list.ts'
+import { copyPiece, proveList, type VerifyEvictionListOptions } from './signed-list.ts'
 
 /** An eviction list whose signed header has arrived, but whose parts have not all arrived yet. */
 export interface OpenList {
@@ -43,7 +43,7 @@ export async function takePart(
 ): Promise<Taken> {
   const { bytes, parts } = open
   const { view, digest } = options
-  const soFar = withPart(open.soFar, part, parts, digest)
+  const soFar = withPart(open.soFar, copyPiece(part), parts, digest)
   if (soFar.parts < parts.digests.length) return { view: null, open: { bytes, parts, soFar } }
   const { head } = await proveList(bytes, options)
   checkFollows(view, head)
