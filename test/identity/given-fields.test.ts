@@ -15,6 +15,8 @@ const TRUE_FIELDS: Record<string, object> = {
   'the line ends of Windows': { pem: csr.pem.replaceAll('\n', '\r\n') },
   'escaped line ends': { pem: csr.pem.replaceAll('\n', '\\n') },
   'the bytes of its file': { pem: Buffer.from(`A request:\n${csr.pem}`) },
+  'a file in UTF-16': { pem: Buffer.from(`\ufeff${csr.pem}`, 'utf16le') },
+  'a line of dashes in its file': { pem: `# ----------\n${csr.pem}` },
   rawData: { rawData },
 }
 
@@ -35,6 +37,7 @@ describe('verifyCsr', () => {
     ['an object as its key type', { keyType: {} }],
     ['a pem that is none', { pem: 'text' }],
     ['the file of another request', { pem: Buffer.from(other.pem) }],
+    ['another request as a Buffer in rawData', { rawData: Buffer.from(other.der) }],
     ['another key as numbers', { publicKey: [...other.publicKey] }],
     ['further numbers in its key', { publicKey: [...csr.publicKey, 0] }],
     ['numbers that are no bytes', { publicKey: [...csr.publicKey].map((byte) => byte + 256) }],
@@ -75,6 +78,7 @@ describe('redeemJoinToken with a used token', () => {
     ['another rawData', { rawData: bufferOf(other.der) }],
     ['a second block', { pem: csr.pem + other.pem }],
     ['a second block in UTF-16', { pem: csr.pem + Buffer.from(other.pem, 'utf16le').toString() }],
+    ['a block without its first dashes', { pem: other.pem.slice(5) + csr.pem }],
     ['a block after its der', { der: Buffer.concat([csr.der, Buffer.from(other.pem)]) }],
     ['bytes that are no SEQUENCE', { rawData: bufferOf(csr.der.with(0, 0x31)) }],
     ['an object as its pem', { pem: { ...other } }],
@@ -86,6 +90,26 @@ describe('redeemJoinToken with a used token', () => {
 it('refuses a certificate object with an extension that its bytes lack', async () => {
   const certificate = { ...root, extKeyUsage: [identity.CLIENT_AUTH] }
   await expect(identity.openAuthority({ certificate, signer }, ports)).rejects.toThrowCode('CERTIFICATE_MALFORMED')
+})
+
+describe('a copy of a trust bundle', async () => {
+  const hidden = await identity.selfSignedRoot(createNodeKey(), ports)
+  const verify = (pem: unknown, fields = {}) =>
+    identity.verifyTrustBundleRoots({ pem, roots: [{ ...root, ...fields }] } as never, ports)
+
+  it.each([
+    ['no pem', undefined],
+    ['the line ends of Windows', Buffer.from(root.pem.replaceAll('\n', '\r\n'))],
+  ])('may have %s', async (_what, pem) => {
+    await expect(verify(pem, { rawData: bufferOf(root.der) })).resolves.toBeUndefined()
+  })
+
+  it.each([
+    ['rawData, which parseCertificate reads', { rawData: bufferOf(hidden.der) }],
+    ['a block that OpenSSL reads', { pem: hidden.pem.replaceAll(' CERT', ' TRUSTED CERT') + root.pem }],
+  ])('is refused if a root has another certificate in %s', async (_what, fields) => {
+    await expect(verify(root.pem, fields)).rejects.toThrowCode('CERTIFICATE_MALFORMED')
+  })
 })
 
 it('asks isRevokedIssuer also about the object that the host has given', async () => {

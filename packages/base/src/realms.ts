@@ -16,9 +16,16 @@ export const isPromise = (value: unknown): value is Promise<unknown> =>
 export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
   typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 
-/** Like `instanceof Uint8Array`, for every realm. A `Buffer` is a `Uint8Array`. */
+/**
+ * Like `instanceof Uint8Array`, for every realm. A `Buffer` is a `Uint8Array`. An object that only inherits from one is
+ * not: a message with the key `__proto__` can be such an object, and show different bytes to different readers.
+ */
 export const isBytes = (value: unknown): value is Uint8Array =>
-  value instanceof Uint8Array || (ArrayBuffer.isView(value) && tagOf(value) === 'Uint8Array')
+  ArrayBuffer.isView(value) && (value instanceof Uint8Array || tagOf(value) === 'Uint8Array')
+
+/** An object can inherit the tag. With a `length`, `new Uint8Array` would then read its fields as bytes. */
+export const isArrayBuffer = (value: unknown): value is ArrayBuffer =>
+  tagOf(value) === 'ArrayBuffer' && !('length' in (value as object))
 
 /** The built-in classes that plain data consists of. */
 export type PlainClass = 'Date' | 'Map' | 'Object' | 'Set'

@@ -1,4 +1,4 @@
-import { concatBytes, equalBytes, isVerified } from '@leastwise/base'
+import { concatBytes, equalBytes, isVerified, toBytes } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../algorithms.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
@@ -89,8 +89,9 @@ export async function isLinked(
 ): Promise<boolean> {
   const { from, to } = path
   if (from.keyType !== to.keyType) return false
-  if (equalBytes(from.publicKey, to.publicKey)) return true
-  const all = readKeyLinks(links)
+  // Anything but bytes could equal the recorded key here, and be another key for the verifier.
+  if (equalBytes(from.publicKey, toBytes('publicKey', to.publicKey))) return true
+  const all = readKeyLinks(toBytes('keyLinks', links))
   const first = all.findIndex(({ formerKey }) => equalBytes(formerKey, from.publicKey))
   if (first < 0) return false
   const rest = all.slice(first)
