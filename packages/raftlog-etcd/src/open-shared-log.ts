@@ -1,3 +1,4 @@
+import { copyArgument } from '@leastwise/base'
 import { createDek, RaftLogError } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from './errors.ts'
 import type { HeadRecord } from './head/head-record.ts'
@@ -82,14 +83,15 @@ export async function openSharedLog(
   options: { readonly signal: AbortSignal },
 ): Promise<SharedLog> {
   const view = logView(partsOf(given))
-  if (!(await view.load(options.signal))) throw missing()
-  const { pin, remembered, suite } = given
+  const [pin, remembered] = [copyArgument(given.pin), copyArgument(given.remembered)]
+  const [{ suite }, { signal }] = [given, options]
+  if (!(await view.load(signal))) throw missing()
   if (pin !== undefined) checkPin(view.roster(), pin, suite)
   if (remembered !== undefined && pin !== undefined && view.roster().generation > pin.generation)
     throw new EtcdLogError(
       'LOG_UNCONFIRMED',
       'data key was changed since this manager last looked, which a removed one could have done, too; open the log with the pin of a manager that you trust',
     )
-  if (remembered !== undefined) await checkRemembered(view, remembered, options.signal)
+  if (remembered !== undefined) await checkRemembered(view, remembered, signal)
   return sharedLog(view)
 }

@@ -1,4 +1,4 @@
-import { joinSignals } from '@leastwise/base'
+import { copyArgument, joinSignals } from '@leastwise/base'
 import type { SealedLog } from '@leastwise/raftlog/internal'
 import type { HandleParts } from '../handle-parts.ts'
 import type { KeyPin, SharedLog } from '../shared-log.ts'
@@ -29,8 +29,9 @@ export function keyMethods(
       get pin() {
         return pin()
       },
-      admit: async (member) => {
+      admit: async (given) => {
         check()
+        const member = copyArgument(given)
         await alone(async () => {
           await admit(view, member, closing)
         })
@@ -44,8 +45,9 @@ export function keyMethods(
           await view.become(member, ends)
         })
       },
-      remove: async (id, { snapshot, signal }) => {
+      remove: async (given, { snapshot, signal }) => {
         check()
+        const id = copyArgument(given)
         signal?.throwIfAborted()
         using joined = joinSignals(closing, signal)
         const ends = joined.signal
@@ -54,8 +56,9 @@ export function keyMethods(
         })
       },
     },
-    rotateDek: async (options) => {
+    rotateDek: async (given) => {
       check()
+      const options = copyArgument(given)
       // The one that is still waiting serves this caller as well; the one that runs may be past its snapshot.
       nextRotation ??= alone(async () => {
         nextRotation = null

@@ -1,3 +1,4 @@
+import { copySnapshot } from '@leastwise/raftlog/internal'
 import type { HandleParts } from '../handle-parts.ts'
 import type { HeadRecord } from '../head/head-record.ts'
 import type { SharedLog } from '../shared-log.ts'
@@ -14,10 +15,11 @@ export function snapshotMethods({
   const record = (): HeadRecord => view.head().record
 
   return {
-    saveSnapshot: async (snapshot) => {
+    saveSnapshot: async (given) => {
       check()
       const least = (now: HeadRecord): bigint => now.snapshot?.index ?? 1n
-      checkSnapshot(snapshot, least(record()), record().last)
+      checkSnapshot(given, least(record()), record().last)
+      const snapshot = copySnapshot(given)
       await alone(async () => {
         const rule = (now: HeadRecord): void => {
           // It was new enough when it was handed over.
@@ -25,17 +27,18 @@ export function snapshotMethods({
           checkSnapshot(snapshot, least(now), now.last)
         }
         await putSnapshot(view, snapshot, { check: rule, restart: false }, closing)
-      })
+      }).finally(snapshot.wipe)
     },
-    installSnapshot: async (snapshot, { state } = {}) => {
+    installSnapshot: async (given, { state } = {}) => {
       check()
       if (state !== undefined) throw notShared()
+      const snapshot = copySnapshot(given)
       await alone(async () => {
         const rule = ({ snapshot: newest, last }: HeadRecord): void => {
           checkInstalled(snapshot, newest?.index ?? 0n, last)
         }
         await putSnapshot(view, snapshot, { check: rule, restart: true }, closing)
-      })
+      }).finally(snapshot.wipe)
     },
     loadSnapshot: async () => {
       check()
