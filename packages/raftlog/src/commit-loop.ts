@@ -114,13 +114,19 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
         break
       }
     }
+    prepared = prepare()
     running = null
   }
 
   // A frame has the entries of many callers. So the host's anchor and files get the async context of the opening.
-  const inOpeningContext = keepAsyncContext()
+  // Each run prepares the next one, which costs an append less than `keepAsyncContext`.
+  let start = (): void => undefined
+  const prepare = (): Promise<void> => new Promise<void>((resolve) => (start = resolve)).then(run)
+  let prepared = prepare()
   const wake = (): void => {
-    running ??= inOpeningContext(run)
+    if (running !== null) return
+    running = prepared
+    start()
   }
 
   const openCommit = (term: bigint, count: number, size: number, mayJoin: boolean): OpenCommit => {
