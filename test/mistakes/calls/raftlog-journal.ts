@@ -2,6 +2,7 @@ import { generateUnlockKey, type Journal, memoryStore, type Store } from '@least
 import { expect } from 'vitest'
 import { entry } from '../support/catalogue.ts'
 import { bytesOf, data, isSecret, newPath } from '../support/logs.ts'
+import { port } from '../support/values.ts'
 
 interface Note {
   readonly user: string
@@ -48,6 +49,17 @@ for (const [name, newStorage] of [
       logged: { 'openJournal 0.evolve 1, openJournal 0.decide 1': 'hostsOwn' },
     },
   )
+
+entry('a list as a command', async ({ raftlog }) => {
+  const decide = (_: number, amounts: readonly number[]) => amounts
+  await using journal = await raftlog.openJournal({
+    store: memoryStore(),
+    initial: 0,
+    decide,
+    evolve: (sum: number, one: number) => sum + one,
+  })
+  await journal.commit([1, 2])
+})
 
 entry('evolve appends while the journal closes', async ({ raftlog }) => {
   const appends: unknown[] = []
@@ -107,6 +119,9 @@ entry('the ready-made stores', async ({ raftlog, fails }) => {
     raftlog.redisStore(having('sendCommand'), { prefix: 'shop_' }),
   ])
     await fails(async () => await ready.append('ca', 0, data))
+  const query = (...given: unknown[]) => (String(given[0]).includes('INSERT') ? refuse(...given) : [])
+  await fails(async () => await raftlog.sqliteStore(port({ query }) as never, options).append('ca', 0, data))
+  expect(sent).toContain(true)
   raftlog.storeTables('postgres', { prefix: 'shop_' })
   return sent
 })

@@ -2,6 +2,8 @@ import { webcrypto } from 'node:crypto'
 import type { KeyWrapper } from '@leastwise/raftlog/parts'
 import * as web from '@leastwise/raftlog/web'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
+import { expect } from 'vitest'
+import { wrapBoundKey } from '../../../packages/raftlog/src/keys/keyring.ts'
 import { startPlugIn } from '../../raftlog/support/keepers-plug-in.ts'
 import { entry, pure } from '../support/catalogue.ts'
 import { signal } from '../support/cluster.ts'
@@ -56,6 +58,11 @@ pure(
       suite,
     )
     await raftlog.openKeyring(raftlog.decodeKeyring(raftlog.encodeKeyring(ring)), wrapper, suite, owner)
+    const same = (bytes: Uint8Array) => bytes as Uint8Array<ArrayBuffer>
+    const none = { id: 'none', wrap: same, unwrap: same }
+    const clear = await raftlog.wrapKeyring({ current: { id: '', dek: bytesOf(32) }, pending: null }, none, suite)
+    expect((await raftlog.openKeyring(clear, none, suite)).current.dek).toSatisfy((dek: Uint8Array) => dek[0] === 1)
+    await raftlog.openKeyring(await wrapBoundKey(key, owner, { wrapper, suite }), wrapper, suite, owner)
     raftlog.stepRotation({ phase: 'stable', current: 'a' }, { type: 'rotation-requested', fresh: 'b' })
     const shares = raftlog.splitUnlockKey(key, { k: 2, n: 3, random }).map(canary)
     raftlog.describeShare(shares[0]!)

@@ -82,11 +82,17 @@ entry('a worker', async ({ secrets, watch, fails }) => {
       expect(error).toMatchObject({ code: 'ISOLATION_UNAVAILABLE' }),
     )
   }
+  const user = Object.assign(Object.create({ save: () => undefined }) as object, owner)
   await secrets.receiveSecrets({
     identity: port(member),
-    owner,
+    owner: user,
     signal: stop.signal,
-    ask: async (after) => await server.assignments(member, after),
+    ask: async (after) => {
+      // The sweep leaves an object with methods alone, so the entry changes it.
+      user.uid = -1
+      return await server.assignments(member, after)
+    },
+    onError: () => stop.abort(),
     run: async (task) => await (hasRun = use(task).finally(() => stop.abort())),
   })
   await hasRun
@@ -114,7 +120,9 @@ entry('mounts', async ({ secrets }) => {
   ]) {
     const directory = await mount.place('t1', { ...owner, mode: 0o500 }, files, { signal, exchangeable: true })
     await (await mount.exchange('t1', files, { signal }))({ unlinkOnly: true })
-    await secrets.deliver(mount, secrets.planDelivery('t2', [], null), undefined as never)
+    await secrets.deliver(mount, secrets.planDelivery('t2', [{ secretId: 's1', target: 'pin' }], null), {
+      read: () => SECRET,
+    })
     expect([hasSecret(directory), await mount.list(), await mount.withdraw('t1')]).toEqual([true, ['t1', 't2'], true])
     await mount.remove()
   }
@@ -128,7 +136,11 @@ entry('programs', async ({ secrets }) => {
   await restore()
   const capabilities = await secrets.probeIsolation(mount, { signal })
   const request = { deliveryRoot: mount.root, taskId: 't1', command: '/bin/sleep', args: ['60'], env: { A: 'b' } }
-  const task = await secrets.startTask(secrets.planIsolation(capabilities, { ...request, level: 'directory' }), {
+  const uid = secrets.drawTaskUser()
+  const how = capabilities.levels.includes('uid')
+    ? ({ level: 'uid', user: { uid, gid: uid }, sharesUser: true } as const)
+    : ({ level: 'directory' } as const)
+  const task = await secrets.startTask(secrets.planIsolation(capabilities, { ...request, ...how }), {
     stdio: ['ignore', 'ignore', 'ignore'],
   })
   const program = await secrets.startProgram(['/bin/sleep', '60'], { env: { PIN: SECRET }, graceMs: 0 })

@@ -102,7 +102,7 @@ pure(
 
 pure('a delivery', async ({ secrets, fails }) => {
   const mount = secrets.memoryMount({ capacityBytes: 1000 })
-  const plan = secrets.planDelivery('t1', references, { uid: 1, gid: 1 })
+  const plan = secrets.planDelivery('t1', [...references, { ...references[0]!, target: 'other' }], { uid: 1, gid: 1 })
   await secrets.deliver(mount, plan, secrets.restrict(reader, ['s1']), { signal, replace: true })
   const files = [{ name: 'pin', value: new secrets.Secret(SECRET).clone(), ...owner }]
   secrets.checkFiles('t2', files)
