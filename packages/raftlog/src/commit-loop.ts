@@ -80,6 +80,24 @@ const KEPT_BUFFERS = 2
 
 const NOTHING_MORE = {} as const
 
+/**
+ * Returns a function that starts `run` in the present async context, once at a time. A frame has the entries of many
+ * callers, so the host's anchor and files get the context of the opening. `keepAsyncContext` would slow an append.
+ */
+function inThisContext(run: () => Promise<void>): () => Promise<void> {
+  let start = (): void => undefined
+  const prepare = (): Promise<void> =>
+    new Promise<void>((resolve) => (start = resolve)).then(() => {
+      prepared = prepare()
+      return run()
+    })
+  let prepared = prepare()
+  return () => {
+    start()
+    return prepared
+  }
+}
+
 export function commitLoop(parts: CommitLoopParts): CommitLoop {
   const queue: (OpenCommit | Task)[] = []
   const spare: Uint8Array[] = []
@@ -114,20 +132,10 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
         break
       }
     }
-    prepared = prepare()
     running = null
   }
 
-  // A frame has the entries of many callers. So the host's anchor and files get the async context of the opening.
-  // Each run prepares the next one, which costs an append less than `keepAsyncContext`.
-  let start = (): void => undefined
-  const prepare = (): Promise<void> => new Promise<void>((resolve) => (start = resolve)).then(run)
-  let prepared = prepare()
-  const wake = (): void => {
-    if (running !== null) return
-    running = prepared
-    start()
-  }
+  const start = inThisContext(run)
 
   const openCommit = (term: bigint, count: number, size: number, mayJoin: boolean): OpenCommit => {
     const last = queue.at(-1)
@@ -159,7 +167,7 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
             resolve(await inCallersContext(task))
           },
         })
-        wake()
+        running ??= start()
       })
     },
     skipTo: (index) => {
@@ -184,7 +192,7 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
       job.state = state ?? job.state
       const last = entries.length === 1 ? first : first + BigInt(entries.length - 1)
       nextIndex = last + 1n
-      wake()
+      running ??= start()
       return { first, last, durable: job.durable }
     },
   }

@@ -185,9 +185,7 @@ export function memoryLog(): SealedLog {
       check()
       await Promise.resolve()
     },
-    lock: async (_wrapper, options) => {
-      await rotate(options)
-    },
+    lock: async (_wrapper, options) => await rotate(options),
     close,
     [Symbol.asyncDispose]: close,
   }

@@ -12,7 +12,10 @@ export const copyState = <State extends HardState | null | undefined>(state: Sta
 export function copySnapshot(given: Snapshot): Snapshot & { readonly wipe: () => void } {
   const { index, term, data } = given
   const own = isHandedOver(given) ? data : copyBytes(data)
-  return { index, term, data: own, wipe: () => void (own !== data && isBytes(own) && own.fill(0)) }
+  const wipe = (): void => {
+    if (own !== data && isBytes(own)) own.fill(0)
+  }
+  return { index, term, data: own, wipe }
 }
 
 /** Lets a function work on a copy of a key, and wipes that copy afterwards. */

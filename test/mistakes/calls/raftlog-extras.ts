@@ -45,7 +45,9 @@ const ANCHORS: Readonly<Record<string, (host: Host) => RollbackAnchor>> = {
     let count = 0n
     const counter = {
       read: async () => await nextTurn(count),
-      increment: async () => void (await nextTurn((count += 1n))),
+      increment: async () => {
+        count += await nextTurn(1n)
+      },
     }
     return raftlog.counterAnchor({ counter, file: raftlog.headFile(newPath()), key: canary(key), suite })
   },

@@ -17,7 +17,10 @@ entry(
     await log.membership.admit({ id: 'm2', publicKey: createMemberKey(random).publicKey })
     await log.membership.remove(['m2'], { snapshot })
     await log.rotateDek({ snapshot })
-    await using again = await watch(cluster.open, 'open')('m1', { pin: log.membership.pin, remembered: log.head })
+    await using again = await watch(cluster.open, 'open')(
+      'm1',
+      structuredClone({ pin: log.membership.pin, remembered: log.head }),
+    )
     return again.lastIndex
   },
   { logged: { 'log.loadSnapshot result.data': 'asked' } },

@@ -31,7 +31,7 @@ entry(
       unlockKey,
       onEvent: (event) => {
         if (event.event === 'task-ended') orphaned()
-        if (event.event === 'changed' && event.operation === 'task/run') runsAs(event.targets[0]?.['id'] as string)
+        if (event.event === 'changed' && event.operation === 'task/run') runsAs(event.targets[0]?.id)
       },
     })
     await block.put('db', data, { zones: ['pay'] })
