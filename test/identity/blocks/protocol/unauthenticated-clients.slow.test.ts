@@ -131,4 +131,22 @@ describe('the unauthenticated clients of serveHttps', () => {
     await Promise.all(waiting)
     expect(statuses).toEqual(Array(1026).fill(200))
   })
+
+  it('add only 8 requests a minute to 4,096 that hang, until one succeeds', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { post, open, statuses, finish } = slowRoute()
+    const waiting: Promise<void>[] = []
+    for (const length of [1024, 1024, 1024, 1024, 20, 20]) {
+      vi.advanceTimersByTime(60_000)
+      waiting.push(...Array.from({ length }, async () => await post()))
+      await vi.waitUntil(() => open.length + statuses.length === waiting.length, 30_000)
+    }
+    await post(false, `${V1}health`)
+    expect([open.length, statuses.at(-1)]).toEqual([4096 + 16, 200])
+    finish()
+    await Promise.all(waiting)
+    await Promise.all(Array.from({ length: 20 }, async () => await post()))
+    expect(statuses.slice(-20)).toEqual(Array(20).fill(200))
+  })
 })
