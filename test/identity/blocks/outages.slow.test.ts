@@ -4,9 +4,9 @@ import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { spiedStore } from '../../base/blocks/support.ts'
 import { controlTime, openOutageBed } from '../../support/outages.ts'
-import { ANONYMOUS, openServer, send, V1 } from './protocol/support.ts'
+import { ANONYMOUS, openServer, send, V1, watchWarnings } from './protocol/support.ts'
 import { DAY, HOUR, MINUTE, runningClock } from './running-clock.ts'
-import { closedAtEnd, newGrant, testMachine } from './support.ts'
+import { closedAtEnd, listen, newGrant, testMachine } from './support.ts'
 
 describe('a server whose store takes no write', () => {
   async function setUp(message: string) {
@@ -36,6 +36,30 @@ describe('a server whose store takes no write', () => {
     const { other, health, isServed } = await setUp('the database is read-only')
     await other.evict(newGrant().nodeId)
     expect([await health(), await isServed()]).toEqual([200, true])
+  })
+
+  it.each([
+    ['the database is read-only', [true, true, false, false]],
+    ['database or disk is full', [true, true, true, true]],
+  ])('gets no further day from a restart: %s', async (message, expected) => {
+    const [{ store, real }, { clock, pass }, own] = [spiedStore(), runningClock(), memoryStore()]
+    watchWarnings()
+    let worker: Awaited<ReturnType<typeof testMachine>> | undefined
+    const servesAfterStart = async (): Promise<boolean> => {
+      await using ca = await openCa({ store, clock })
+      await using me = await openIdentity({ store: own, clock, ca })
+      worker ??= await testMachine(ca)
+      const url = await listen(me.serveHttps({}, (_request, response) => response.end()))
+      return (await send(url, worker.clientOptions()).catch(() => []))[0] === 200
+    }
+    await servesAfterStart()
+    store.append.mockRejectedValue(new Error(message))
+    for (const isServed of expected) {
+      await pass(12 * HOUR)
+      expect(await servesAfterStart()).toBe(isServed)
+    }
+    store.append.mockImplementation(real.append)
+    expect(await servesAfterStart()).toBe(true)
   })
 
   it('keeps accepting them if the database is full', async () => {
