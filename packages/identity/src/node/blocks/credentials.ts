@@ -9,7 +9,7 @@ import { parseTrustBundle } from '../../verifying/trust-bundle.ts'
 import { verifyPeerSync } from '../../verifying/verify.ts'
 import type { PendingKey } from '../keys/next-key.ts'
 import { systemVerifier } from '../keys/signer.ts'
-import type { TlsIdentity } from '../tls/tls-options.ts'
+import { secureContextOptions, type TlsIdentity } from '../tls/tls-options.ts'
 import { certifiedZone } from './certified-zone.ts'
 import { readPem, TYPES } from './given-files.ts'
 import type { IdentityRequestOptions, RequestCertificate } from './identity/identity-types.ts'
@@ -64,5 +64,7 @@ export async function requestCredentials(key: PendingKey, request: CertificateRe
   const credentials = credentialsOf({ privateKey: key.privateKey, certificateChain, trustBundle })
   const { roots } = parseTrustBundle(trustBundle)
   verifyPeerSync(chain, { roots, clusterId: credentials.clusterId, now: request.now(), verifier: systemVerifier })
+  // The path may skip a certificate that TLS cannot load. With that chain in its file, the identity would never open.
+  if (chain.length > 1) secureContextOptions(credentials)
   return credentials
 }

@@ -9,15 +9,19 @@ import { isOutage } from './server-list.ts'
 
 /** Each pause is between half of this and all of it. */
 const LIST_PAUSE_MS = 60_000
+/** A huge mark from one server would make all others refuse each request. */
+const MAX_MARK_LENGTH = 256
 /** These failures pass by themselves, or have their own report. An older list comes from a slower manager. */
 const QUIET_CODES = /^(?:EVICTION_LIST_ROLLED_BACK|IDENTITY_EXPIRED|NODE_EVICTED|NODE_UNKNOWN)$/
 
 interface FollowParts {
   readonly identity: Pick<Identity, 'isEvicted' | 'renewNow' | 'updateEvictions'>
-  readonly evictions: Pick<IdentityEvictions, 'listedAt' | 'lost'>
+  readonly evictions: Pick<IdentityEvictions, 'held' | 'listedAt' | 'lost'>
   readonly clock: Clock
   /** Calls the route `evictions`. */
   readonly ask: (message: Message, signal: AbortSignal) => Promise<Message>
+  /** Leaves the current server. */
+  readonly moveOn: () => void
   /** Is called after each attempt, also after a failed one. */
   readonly onAttempt: () => void
 }
@@ -38,7 +42,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     // After a refused list, the next one is whole.
     held = ''
     if (typeof evictions === 'string') await identity.updateEvictions(evictions)
-    held = mark
+    if (String(mark).length <= MAX_MARK_LENGTH) held = mark
   }
   const explain = (error: unknown): void => {
     const [code, { message }] = [errorCodeOf(error) ?? '', asError(error)]
@@ -51,7 +55,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
 
   while (identity.isEvicted !== true) {
     const startedAt = readMonotonic(clock)
-    let pauseMs = LIST_PAUSE_MS
+    let [pauseMs, isDown] = [LIST_PAUSE_MS, false]
     try {
       // The responses of `receiveSecrets` bring lists too.
       if (Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2 || lost.ids().join() !== told) await fetchList()
@@ -59,11 +63,14 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     } catch (error) {
       signal.throwIfAborted()
       explain(error)
+      isDown = isOutage(error)
       // A slow failure may mean that the server is overloaded.
       pauseMs = Math.min(Math.max(backoff.next(), 4 * (readMonotonic(clock) - startedAt)), LIST_PAUSE_MS)
     } finally {
       parts.onAttempt()
     }
+    // An evicted server could otherwise keep this node for ever, by withholding the lists that name it.
+    if (!isDown && clock.now() > parts.evictions.held.view.validUntil) parts.moveOn()
     await sleepOrWake(pauseMs * (0.5 + Math.random() / 2), { clock, signal, wake: lost.wake })
   }
 }

@@ -1,0 +1,26 @@
+import { evictionHitting } from '../../../eviction/eviction-set.ts'
+import type { PeerIdentity } from '../../../verifying/verify.ts'
+import type { GateEvictions } from '../../tls/peer-gate.ts'
+
+/** The managers that an identity has connected to. After the eviction of one, it must fetch their answers again. */
+export interface CalledManagers {
+  readonly add: (manager: PeerIdentity) => void
+  /** The result rises when one of them is evicted or demoted. */
+  readonly countEvicted: () => number
+}
+
+export function trackCalledManagers(evictions: GateEvictions, now: () => number): CalledManagers {
+  const called = new Map<string, PeerIdentity>()
+  let count = 0
+  return {
+    add: (manager) => void called.set(manager.nodeId, manager),
+    countEvicted: () => {
+      for (const [nodeId, manager] of called) {
+        if (evictionHitting(evictions.view.set, manager, now()) === null) continue
+        called.delete(nodeId)
+        count += 1
+      }
+      return count
+    },
+  }
+}
