@@ -45,11 +45,12 @@ async function expectEvictionSurvives(open: Open, crash: () => Promise<void>): P
   await expect(again.sign(csr, grant)).rejects.toThrowCode('NODE_EVICTED')
 }
 
-/** Expects a warning with this text from the first call of a store. */
-async function expectWarning(store: ReadyStore, text: string | RegExp): Promise<void> {
+/** Expects a warning with this text from the first call of a store, and returns the warnings. */
+async function expectWarning(store: ReadyStore, text: string | RegExp): Promise<string> {
   const warnings = collectWarnings()
   await store.read('a', 0)
   await expect.poll(() => warnings().join('\n'), { timeout: 60_000 }).toMatch(text)
+  return warnings().join('\n')
 }
 
 /**
@@ -258,7 +259,13 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
     expect(await mysqlStore(pool, { prefix: 'order.' }).append('a', 0, RECORD)).toBe(true)
     await pool.query('ALTER TABLE fleet.block_records ENGINE = MyISAM')
     await pool.query('SET GLOBAL innodb_flush_log_at_trx_commit = 2')
-    await expectWarning(mysqlStore(pool, { prefix: 'fleet.' }), /innodb_flush_log_at_trx_commit.*InnoDB/)
+    const advice = await expectWarning(mysqlStore(pool, { prefix: 'fleet.' }), /innodb_flush_log_at_trx_commit.*InnoDB/)
+    await pool.query(`SET GLOBAL ${/innodb_\w+ to \d/.exec(advice)![0].replace(' to ', ' = ')}`)
+    await pool.query(`ALTER TABLE fleet.block_records ${/ENGINE = \w+/.exec(advice)![0]}`)
+    await mysqlStore(pool, { prefix: 'fleet.' }).append('a', 1, RECORD)
+    await mariadb.restart('SIGKILL')
+    const again = mysqlStore(connect(await mariadb.createDatabase()), { prefix: 'fleet.' })
+    expect(await again.read('a', 0)).toHaveLength(2)
   })
 
   it("does not fill the host's pool while its table is locked", async () => {
@@ -325,7 +332,13 @@ describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', 
     const db = openDatabase()
     db.exec('PRAGMA journal_mode = MEMORY; PRAGMA synchronous = NORMAL')
     await expectWarning(sqliteStore(db), /journal_mode to WAL or DELETE$/)
-    await expectWarning(sqliteStore({ query: (sql, values) => db.prepare(sql).all(...values) }), 'synchronous to FULL')
+    const store = sqliteStore({ query: (sql, values) => db.prepare(sql).all(...values) })
+    const advice = await expectWarning(store, 'synchronous to FULL')
+    await store.append('a', 0, RECORD)
+    for (const pragma of advice.match(/PRAGMA \w+ to \w+/g)!) db.exec(pragma.replace(' to ', ' = '))
+    const settings = db.prepare('SELECT * FROM pragma_journal_mode, pragma_synchronous').all()
+    expect(settings).toEqual([{ journal_mode: 'wal', synchronous: 2 }])
+    expect(await store.read('a', 0)).toHaveLength(1)
   })
 })
 
@@ -418,6 +431,20 @@ describePeer('redisStore', needs('redis-server'), () => {
       await expectWarning(redisStore(client), remedy)
       vi.mocked(process.emitWarning).mockClear()
     }
+  })
+
+  it('advises a way to appendonly that keeps the records', async () => {
+    const server = await start('--appendonly', 'no', '--appendfsync', 'no')
+    const client = openIoredis(server)
+    const store = redisStore(client)
+    const advice = await expectWarning(store, 'CONFIG SET')
+    await store.append('a', 0, RECORD)
+    const settings = /(?<=CONFIG SET with ).*(?=, and only then)/.exec(advice)![0].split(/, | and /)
+    for (const setting of settings) await client.call('CONFIG', 'SET', ...setting.split(' '))
+    const isWritten = /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/
+    await until('the file', async () => isWritten.test(String(await client.call('INFO'))))
+    await server.crash(...settings.flatMap((setting) => `--${setting}`.split(' ')))
+    expect(await redisStore(openIoredis(server)).read('a', 0)).toHaveLength(1)
   })
 
   it('writes and warns through a cluster', async () => {

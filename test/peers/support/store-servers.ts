@@ -10,8 +10,8 @@ import { program } from './needs.ts'
 
 export interface TestServer {
   readonly url: string
-  /** Kills the server, and starts it again with its files. */
-  readonly crash: () => Promise<void>
+  /** Kills the server, and starts it again with its files and these further flags. */
+  readonly crash: (...changed: readonly string[]) => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -29,10 +29,10 @@ const SERVERS = {
 /** Starts MongoDB or Redis on loopback, without accounts. */
 export async function startServer(name: keyof typeof SERVERS, ...more: readonly string[]): Promise<TestServer> {
   const [cwd, port, { scheme, flags }] = [mkdtempSync(join(tmpdir(), 'lw-')), await freePort(), SERVERS[name]]
-  const start = async (): Promise<() => Promise<unknown>> => {
+  const start = async (changed: readonly string[] = []): Promise<() => Promise<unknown>> => {
     // Redis forks when a test turns `appendonly` on. Such a child writes to the directory, so the whole group is killed.
     const options = { cwd, stdio: 'ignore', detached: true } as const
-    const server = spawn(program(name), [...flags, '--port', String(port), ...more], options)
+    const server = spawn(program(name), [...flags, '--port', String(port), ...more, ...changed], options)
     const exited = once(server, 'exit')
     await until(name, async () => {
       const socket = connect(port, '127.0.0.1')
@@ -49,9 +49,9 @@ export async function startServer(name: keyof typeof SERVERS, ...more: readonly 
   let kill = await start()
   return {
     url: `${scheme}://127.0.0.1:${port}`,
-    crash: async () => {
+    crash: async (...changed) => {
       await kill()
-      kill = await start()
+      kill = await start(changed)
     },
     close: async () => {
       await kill()
