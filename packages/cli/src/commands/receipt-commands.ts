@@ -43,7 +43,7 @@ export const receiptsCommand: OperatorCommand = defineCommand<NoFields, Receipts
   summary: 'print which task got which version of a secret; with --json as a signed file, which --verify checks',
   flags: [
     ['--verify FILE', 'check a file that secret receipts --json has printed'],
-    ['--after HASH', 'the hash from an earlier check, which this history has to contain'],
+    ['--after HASH', 'LAST:HASH from an earlier check, which this history has to contain'],
     ROOT_FLAG,
   ],
   isLocal: true,
