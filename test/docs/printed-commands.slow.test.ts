@@ -92,6 +92,18 @@ describe('chmod', () => {
   })
 })
 
+it('chown keeps a key file and its mode', requires('root'), async () => {
+  const [{ sh, at }, machine] = [openShell(), machineOptions(await memoryCa())]
+  const openCertificate = async (): Promise<string> => {
+    await using identity = await openIdentity({ ...machine, directory: at('.') })
+    return identity.certificate
+  }
+  const before = await openCertificate()
+  await sh('chown 4711 identity.key')
+  await sh(`chown ${await remedyOf(openCertificate, /\d+(?= \(chown\))/)} identity.key`)
+  expect([await openCertificate(), statSync(at('identity.key')).mode & 0o777]).toEqual([before, 0o600])
+})
+
 it('the copy of a journal has its events, also after the repair of lost modes', async () => {
   const { sh, at } = openShell()
   const options = { unlockKey: generateUnlockKey(), initial: 0, evolve: (sum: number, more: number) => sum + more }

@@ -63,6 +63,7 @@ const PROBES = {
   'user namespaces': (): boolean =>
     machineHas('namespaces') && (!machineHas('root') || runs(`${AS_NOBODY} ${IN_USER_NAMESPACE}`)),
   git: (): boolean => runs('git --version'),
+  'git-lfs': (): boolean => runs('git lfs version'),
   /** On macOS, this command is LibreSSL, which has other options and messages. */
   openssl: (): boolean => runs('openssl version', /^OpenSSL [3-9]/),
   'GNU tar': (): boolean => machineHas('POSIX') && runs('tar --version', /GNU tar/),

@@ -251,6 +251,23 @@ describe('leastwise-scan-leaks --staged', requires('git'), () => {
     expect(run(dir, ['--staged'])).toMatchObject({ status: 1, out: 'dump:1:1: unlock-key\n' })
   })
 
+  it('prints a command that fetches old Git LFS content, and keeps the working tree', requires('git-lfs'), () => {
+    const [origin, dir] = [repository(), tempDir()]
+    git(origin, 'lfs', 'install', '--local')
+    git(origin, 'lfs', 'track', 'dump')
+    for (const content of [MARKED_KEY, 'cleaned']) {
+      writeFileSync(join(origin, 'dump'), content)
+      git(origin, 'add', '.')
+      git(origin, 'commit', '-m', 'dump')
+    }
+    git(dir, 'clone', `file://${origin}`, '.')
+    writeFileSync(join(dir, 'dump'), 'uncommitted')
+    const [command] = /(?<=git )lfs fetch[ a-z-]*/.exec(run(dir, ['--history']).err)!
+    expect(git(dir, ...command.split(' ')).status).toBe(0)
+    expect(run(dir, ['--history'])).toMatchObject({ status: 1, out: expect.stringContaining('unlock-key') as string })
+    expect(git(dir, 'diff').out).toContain('+uncommitted')
+  })
+
   it('scans changed and renamed files, links and unusual names, but no deleted or unchanged files', () => {
     const dir = repository()
     for (const name of ['kept', 'deleted', 'before', 'changed']) writeFileSync(join(dir, name), MARKED_KEY + name)
