@@ -48,6 +48,6 @@ export function parseId(text: string): Id {
   }
   throw new TokenError(
     'ID_MALFORMED',
-    'the id does not have 25 characters of 0-9 and a-z; copy the whole id as it was printed',
+    'the id does not have 25 characters of 0-9 and a-z; copy the whole id as it was printed. For a token, give the id that was created with it, and not its text',
   )
 }
