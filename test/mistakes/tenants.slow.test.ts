@@ -1,0 +1,71 @@
+// Two clusters in one process share each cache and pool. Each case first fills them with a call that succeeds.
+import { once } from 'node:events'
+import { realpathSync } from 'node:fs'
+import { join } from 'node:path'
+import { openCa } from '@leastwise/identity/node'
+import { expect, it } from 'vitest'
+import { warnOfExposedFiles } from '../../packages/secrets/src/node/exposed-files.ts'
+import { requires } from '../support/probes.ts'
+import { tempDir } from '../support/temp-dir.ts'
+import { collectWarnings } from '../support/warnings.ts'
+import { worker as stranger } from './support/cluster.ts'
+import { isServed } from './support/network.ts'
+import { openTenant } from './support/tenant.ts'
+
+const openBoth = async () => await Promise.all([openTenant({ zone: 'pay' }), openTenant({ zone: 'pay' })])
+
+it('a tenant refuses all that the other has accepted, even for a node with the same id', async () => {
+  const [own, other] = await openBoth()
+  const { nodeId } = own.worker
+  await other.ca.sign(stranger.csr.pem, { nodeId, role: 'worker', zone: 'pay' })
+  const [[request]] = await Promise.all([once(own.server, 'request'), isServed(own.port, own.worker.clientOptions())])
+  const [peer, list] = [own.me.peerOf(request), await own.ca.evictions()]
+  const cases: [RegExp, (tenant: typeof own) => unknown][] = [
+    [/any root/, ({ me }) => me.peerOf(request)],
+    [/certificate/, async ({ worker }) => await isServed(own.port, worker.clientOptions())],
+    [/another cluster/, async ({ tokens }) => await tokens.redeem(own.token)],
+    [/another cluster/, async ({ worker }) => await worker.updateEvictions(list)],
+    [/same CA/, async ({ secrets }) => await secrets.read(peer, 'card')],
+    [/same CA/, async ({ secrets }) => await secrets.assignments(peer)],
+    [/same ca/, ({ me }) => me.serveHttps({ secrets: own.secrets })],
+    [/another CA/, async ({ ca }) => await ca.renew(stranger.csr.pem, () => peer)],
+  ]
+  for (const [refusal, call] of cases) {
+    await call(own)
+    await expect(async () => await call(other), String(call)).rejects.toThrow(refusal)
+  }
+})
+
+it('an eviction, a rotation and the end of a tenant do not reach the other', async () => {
+  const [own, other] = await openBoth()
+  await other.ca.evict(own.worker.nodeId)
+  await other.ca.rotateRoot()
+  await other.close()
+  await own.worker.renewNow()
+  expect(await isServed(own.port, own.worker.clientOptions())).toBe(true)
+  expect(String(await own.secrets.read(own.worker, 'card'))).toBe(own.ca.clusterId)
+})
+
+it("serveHttps warns of the other tenant's tokens, and not of its own during a rotation", async () => {
+  const warnings = collectWarnings('LEASTWISE_UNCHECKED')
+  const [own, other] = await openBoth()
+  await own.ca.rotateRoot()
+  own.me.serveHttps({ tokens: own.tokens })
+  expect(warnings()).toEqual([])
+  own.me.serveHttps({ tokens: { ...other.tokens } })
+  expect(warnings()).toEqual([expect.stringContaining('tokens of other roots')])
+})
+
+it('a program that can reach the directory of an open block causes a warning', requires('POSIX'), async () => {
+  const [warnings, cwd] = [collectWarnings('LEASTWISE_SHARE'), realpathSync(tempDir())]
+  const directory = join(cwd, 'other')
+  await (await openCa({ directory: join(cwd, 'closed') })).close()
+  await using _ca = await openCa({ directory })
+  const ofKeys = () => warnings().filter((text) => text.includes('keys of another block'))
+  warnOfExposedFiles({ cwd, share: [], hide: [directory] }, false)
+  warnOfExposedFiles({ cwd: '/', share: [], hide: [] }, false)
+  warnOfExposedFiles({ cwd, share: [], hide: [] }, true)
+  expect(ofKeys()).toEqual([])
+  warnOfExposedFiles({ cwd, share: [], hide: [] }, false)
+  expect(ofKeys()).toEqual([expect.stringContaining(directory)])
+})
