@@ -19,6 +19,7 @@ function openFaulty() {
     read: () => void setImmediate(() => events.emit('read')),
     describe: () => ({ value: new TextEncoder().encode(SECRET) }),
     count: (text: string) => BigInt(text),
+    defaults: () => ({ polluted: Reflect.get({}, 'polluted') as unknown }),
   }
 }
 
@@ -41,6 +42,7 @@ it.each<[keyof typeof SWEEPS, string, Fault]>([
   ],
   ['logged', 'describe result.value', ({ describe }) => describe()],
   ['logged', 'count 0 error', ({ count }) => count('1')],
+  ['environment', 'defaults result.polluted', ({ defaults }) => defaults()],
 ])('the sweep %s finds: %s', async (name, finding, fault) => {
   const findings = await SWEEPS[name](
     { program: (host) => fault(host.watch(openFaulty()), host), isPure: true },

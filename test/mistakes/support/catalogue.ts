@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { asyncContext } from '../sweeps/async-context.ts'
+import { foreignEnvironment } from '../sweeps/foreign-environment.ts'
 import { loggedSecrets } from '../sweeps/logged-secrets.ts'
 import { reusedObjects } from '../sweeps/reused-objects.ts'
 import type { Entry, Exceptions, Sweep } from './entry.ts'
@@ -8,6 +9,7 @@ export const SWEEPS = {
   reused: reusedObjects,
   context: asyncContext,
   logged: loggedSecrets,
+  environment: foreignEnvironment,
 } satisfies Record<string, Sweep>
 
 export type ExceptionsBySweep = { readonly [Name in keyof typeof SWEEPS]?: Exceptions }

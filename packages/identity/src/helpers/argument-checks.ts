@@ -82,7 +82,7 @@ export function checkCommand<Command extends { readonly type: string }>(
   if (!Object.hasOwn(checks, type)) checkOneOf('the type of the command', type, Object.keys(checks))
   const fields = checks[type as Command['type']] as Readonly<Record<string, Check>>
   let checked = command
-  for (const name in fields) {
+  for (const name of Object.keys(fields)) {
     const value = command[name as keyof Command]
     if (typeof value === 'object' && tagOf(value) === 'Date') checked = { ...checked, [name]: Number(value) }
     fields[name]?.(name, checked[name as keyof Command])

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
-import { USER_AGENT_HEADER } from '@leastwise/base'
+import { USER_AGENT_HEADER, withoutPrototype } from '@leastwise/base'
 import { CONTAINER_OWNER_LABELS } from './container-config.ts'
 import { MAX_SIGNAL_NUMBER, STOP_COMMAND } from './stop-behind-shell.ts'
 
@@ -100,7 +100,7 @@ export function startContainerCleanupProcess(socket: string, run: string): Conta
   const program = cleanupCommandOf(socket, run)
   const cleanup = spawn('/bin/sh', ['-c', WAIT_FOR_WORKER_EXIT_SCRIPT, 'leastwise-keeper', ...program], {
     stdio: ['pipe', 'ignore', 'ignore'],
-    env: { ELECTRON_RUN_AS_NODE: '1' },
+    env: withoutPrototype({ ELECTRON_RUN_AS_NODE: '1' }),
     cwd: '/',
     detached: true,
   })

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { withoutPrototype } from '@leastwise/base'
 import type { Credentials } from '@leastwise/trust/node'
 import { getNestedField, parseJsonOrNull } from './engine-api.ts'
 
@@ -24,7 +25,7 @@ export async function askCredentialHelper(name: string, registry: string): Promi
     const helper = execFile(
       program,
       ['get'],
-      { timeout: HELPER_TIMEOUT_MS, killSignal: 'SIGKILL' },
+      { env: withoutPrototype(process.env), timeout: HELPER_TIMEOUT_MS, killSignal: 'SIGKILL' },
       (error, output) => {
         const [username, secret] = ['Username', 'Secret'].map((field) => getNestedField(parseJsonOrNull(output), field))
         // The search ends with `EACCES` if this user cannot enter a folder of the PATH, as after `su`.

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ProgramEnd } from '@leastwise/agent'
+import { withoutPrototype } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { stopGracefully } from '@leastwise/contract'
 import { deliver, planDelivery, Secret } from '@leastwise/secrets/internal'
@@ -59,7 +60,7 @@ export async function runWithFiles(
     if (isAborted()) throw createSpawnAbortError(signal)
     const child = spawn(program, words, {
       ...(cwd === undefined ? {} : { cwd }),
-      env: { ...env, [SECRETS_DIR_VARIABLE]: directory },
+      env: withoutPrototype({ ...env, [SECRETS_DIR_VARIABLE]: directory }),
       stdio: 'inherit',
     })
     const exited = once(child, 'exit')

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { withoutPrototype } from '@leastwise/base'
 import { withoutInheritedFiles } from './inheritance.ts'
 import { findProgram } from './system-programs.ts'
 
@@ -39,7 +40,7 @@ kill -KILL "-$1"`
 /** Starts a detached helper process that can outlive this one. The caller controls it through its standard input. */
 export function startKeeper(command: string, args: readonly string[], cwd = '/'): ChildProcess {
   const keeper = withoutInheritedFiles(['pipe', 'ignore', 'ignore'], (stdio) =>
-    spawn(command, args, { stdio, env: { PATH: '/usr/bin:/bin' }, cwd, detached: true }),
+    spawn(command, args, { stdio, env: withoutPrototype({ PATH: '/usr/bin:/bin' }), cwd, detached: true }),
   )
   keeper.on('error', () => undefined)
   keeper.stdin?.on('error', () => undefined)

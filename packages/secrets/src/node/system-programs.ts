@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
+import { withoutPrototype } from '@leastwise/base'
 
 /**
  * The directories in which helper programs are searched. `PATH` is never used, because they run with the worker's
@@ -22,6 +23,6 @@ export function findProgram(name: string): string | null {
 
 /** Whether a program of util-linux, or its namesake of BusyBox, refuses an option. */
 export function lacksOption(program: string, option: readonly string[]): boolean {
-  const { status, stderr } = spawnSync(program, [...option, '--help'], { encoding: 'utf8', env: {} })
+  const { status, stderr } = spawnSync(program, [...option, '--help'], { encoding: 'utf8', env: withoutPrototype({}) })
   return status === 1 && /option|usage/i.test(stderr)
 }

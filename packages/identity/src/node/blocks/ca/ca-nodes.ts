@@ -1,5 +1,6 @@
 // The decisions of `openCa` about its nodes.
 
+import { withoutPrototype } from '@leastwise/base'
 import type { NodeId, Role } from '../../../certificate/node-identity.ts'
 import type { Zone } from '../../../certificate/zone.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -45,7 +46,7 @@ export function zoneOf(node: NodeRecord): Zone | undefined {
   if (!zones.has(node)) {
     const chain = node.certificate ?? ''
     const [leaf] = mayHaveZone(chain, node.nodeId) ? parseCertificateChain(chain) : []
-    zones.set(node, leaf && certifiedZone(leaf).zone)
+    zones.set(node, leaf && withoutPrototype(certifiedZone(leaf)).zone)
   }
   return zones.get(node)
 }

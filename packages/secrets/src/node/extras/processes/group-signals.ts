@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { withoutPrototype } from '@leastwise/base'
 
 /** Tells a signal for this process alone from a signal for its whole process group, as Ctrl-C sends it. */
 export interface GroupSignals {
@@ -9,7 +10,10 @@ export interface GroupSignals {
 
 /** Starts a shell in this process group. The result ends the shell, and tells whether a signal had ended it before. */
 function startProbe(sh: string): () => Promise<boolean> {
-  const probe = spawn(sh, ['-c', 'ulimit -c 0; read -r line'], { stdio: ['pipe', 'ignore', 'ignore'], env: {} })
+  const probe = spawn(sh, ['-c', 'ulimit -c 0; read -r line'], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    env: withoutPrototype({}),
+  })
   const wasSignalled = new Promise<boolean>((resolve) => {
     probe.once('exit', (code) => resolve(code !== 0)).once('error', () => resolve(false))
   })

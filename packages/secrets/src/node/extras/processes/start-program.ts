@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { withoutPrototype } from '@leastwise/base'
 import { parseProcessGroup } from '../../../proc-text.ts'
 import { startKeeper } from '../../process-watch.ts'
 import { flatten, programsOf, type TaskProcess } from '../../processes/process-tree.ts'
@@ -84,7 +85,7 @@ export async function startProgram(
     groupSignals?.close()
   }
   const start = async () => {
-    const started = spawn(command, args, { env, stdio: 'inherit', detached: !hasTerminal })
+    const started = spawn(command, args, { env: withoutPrototype(env), stdio: 'inherit', detached: !hasTerminal })
     if (started.pid !== undefined) keeper?.stdin?.write(`${started.pid}\n`)
     await once(started, 'spawn')
     return started

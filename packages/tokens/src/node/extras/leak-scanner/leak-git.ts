@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { isError } from '@leastwise/base'
+import { isError, withoutPrototype } from '@leastwise/base'
 import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
 import { byteReader } from './leak-byte-reader.ts'
 import { createByteScanner } from './leak-bytes.ts'
@@ -13,7 +13,7 @@ const MAX_WORDS = 2000
  * Git's messages are only shown, never parsed. They are in English, so that users can search for them. Missing content
  * is not fetched.
  */
-const environment = (): NodeJS.ProcessEnv => ({ ...process.env, LC_ALL: 'C', GIT_NO_LAZY_FETCH: '1' })
+const environment = (): NodeJS.ProcessEnv => withoutPrototype({ ...process.env, LC_ALL: 'C', GIT_NO_LAZY_FETCH: '1' })
 
 /** A git command has failed. The message is git's error output. */
 export class GitError extends Error {
