@@ -1,3 +1,4 @@
+import { generateKeyPairSync } from 'node:crypto'
 import { createNodeKey, systemPorts } from '@leastwise/identity/node'
 import * as identity from '@leastwise/identity/parts'
 import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens'
@@ -10,6 +11,10 @@ const [csr, other] = [await identity.createCsr(createNodeKey()), await identity.
 const bufferOf = (bytes: Uint8Array) => Uint8Array.from(bytes).buffer
 const rawData = bufferOf(csr.der)
 
+const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+const keyFile = (more = {}) => String(privateKey.export({ type: 'pkcs8', format: 'pem', ...more }))
+const CURVE = '-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n'
+
 const TRUE_FIELDS: Record<string, object> = {
   'a pem of null': { pem: null },
   'the line ends of Windows': { pem: csr.pem.replaceAll('\n', '\r\n') },
@@ -17,6 +22,10 @@ const TRUE_FIELDS: Record<string, object> = {
   'the bytes of its file': { pem: Buffer.from(`A request:\n${csr.pem}`) },
   'a file in UTF-16': { pem: Buffer.from(`\ufeff${csr.pem}`, 'utf16le') },
   'a line of dashes in its file': { pem: `# ----------\n${csr.pem}` },
+  'empty fields': { pem: '', rawData: Buffer.alloc(0) },
+  'a private key in its file': { pem: CURVE + keyFile() + csr.pem },
+  'an encrypted key in its file': { pem: csr.pem + keyFile({ cipher: 'aes-128-cbc', passphrase: 'secret' }) },
+  'a certificate in its file': { pem: csr.pem + root.pem },
   rawData: { rawData },
 }
 
@@ -76,6 +85,11 @@ describe('redeemJoinToken with a used token', () => {
     ['another pem', { pem: other.pem }],
     ['another file', { pem: Buffer.from(other.pem) }],
     ['another rawData', { rawData: bufferOf(other.der) }],
+    [
+      'a request with the label of a key',
+      { pem: other.pem.replaceAll('CERTIFICATE REQUEST', 'PRIVATE KEY') + csr.pem },
+    ],
+    ['a file without a request', { pem: root.pem }],
     ['a second block', { pem: csr.pem + other.pem }],
     ['a second block in UTF-16', { pem: csr.pem + Buffer.from(other.pem, 'utf16le').toString() }],
     ['a block without its first dashes', { pem: other.pem.slice(5) + csr.pem }],
