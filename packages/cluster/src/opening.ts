@@ -142,8 +142,8 @@ export async function restoreManager(given: RestoreOptions): Promise<Restored> {
  * Verifies the receipts that `secrets.signedReceipts` returned. The check needs no manager.
  *
  * @param options - `trustBundle` is the cluster's root certificate in PEM. `after` is the `hash` that an earlier call
- * of this function returned. The hash chain of the receipts must contain that hash. A gap between the two files
- * gives `RECORDS_DROPPED`. Give `LAST:HASH` of that call, because a bare hash cannot tell a gap from a change.
+ * of this function returned. The hash chain of the receipts must contain that hash. With `LAST:HASH` of that call, a
+ * gap between the two files gives `RECORDS_DROPPED`.
  * @throws ClusterError `RECEIPTS_ALTERED`, `RECORDS_DROPPED`
  */
 export async function verifyReceipts(

@@ -35,6 +35,26 @@ describe('a trail with large records', () => {
 })
 
 describe('the check of an export against an earlier one', () => {
+  it.each([
+    ['receipts', 10, 'RECEIPTS_ALTERED'],
+    ['audit', 100_250, 'AUDIT_ALTERED'],
+  ] as const)(
+    'raises the alarm for an unknown bare hash in %s whose oldest entries are forgotten',
+    async (kind, count, code) => {
+      const { clusterId, identity } = await createNewCluster(Date.now())
+      const trail = withRecords({ ...auditStatePart.initial, first: 251, next: 251 }, count, 'a')
+      const lines = generateSignedHistory(kind, trail, listAuditRecords(trail), {
+        clusterId,
+        identity,
+        now: Date.now(),
+      })
+      const text = [...lines].map((line) => JSON.stringify(line)).join('\n')
+      const verifying = verifySignedHistory(kind, text, identity.trustBundle, 'f'.repeat(64))
+      await expect(verifying).rejects.toThrow('cannot be compared')
+      await expect(verifying).rejects.toThrowCode(code)
+    },
+  )
+
   it('tells dropped records from changed ones', async () => {
     const { clusterId, identity } = await createNewCluster(Date.now())
     const verify = async (trail: AuditTrail, after?: string) => {

@@ -9,6 +9,7 @@ import {
 } from '@leastwise/contract'
 import { type ClusterId, IdentityError, parseClusterId, pemInFile } from '@leastwise/identity/internal'
 import { encodePlainData } from '../state/log/plain-data.ts'
+import { MAX_AUDIT_RECORDS } from '../state/parts/audit-trail.ts'
 import type { ManagerIdentity } from './manager-keys.ts'
 import { signStatement, verifySignedByManagerCertificate } from './signed-statements.ts'
 
@@ -128,7 +129,7 @@ function parseFile(kind: HistoryKind, text: string) {
 }
 
 /** @param last - The number of the entry with the known hash. Without it, a gap and a change look the same. */
-function notContinuedError(kind: HistoryKind, first: number, last: number | null): ClusterError {
+function notContinuedError(kind: HistoryKind, first: number, end: number, last: number | null): ClusterError {
   const { code, noun } = HISTORIES[kind]
   if (last !== null && last + 1 < first)
     return new ClusterError(
@@ -136,9 +137,11 @@ function notContinuedError(kind: HistoryKind, first: number, last: number | null
       `the manager no longer keeps the ${noun}s ${last + 1} to ${first - 1}, or hides them from this operator, so this file cannot be compared with the earlier one; export more often`,
     )
   const causes = 'the history was changed, or the manager was restored from an earlier backup'
+  // A zone's export may be cut short. A full history always lacks its start, and there a change must raise the alarm.
+  const mayBeCut = kind === 'audit' && end - first < MAX_AUDIT_RECORDS / 2
   if (last === null && first > 1)
     return new ClusterError(
-      'RECORDS_DROPPED',
+      mayBeCut ? 'RECORDS_DROPPED' : code,
       `this history cannot be compared with the hash that you gave. That hash may be older than ${noun} ${first}, with which the file begins. Otherwise ${causes}; to find out, give LAST:HASH of the earlier check`,
     )
   return new ClusterError(code, `this history does not go on from the hash that you gave: ${causes}`)
@@ -195,6 +198,6 @@ export async function verifySignedHistory(
       code,
       'no manager of this cluster has signed the file; if its root has changed since, name the former one with --root',
     )
-  if (!isKnown) throw notContinuedError(kind, first, last === undefined ? null : Number(last))
+  if (!isKnown) throw notContinuedError(kind, first, chain.last, last === undefined ? null : Number(last))
   return { clusterId, first, before, ...chain, managerId: manager.nodeId }
 }
