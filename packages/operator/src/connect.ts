@@ -1,3 +1,4 @@
+import { followRenewals } from '@leastwise/base/node'
 import { checkArgument, copyOpenOptions } from '@leastwise/contract'
 import type { ConnectOptions, ManagerClient } from './manager-client.ts'
 
@@ -20,7 +21,7 @@ import type { ConnectOptions, ManagerClient } from './manager-client.ts'
  * ```
  */
 export async function connectManager(given: ConnectOptions): Promise<ManagerClient> {
-  const options = copyOpenOptions(given)
+  const options = followRenewals(copyOpenOptions(given), given, 'identity')
   const clients = await import('./manager-client.ts')
   return await clients.connectManager(options)
 }

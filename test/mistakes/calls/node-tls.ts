@@ -122,7 +122,7 @@ entry(
     peer.nodeId = newId()
     expect(registry.recheck()).toEqual([worker.peer])
   },
-  { reused: { 'createConnectionRegistry 0.authorize 0': 'handedOn' } },
+  { reused: { 'createConnectionRegistry 0.authorize 0': 'handedOn', 'createConnectionRegistry 0.caches': 'live' } },
 )
 
 entry(

@@ -54,21 +54,31 @@ pure('issuing', async ({ identity }) => {
   return [identity.localAuthority(ca, ports).intermediates, ...ca.intermediates]
 })
 
-pure('an external CA', async ({ identity }) => {
-  const vouchers = { roots: [root], intermediates: [], verifier }
-  const urls = [identity.parseCfsslUrl(URL_1)]
-  const answering = (answer: typeof leaf) =>
-    identity.openExternalAuthority({ ...vouchers, urls, http: { post: async () => goodAnswer(answer) } })
-  await answering(leaf).issue(csr, grant, { now, signal })
-  await answering(leaf).dryRun(key, grant, { now, signal })
-  await answering(operator).issueOperator(csr, operatorGrant, { now, signal })
-  await answering(crossSigned).crossSign(nextRoot, nextKey, { now, signal })
-  await answering(leaf).revoke(revoked, { signal })
-  await identity.verifyIssued(identity.decodeCfsslAnswer(goodAnswer(leaf)), { ...vouchers, csr, grant, now })
-  await identity.verifyCrossSigned(crossSigned, { ...vouchers, root: nextRoot, now })
-  identity.encodeAuthenticatedRequest(identity.encodeCfsslRequest(csr, grant, { now }), leaf.signature)
-  identity.encodeCrossSignRequest(nextRoot, csr.pem, { profile: 'root' })
-})
+pure(
+  'an external CA',
+  async ({ identity }) => {
+    const vouchers = { roots: [root], intermediates: [], verifier }
+    const urls = [identity.parseCfsslUrl(URL_1)]
+    const answering = (answer: typeof leaf) =>
+      identity.openExternalAuthority({
+        roots: [root],
+        intermediates: [],
+        verifier,
+        urls,
+        http: { post: async () => goodAnswer(answer) },
+      })
+    await answering(leaf).issue(csr, grant, { now, signal })
+    await answering(leaf).dryRun(key, grant, { now, signal })
+    await answering(operator).issueOperator(csr, operatorGrant, { now, signal })
+    await answering(crossSigned).crossSign(nextRoot, nextKey, { now, signal })
+    await answering(leaf).revoke(revoked, { signal })
+    await identity.verifyIssued(identity.decodeCfsslAnswer(goodAnswer(leaf)), { ...vouchers, csr, grant, now })
+    await identity.verifyCrossSigned(crossSigned, { ...vouchers, root: nextRoot, now })
+    identity.encodeAuthenticatedRequest(identity.encodeCfsslRequest(csr, grant, { now }), leaf.signature)
+    identity.encodeCrossSignRequest(nextRoot, csr.pem, { profile: 'root' })
+  },
+  { reused: { 'openExternalAuthority 0.roots, openExternalAuthority 0.intermediates': 'live' } },
+)
 
 pure('Web Crypto', async ({ identity }) => {
   const { subtle } = webcrypto

@@ -52,5 +52,5 @@ pure(
     identity.underSpiffePath(spiffeId)(svid)
     identity.spiffePathOf(spiffeId)
   },
-  { reused: STATES },
+  { reused: { ...STATES, 'federatedRoots 0': 'compared' } },
 )

@@ -45,21 +45,28 @@ for (const [name, newStorage] of [
       return again.state
     },
     {
-      reused: { ...STATE, 'openJournal 0.evolve 1': 'hostsOwn' },
+      reused: { ...STATE, 'openJournal 0.evolve 1': 'hostsOwn', 'openJournal.commit 0': 'compared' },
       logged: { 'openJournal 0.evolve 1, openJournal 0.decide 1': 'hostsOwn' },
     },
   )
 
-entry('a list as a command', async ({ raftlog }) => {
-  const decide = (_: number, amounts: readonly number[]) => amounts
-  await using journal = await raftlog.openJournal({
-    store: memoryStore(),
-    initial: 0,
-    decide,
-    evolve: (sum: number, one: number) => sum + one,
-  })
-  await journal.commit([1, 2])
-})
+entry(
+  'a list as a command',
+  async ({ raftlog }) => {
+    const decide = (_: number, amounts: readonly number[]) => amounts
+    await using journal = await raftlog.openJournal({
+      store: memoryStore(),
+      initial: 0,
+      decide,
+      evolve: (sum: number, one: number) => sum + one,
+    })
+    const amounts = [1, 2]
+    const sum = journal.commit(amounts)
+    amounts.pop()
+    expect(await sum).toBe(3)
+  },
+  { reused: { 'openJournal.commit 0': 'compared' } },
+)
 
 entry('evolve appends while the journal closes', async ({ raftlog }) => {
   const appends: unknown[] = []

@@ -68,22 +68,26 @@ entry(
   { logged: { 'openManager.tokens.create result, openManager.secrets.rotate 1.change 0.next': 'asked' } },
 )
 
-entry("a manager's own state on a store", async ({ watch, together, runsAs }) => {
-  const decide = (_: unknown, { user }: { user: string; reply?: unknown }) => {
-    runsAs(user)
-    return [user]
-  }
-  const users = port({ initial: '', decide, evolve: (all: string, user: string) => all + user })
-  await using manager = await watch(CLUSTER).openManager({
-    store: memoryStore(),
-    listen,
-    unlockKey: cluster.createUnlockKey(),
-    state: { users },
-  })
-  await together(async (user) => await raw(manager).commit('users', { user }))
-  await together(async (user) => await manager.commit('users', { user, reply: new URL('https://shop.test') }))
-  return manager.state('users')
-})
+entry(
+  "a manager's own state on a store",
+  async ({ watch, together, runsAs }) => {
+    const decide = (_: unknown, { user }: { user: string; reply?: unknown }) => {
+      runsAs(user)
+      return [user]
+    }
+    const users = port({ initial: '', decide, evolve: (all: string, user: string) => all + user })
+    await using manager = await watch(CLUSTER).openManager({
+      store: memoryStore(),
+      listen,
+      unlockKey: cluster.createUnlockKey(),
+      state: { users },
+    })
+    await together(async (user) => await raw(manager).commit('users', { user }))
+    await together(async (user) => await manager.commit('users', { user, reply: new URL('https://shop.test') }))
+    return manager.state('users')
+  },
+  { reused: { 'openManager.commit 1': 'compared' } },
+)
 
 entry("readers of a manager's events that change them", async () => {
   const clear = (event: unknown): unknown => (event as { targets?: unknown[] }).targets?.splice(0)

@@ -106,7 +106,7 @@ entry(
     expect([...raw(remote).recheck(), ...raw(local).recheck()]).toHaveLength(3)
     for (const one of [tunnels, remote, local]) await one.close({ graceMs: 0 })
   },
-  { reused: { '* *.routes 0, * *.authorize 0': 'hostsOwn' } },
+  { reused: { '* *.routes 0, * *.authorize 0': 'hostsOwn', 'createSwarmRoutes 1': 'live' } },
 )
 
 entry('calls that arrive on several connections in one turn', async ({ together, runsAs }) => {

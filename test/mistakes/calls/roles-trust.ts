@@ -53,17 +53,21 @@ entry(
   { reused: { 'openTrust.refresh result': 'state' }, logged: { 'openReaderKey.verify() result': 'asked' } },
 )
 
-entry('a registry that refuses a login', async ({ watch, fails, canary }) => {
-  const trust = watch(TRUST)
-  const server = createServer((_, response) => response.writeHead(401, { 'www-authenticate': 'Basic' }).end())
-  const host = `127.0.0.1:${await listen(server)}`
-  const credentials = { host, username: 'ada', password: SECRET }
-  canary(`ada:${SECRET}`)
-  const repository = port(await repositoryWithRules([{ signers: [certificate.pem] }]))
-  await fails(() => trust.httpSource(`http://${host}`, { credentials }).fetch('root.json', 100))
-  await fails(() => trust.resolveImage(`${host}/app:1`, { credentials }))
-  await fails(() => trust.imageSignatures(repository, `${host}/app:1`, { credentials }))
-})
+entry(
+  'a registry that refuses a login',
+  async ({ watch, fails, canary }) => {
+    const trust = watch(TRUST)
+    const server = createServer((_, response) => response.writeHead(401, { 'www-authenticate': 'Basic' }).end())
+    const host = `127.0.0.1:${await listen(server)}`
+    const credentials = { host, username: 'ada', password: SECRET }
+    canary(`ada:${SECRET}`)
+    const repository = port(await repositoryWithRules([{ signers: [certificate.pem] }]))
+    await fails(() => trust.httpSource(`http://${host}`, { credentials: { ...credentials } }).fetch('root.json', 100))
+    await fails(() => trust.resolveImage(`${host}/app:1`, { credentials }))
+    await fails(() => trust.imageSignatures(repository, `${host}/app:1`, { credentials }))
+  },
+  { reused: { 'httpSource 1.credentials': 'compared' } },
+)
 
 entry('tags for Docker Notary', async ({ watch }) => {
   const key = systemKeys.openKey({ scheme: 'ecdsa-p256', form: 'spki', bytes: worker.key.publicKey, ecdsa: 'plain' })

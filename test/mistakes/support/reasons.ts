@@ -34,6 +34,7 @@ export const EXCEPTIONS = {
   view: 'A pure, synchronous call returns parts of its argument, and keeps nothing.',
   hostsOwn: "The call hands the host's own value back to it, and decides nothing by that value.",
   live: 'The host gives this object so that the call sees its later changes, or writes into it.',
+  compared: 'The call has a copy, and only looks for a change in this object. `live-objects.slow.test.ts` reuses it.',
   signed: 'All followers get the same signed bytes, to save memory. A receiver refuses changed bytes.',
   readOnly: 'A Raft storage returns the bytes that it holds, as its manual says. A copy would slow each read.',
   owned: 'The call takes these bytes over, and wipes them when it is done with them.',

@@ -1,5 +1,4 @@
 import type { ConnectRouter, HandlerContext } from '@connectrpc/connect'
-import { copySettings } from '@leastwise/base'
 import type { Authorizer } from '@leastwise/identity/internal'
 import { createAccessInterceptor } from '../access.ts'
 import { Dispatcher } from '../gen/docker/swarmkit/v1/dispatcher_pb.ts'
@@ -66,8 +65,7 @@ const createIdleStream = (context: HandlerContext): AsyncIterable<SubscriptionMe
  * The routes check access for every method, on any server. The server must store the verified caller under {@link
  * callerKey}.
  */
-export function createSwarmRoutes(manager: SwarmManager, given: SwarmRoutesOptions): (router: ConnectRouter) => void {
-  const options = copySettings(given)
+export function createSwarmRoutes(manager: SwarmManager, options: SwarmRoutesOptions): (router: ConnectRouter) => void {
   const { clock, sessions, logs } = options
   return (router) => {
     const handling = {

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { copySettings } from '@leastwise/base'
+import { followRenewals } from '@leastwise/base/node'
 import { POLICY_NAME } from '../admit/policy.ts'
 import { TrustError } from '../errors.ts'
 import { MAX_ROOT_BYTES } from '../limits.ts'
@@ -32,7 +33,7 @@ function checkPublisherOptions({ freshMs, manager }: PublisherOptions): void {
  * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository.
  */
 export async function createPublisher(given: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
-  const options = copySettings(given)
+  const options = followRenewals(copySettings(given), given, 'credentials')
   const { directory, wrapper, signers = [] } = options
   checkPublisherOptions(options)
   await mkdir(directory, { recursive: true })
@@ -75,7 +76,7 @@ export async function createPublisher(given: PublisherOptions): Promise<Publishe
 export async function openPublisher(
   given: PublisherOptions & { readonly root?: Uint8Array },
 ): Promise<Publisher & Sealer & PublicationExchange> {
-  const options = copySettings(given)
+  const options = followRenewals(copySettings(given), given, 'credentials')
   const { directory, root } = options
   checkPublisherOptions(options)
   const memory = fileMemory(join(directory, 'keys', 'seen'))

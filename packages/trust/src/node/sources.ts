@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { join, normalize, sep } from 'node:path'
-import { copySettings, createDeadline } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { createDeadline } from '@leastwise/base'
+import { followRenewals, systemClock } from '@leastwise/base/node'
 import type { MetadataSource } from '../ports.ts'
 import { readBounded } from './bounded-read.ts'
 import { type Credentials, fetchAs, splitCredentials, statusError } from './fetch-as.ts'
@@ -59,7 +59,7 @@ export function httpSourceThrough(
   base: string | URL,
   { signal, credentials }: HttpSourceOptions,
 ): MetadataSource {
-  const server = splitCredentials(base, copySettings(credentials))
+  const server = splitCredentials(base, followRenewals({ credentials }, { credentials }, 'credentials').credentials)
   const fetch = fetchAs(server.url, server.credentials, send)
   return {
     host: server.url.host,

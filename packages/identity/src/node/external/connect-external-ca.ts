@@ -1,4 +1,5 @@
 import { copySettings } from '@leastwise/base'
+import { followRenewals } from '@leastwise/base/node'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { parseCfsslUrl } from '../../external/cfssl-url.ts'
 import { type ExternalAuthority, openExternalAuthority } from '../../external/external-authority.ts'
@@ -30,7 +31,7 @@ export const connectExternalCa = (
   identity: () => ClientIdentity | null = () => null,
   intermediates: readonly Certificate[] = [],
 ): ExternalAuthority => {
-  const { urls, serverRoots, client, authenticator } = copySettings(options)
+  const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')
   return openExternalAuthority({
     urls: urls.map(parseCfsslUrl),
     http: httpsPost({ serverRoots: serverRoots ?? root.pem, identity: () => client ?? identity() }),

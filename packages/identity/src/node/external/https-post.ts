@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls'
-import { asError, copyArgument, copySettings, createDeadline } from '@leastwise/base'
+import { asError, copyArgument, createDeadline } from '@leastwise/base'
 import { sendHttpRequest, systemClock } from '@leastwise/base/node'
 import { IdentityError } from '../../errors.ts'
 import type { HttpAnswer, HttpPost, HttpRequest } from '../../external/ports.ts'
@@ -34,9 +34,7 @@ export interface HttpsPostOptions {
  *   if the URL is not `https`, `PRIVATE_KEY_MALFORMED` or `TLS_IDENTITY_INVALID` if TLS refuses the client's key or
  *   certificate.
  */
-export const httpsPost = (options: HttpsPostOptions): HttpPost => postWith(copySettings(options))
-
-const postWith = (options: HttpsPostOptions): HttpPost => ({
+export const httpsPost = (options: HttpsPostOptions): HttpPost => ({
   post: async (asked) => {
     asked.signal.throwIfAborted()
     if (!URL.canParse(asked.url) || new URL(asked.url).protocol !== 'https:') {

@@ -12,6 +12,7 @@ export function keepPeer<Peer>(peer: Peer): () => Peer {
   return () => {
     let kept = peer
     for (const [at, name] of PROVEN.entries()) if (fields[name] !== proven[at]) kept = { ...kept, [name]: proven[at] }
-    return kept
+    // A host may demote its peer in place.
+    return kept !== peer && fields['role'] === 'worker' ? { ...kept, role: 'worker' } : kept
   }
 }

@@ -1,4 +1,5 @@
 import { copySettings } from '@leastwise/base'
+import { followRenewals } from '@leastwise/base/node'
 import { checkArgument, validateOptions } from '@leastwise/contract'
 import { parseCfsslUrl } from '@leastwise/identity/internal'
 import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '../../ports/root-signer.ts'
@@ -61,6 +62,10 @@ export function externalRoot(options: ExternalRootOptions): ExternalRootKeyLocat
     ...({ authenticator: 'anything?', client: 'an object?', forNextRoot: 'true or false?' } as const),
     ...({ root: 'a string?', serverRoots: 'a string?', urls: 'a list of strings' } as const),
   }
-  const { urls, ...settings } = validateOptions('externalRoot', copySettings(options), names)
+  const { urls, ...settings } = validateOptions(
+    'externalRoot',
+    followRenewals(copySettings(options), options, 'client'),
+    names,
+  )
   return { kind: 'external-ca', settings: { ...settings, urls: urls.map(parseCfsslUrl) } }
 }

@@ -1,5 +1,5 @@
 import { checkOption, copySettings, equalBytes, isBytes } from '@leastwise/base'
-import { systemRandom } from '@leastwise/base/node'
+import { followRenewals, systemRandom } from '@leastwise/base/node'
 import { type Certificate } from '../../../certificate/certificate.ts'
 import { isSelfIssued } from '../../../certificate/issuer-rules.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -65,7 +65,9 @@ export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof ke
 /** Copies options that may have keys. A provider may know the handle of a key by its identity, so that is not copied. */
 export function copyRootOptions<Options extends CaRootOptions>(given: Options): Options {
   const handles = ['key', 'nextKey'].filter((name) => !isBytes(Reflect.get(Object(given) as object, name)))
-  return copySettings(given, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
+  const options = copySettings(given, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
+  if (options !== given) followRenewals(options.external, given.external, 'client')
+  return options
 }
 
 export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
