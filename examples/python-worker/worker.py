@@ -48,6 +48,7 @@ class Worker:
     def __init__(self, directory: Path, tmpfs: Path, urls: list[str]) -> None:
         self.file, self.tmpfs, self.urls = directory / "state.json", tmpfs, urls
         self.tag, self.is_current, self.applied, self.confirmed_at = "", False, False, 0.0
+        self.sender = ""
         self.secrets: dict[str, Json] = {}
         self.sent_versions: dict[str, int] = {}
         self.foreign_urls: set[str] = set()
@@ -205,7 +206,7 @@ class Worker:
                 temporary.unlink(missing_ok=True)
 
     def poll(self) -> None:
-        response = self.post("secrets", {"after": self.tag, "applied": self.applied})
+        response = self.post("secrets", {"after": self.tag[:64], "applied": self.applied})
         require(response["nodeId"] == self.leaf.node, "the response is for another node")
         try:
             self.accept_list(response["evictions"])
@@ -220,6 +221,9 @@ class Worker:
         if response["tag"] in (None, self.tag):
             time.sleep(1)
         self.tag = response["tag"] or self.tag
+        if self.server.node != self.sender:  # The former server may have sent forged tasks with the true tag.
+            self.tag, self.sender = self.tag if "set" in response else "", self.server.node
+        require(time.time() < self.state["valid_until"], "the server sends no current list")
 
     def run(self, token: str) -> None:
         pause = 1

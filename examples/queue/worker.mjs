@@ -22,7 +22,7 @@ async function secretOf(job) {
   const request = get(`${ORIGIN}/secret?job=${encodeURIComponent(job.id)}`, options)
   // An error after the start of the response also fails the reading of that response.
   request.on('error', () => {})
-  const [response] = await once(request, 'response')
+  const [response] = await once(request, 'response', { signal: options.signal })
   const body = await text(response)
   if (response.statusCode !== 200) throw new Error(JSON.parse(body).code)
   return body
