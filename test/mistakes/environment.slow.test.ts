@@ -1,6 +1,7 @@
 // What the catalogue's sweep of the environment cannot see: fields with a meaning, programs, modes and proxies.
 import { once } from 'node:events'
 import { readdirSync, statSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { openCa, openIdentity } from '@leastwise/identity/node'
@@ -22,7 +23,9 @@ import { openTenant } from './support/tenant.ts'
 
 it.each([{ zone: 'pay' }, { zones: ['pay'] }])('no decision uses an inherited %j', async (fields) => {
   const { ca, tokens, secrets, me, server, port, token, worker } = await openTenant()
-  const [[request]] = await Promise.all([once(server, 'request'), isServed(port, worker.clientOptions())])
+  const arrived = once(server, 'request')
+  await isServed(port, worker.clientOptions())
+  const [request] = (await arrived) as [IncomingMessage]
   const [peer, { nodeId, clusterId }] = [me.peerOf(request), worker]
   const trust = { ...ports, now: Date.now, clusterId, roots: parseCertificateChain(ca.trustBundle) }
   const grant = { nodeId, clusterId, role: 'worker' } as const
@@ -49,7 +52,7 @@ it("an option may come from the host's own prototype, but not from Object.protot
   const create = async (terms: object) => await tokens.create(Object.assign(terms, { role: 'worker' as const }))
   await expect(whilePolluted({ uses: 100 }, async () => await create({}))).rejects.toThrow('Object.prototype.uses')
   expect(await whilePolluted({ uses: 100 }, async () => await create({ uses: 2 }))).toMatchObject({ maxUses: 2 })
-  expect(await create(Object.create({ uses: 3 }))).toMatchObject({ maxUses: 3 })
+  expect(await create(Object.create({ uses: 3 }) as object)).toMatchObject({ maxUses: 3 })
 })
 
 it('a program gets no inherited variable', requires('POSIX'), async () => {

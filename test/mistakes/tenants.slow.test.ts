@@ -1,6 +1,7 @@
 // Two clusters in one process share each cache and pool. Each case first fills them with a call that succeeds.
 import { once } from 'node:events'
 import { realpathSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { openCa } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
@@ -18,7 +19,9 @@ it('a tenant refuses all that the other has accepted, even for a node with the s
   const [own, other] = await openBoth()
   const { nodeId } = own.worker
   await other.ca.sign(stranger.csr.pem, { nodeId, role: 'worker', zone: 'pay' })
-  const [[request]] = await Promise.all([once(own.server, 'request'), isServed(own.port, own.worker.clientOptions())])
+  const arrived = once(own.server, 'request')
+  await isServed(own.port, own.worker.clientOptions())
+  const [request] = (await arrived) as [IncomingMessage]
   const [peer, list] = [own.me.peerOf(request), await own.ca.evictions()]
   const cases: [RegExp, (tenant: typeof own) => unknown][] = [
     [/any root/, ({ me }) => me.peerOf(request)],
