@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { errorCodeOf } from '@leastwise/base'
 import { sendHttpRequest } from '@leastwise/base/node'
 import { generateUnlockKey, memoryStore, openCa, openIdentity, type Store } from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
+import { type Journal, openJournal } from '@leastwise/raftlog/node'
 import { openSecrets, receiveSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { afterAll, describe, expect, it, vi } from 'vitest'
@@ -58,7 +58,7 @@ describe.each([
   ['a directory', () => ({ directory: newPath() })],
   ['a store', () => ({ store: memoryStore() })],
 ])('a block in %s that closes during a call has stored it only if it resolves', (_, newStorage) => {
-  function sweepBlock<Block extends Pick<typeof ca, 'close' | 'lock'>>(
+  function sweepBlock<Block extends Pick<Journal<number, object>, 'close' | 'lock'>>(
     name: string,
     open: (options: Options) => Promise<Block>,
     change: (block: Block) => Promise<unknown>,

@@ -2,6 +2,7 @@
 import { EventEmitter } from 'node:events'
 import { expect, it } from 'vitest'
 import { expectNoFinding, SWEEPS } from './support/catalogue.ts'
+import { signal } from './support/cluster.ts'
 import { type Entry, SECRET } from './support/entry.ts'
 
 const later = async <Value>(read: () => Value) => await Promise.resolve().then(read)
@@ -18,6 +19,9 @@ function openFaulty() {
     listen: (listener: () => void) => void events.on('read', listener),
     read: () => void setImmediate(() => events.emit('read')),
     describe: () => ({ value: new TextEncoder().encode(SECRET) }),
+    wait: async (given: AbortSignal) => {
+      for (const _ of [1, 2, 3]) if (await later(() => given.aborted)) throw new Error('no code')
+    },
     count: (text: string) => BigInt(text),
     defaults: () => ({ polluted: Reflect.get({}, 'polluted') as unknown }),
   }
@@ -42,6 +46,7 @@ it.each<[keyof typeof SWEEPS, string, Fault]>([
   ],
   ['logged', 'describe result.value', ({ describe }) => describe()],
   ['logged', 'count 0 error', ({ count }) => count('1')],
+  ['aborted', 'wait gives Error: no code', async ({ wait }) => await wait(signal)],
   ['environment', 'defaults result.polluted', ({ defaults }) => defaults()],
 ])('the sweep %s finds: %s', async (name, finding, fault) => {
   const findings = await SWEEPS[name](

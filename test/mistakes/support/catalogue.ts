@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { abortedCalls } from '../sweeps/aborted-calls.ts'
 import { asyncContext } from '../sweeps/async-context.ts'
 import { foreignEnvironment } from '../sweeps/foreign-environment.ts'
 import { loggedSecrets } from '../sweeps/logged-secrets.ts'
@@ -10,6 +11,7 @@ export const SWEEPS = {
   context: asyncContext,
   logged: loggedSecrets,
   environment: foreignEnvironment,
+  aborted: abortedCalls,
 } satisfies Record<string, Sweep>
 
 export type ExceptionsBySweep = { readonly [Name in keyof typeof SWEEPS]?: Exceptions }
