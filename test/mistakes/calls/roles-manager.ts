@@ -26,7 +26,6 @@ entry(
   'a manager and its operators',
   async ({ watch, together, runsAs, fails, canary }) => {
     const [sdk, directory, unlockKey] = [watch(CLUSTER), tempDir(), cluster.createUnlockKey()]
-    const warnings = collectWarnings('LEASTWISE_BLANK_VALUE')
     await using manager = await sdk.openManager({
       ...{ directory, listen, unlockKey, trustDomain: 'shop.test', issuer: 'https://shop.test' },
       onEvent: (event) => {
@@ -52,7 +51,6 @@ entry(
 
     await using client = await sdk.connectManager({ directory })
     await client.secrets.update('carol', value)
-    expect(warnings()).toEqual([])
     const events = client.events({ signal })
     await events.next()
     await events.return()
@@ -112,6 +110,15 @@ entry('a remote manager whose list has two pages', async ({ watch }) => {
   }
   await watch(CLUSTER).listFromManager(target, { list: 'secret/ls', filters: ['name=db'] })
   await watch(CLUSTER).callManager(target, { path: 'status' })
+})
+
+entry('blank values', async ({ watch }) => {
+  const warnings = collectWarnings('LEASTWISE_BLANK_VALUE')
+  const before = warnings().length
+  await using manager = await watch(CLUSTER).openManager({ directory: tempDir(), listen })
+  await manager.secrets.create({ name: 'db', value: Buffer.from(' ') })
+  await manager.secrets.update('db', Buffer.from('  '))
+  expect(warnings()).toHaveLength(before + 2)
 })
 
 entry('a journal from the main entry point', async ({ watch }) => {
