@@ -443,7 +443,8 @@ describePeer('redisStore', needs('redis-server'), () => {
     for (const setting of settings) await client.call('CONFIG', 'SET', ...setting.split(' '))
     const isWritten = /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/
     await until('the file', async () => isWritten.test(String(await client.call('INFO'))))
-    await server.crash(...settings.flatMap((setting) => `--${setting}`.split(' ')))
+    server.configure(settings.flatMap((setting) => `--${setting}`.split(' ')))
+    await server.crash()
     expect(await redisStore(openIoredis(server)).read('a', 0)).toHaveLength(1)
   })
 

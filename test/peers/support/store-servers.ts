@@ -10,8 +10,10 @@ import { program } from './needs.ts'
 
 export interface TestServer {
   readonly url: string
-  /** Kills the server, and starts it again with its files and these further flags. */
-  readonly crash: (...changed: readonly string[]) => Promise<void>
+  /** Kills the server, and starts it again with its files. */
+  readonly crash: () => Promise<void>
+  /** Adds flags for the next start. */
+  readonly configure: (flags: readonly string[]) => void
   readonly close: () => Promise<void>
 }
 
@@ -29,7 +31,8 @@ const SERVERS = {
 /** Starts MongoDB or Redis on loopback, without accounts. */
 export async function startServer(name: keyof typeof SERVERS, ...more: readonly string[]): Promise<TestServer> {
   const [cwd, port, { scheme, flags }] = [mkdtempSync(join(tmpdir(), 'lw-')), await freePort(), SERVERS[name]]
-  const start = async (changed: readonly string[] = []): Promise<() => Promise<unknown>> => {
+  const changed: string[] = []
+  const start = async (): Promise<() => Promise<unknown>> => {
     // Redis forks when a test turns `appendonly` on. Such a child writes to the directory, so the whole group is killed.
     const options = { cwd, stdio: 'ignore', detached: true } as const
     const server = spawn(program(name), [...flags, '--port', String(port), ...more, ...changed], options)
@@ -49,9 +52,12 @@ export async function startServer(name: keyof typeof SERVERS, ...more: readonly 
   let kill = await start()
   return {
     url: `${scheme}://127.0.0.1:${port}`,
-    crash: async (...changed) => {
+    configure: (added) => {
+      changed.push(...added)
+    },
+    crash: async () => {
       await kill()
-      kill = await start(changed)
+      kill = await start()
     },
     close: async () => {
       await kill()
