@@ -39,11 +39,11 @@ keepLoadingContext()
  * ```
  */
 export async function openManager<const States extends Deciders = Readonly<Record<string, AnyDecider>>>(
-  given: ManagerOptions<States>,
+  options: ManagerOptions<States>,
 ): Promise<Manager<States>> {
-  const options = copyOpenOptions(given)
+  const copied = copyOpenOptions(options)
   const managers = await import('@leastwise/manager/open-manager')
-  return await openWithRuntimeChecks('openManager', options, async () => await managers.openManager(options))
+  return await openWithRuntimeChecks('openManager', copied, async () => await managers.openManager(copied))
 }
 
 /**
@@ -68,10 +68,10 @@ export async function openManager<const States extends Deciders = Readonly<Recor
  * await node.close()
  * ```
  */
-export async function openNode(given: NodeOptions): Promise<Node> {
-  const options = copyOpenOptions(given)
+export async function openNode(options: NodeOptions): Promise<Node> {
+  const copied = copyOpenOptions(options)
   const nodes = await import('@leastwise/runner/open-node')
-  return await openWithRuntimeChecks('openNode', options, async () => await nodes.openNodeWithDependencies(options, {}))
+  return await openWithRuntimeChecks('openNode', copied, async () => await nodes.openNodeWithDependencies(copied, {}))
 }
 
 /**
@@ -132,10 +132,10 @@ export async function openJournal<State, Event, Command = never>(
  * assert.equal(nodeId, manager.id)
  * ```
  */
-export async function restoreManager(given: RestoreOptions): Promise<Restored> {
-  const options = copyOpenOptions(given)
+export async function restoreManager(options: RestoreOptions): Promise<Restored> {
+  const copied = copyOpenOptions(options)
   const restoring = await import('@leastwise/manager/restore')
-  return await openWithRuntimeChecks('restoreManager', options, async () => await restoring.restoreManager(options))
+  return await openWithRuntimeChecks('restoreManager', copied, async () => await restoring.restoreManager(copied))
 }
 
 /**

@@ -20,10 +20,10 @@ import type { ConnectOptions, ManagerClient } from './manager-client.ts'
  * await client.close()
  * ```
  */
-export async function connectManager(given: ConnectOptions): Promise<ManagerClient> {
-  const options = followRenewals(copyOpenOptions(given), given, 'identity')
+export async function connectManager(options: ConnectOptions): Promise<ManagerClient> {
+  const copied = followRenewals(copyOpenOptions(options), options, 'identity')
   const clients = await import('./manager-client.ts')
-  return await clients.connectManager(options)
+  return await clients.connectManager(copied)
 }
 
 /**

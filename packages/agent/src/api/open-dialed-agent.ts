@@ -8,8 +8,8 @@ import type { DialedAgent, DialedAgentOptions } from './dialed/dialed-agent.ts'
  * @throws ClusterError `ALREADY_RUNNING` if the agent has joined, and is open already.
  * @throws TypeError for an option that does not exist.
  */
-export async function openDialedAgent(given: DialedAgentOptions): Promise<DialedAgent> {
-  const options = copyOpenOptions(given)
+export async function openDialedAgent(options: DialedAgentOptions): Promise<DialedAgent> {
+  const copied = copyOpenOptions(options)
   const { startDialedAgent } = await import('./dialed/dialed-agent.ts')
-  return await openWithRuntimeChecks('openAgent', options, async () => await startDialedAgent(options))
+  return await openWithRuntimeChecks('openAgent', copied, async () => await startDialedAgent(copied))
 }

@@ -81,26 +81,26 @@ async function whileLocked(
  *   keys cannot be opened. With an anchor also an `ANCHOR_` code, or `ROLLED_BACK` if the anchor already knows a log.
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
-export async function createSealedLog(given: SealedLogParts): Promise<SealedLog> {
-  const parts = copyArgument(given)
-  checkParts(parts)
-  checkLock(parts.wrapper)
-  await parts.files.enter({ create: true })
-  return await whileLocked(parts, async (names, unlock) => {
+export async function createSealedLog(parts: SealedLogParts): Promise<SealedLog> {
+  const copied = copyArgument(parts)
+  checkParts(copied)
+  checkLock(copied.wrapper)
+  await copied.files.enter({ create: true })
+  return await whileLocked(copied, async (names, unlock) => {
     if (holdsLog(names)) {
       throw new RaftLogError('LOG_EXISTS', 'the directory already holds a log; open it, or give another directory')
     }
-    const guard = await guardOf(parts, 'create')
-    const log: LogContext = { ...parts, keys: await createLogKeys(keyParts(parts, guard)) }
-    const segments = guarded(openSegments(log, noSegments(), parts.segmentBytes ?? SEGMENT_BYTES), guard)
+    const guard = await guardOf(copied, 'create')
+    const log: LogContext = { ...copied, keys: await createLogKeys(keyParts(copied, guard)) }
+    const segments = guarded(openSegments(log, noSegments(), copied.segmentBytes ?? SEGMENT_BYTES), guard)
     if (guard !== null) {
-      await proveKeys(parts.keys, guard)
-      await settleKeys(parts.keys, parts.wrapper, guard)
+      await proveKeys(copied.keys, guard)
+      await settleKeys(copied.keys, copied.wrapper, guard)
       await guard.begin(segments.place())
     }
     // Write the first segment now, so that an empty log can be distinguished from an empty directory.
     await segments.roll()
-    return liveLog({ log, segments, snapshot: null, repair: null, turn: parts.turn, unlock })
+    return liveLog({ log, segments, snapshot: null, repair: null, turn: copied.turn, unlock })
   })
 }
 
@@ -113,32 +113,32 @@ export async function createSealedLog(given: SealedLogParts): Promise<SealedLog>
  *   also `ROLLED_BACK` or an `ANCHOR_` code.
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
-export async function openSealedLog(given: SealedLogParts): Promise<SealedLog> {
-  const parts = copyArgument(given)
-  checkParts(parts)
-  if (!(await parts.files.enter({ create: false }))) {
+export async function openSealedLog(parts: SealedLogParts): Promise<SealedLog> {
+  const copied = copyArgument(parts)
+  checkParts(copied)
+  if (!(await copied.files.enter({ create: false }))) {
     throw new RaftLogError(
       'LOG_MISSING',
       'the directory does not exist; create the log first, or give the right directory',
     )
   }
-  return await whileLocked(parts, async (names, unlock) => {
+  return await whileLocked(copied, async (names, unlock) => {
     // Without a log there is nothing to compare with the anchor. `scanDirectory` then throws `LOG_MISSING`.
-    const guard = holdsLog(names) ? await guardOf(parts, 'open') : null
-    const log: LogContext = { ...parts, keys: await openLogKeys(keyParts(parts, guard)) }
-    if (guard !== null) await proveKeys(parts.keys, guard)
+    const guard = holdsLog(names) ? await guardOf(copied, 'open') : null
+    const log: LogContext = { ...copied, keys: await openLogKeys(keyParts(copied, guard)) }
+    if (guard !== null) await proveKeys(copied.keys, guard)
     await takeNextFiles(log)
     const scanned = await scanDirectory(log, guard?.watch)
     const { repair, snapshot } = scanned
-    const proven = openSegments(log, scanned, parts.segmentBytes ?? SEGMENT_BYTES)
+    const proven = openSegments(log, scanned, copied.segmentBytes ?? SEGMENT_BYTES)
     const segments = guarded(proven, guard)
     if (guard !== null) {
-      await settleKeys(parts.keys, parts.wrapper, guard)
+      await settleKeys(copied.keys, copied.wrapper, guard)
       // After the operator has accepted a rollback, start a new segment and anchor the log there. The abandoned copy of
       // the log lacks this segment, so the anchor refuses that copy from now on.
       if (guard.hasAccepted()) await proven.roll()
       // A file name may exist only in the page cache, and the anchor must never point to data that is not durable.
-      await parts.files.syncDirectory()
+      await copied.files.syncDirectory()
       await guard.begin(proven.place())
     }
     // Up to release 0.7, a snapshot could be stored with a wrong term. The segments have the right one.
@@ -146,7 +146,7 @@ export async function openSealedLog(given: SealedLogParts): Promise<SealedLog> {
       at: { index: snapshot.index, term: scanned.terms.at(snapshot.index) ?? snapshot.term },
       anchor: snapshot.sequence,
     }
-    return liveLog({ log, segments, snapshot: kept, repair, turn: parts.turn, unlock })
+    return liveLog({ log, segments, snapshot: kept, repair, turn: copied.turn, unlock })
   })
 }
 

@@ -32,10 +32,10 @@ function checkPublisherOptions({ freshMs, manager }: PublisherOptions): void {
  *
  * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository.
  */
-export async function createPublisher(given: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
-  const options = followRenewals(copySettings(given), given, 'credentials')
-  const { directory, wrapper, signers = [] } = options
-  checkPublisherOptions(options)
+export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
+  const copied = followRenewals(copySettings(options), options, 'credentials')
+  const { directory, wrapper, signers = [] } = copied
+  checkPublisherOptions(copied)
   await mkdir(directory, { recursive: true })
   await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
   const isThere =
@@ -60,7 +60,7 @@ export async function createPublisher(given: PublisherOptions): Promise<Publishe
     ['root', root],
     ['targets', targets],
   ])
-  const { publisher, publish } = workshop(options)
+  const { publisher, publish } = workshop(copied)
   await publish(edits, null)
   return publisher
 }
@@ -74,11 +74,11 @@ export async function createPublisher(given: PublisherOptions): Promise<Publishe
  * @throws {@link TrustError} `STATE_LOST` if this operator has no repository in the directory, and `root` is missing.
  */
 export async function openPublisher(
-  given: PublisherOptions & { readonly root?: Uint8Array },
+  options: PublisherOptions & { readonly root?: Uint8Array },
 ): Promise<Publisher & Sealer & PublicationExchange> {
-  const options = followRenewals(copySettings(given), given, 'credentials')
-  const { directory, root } = options
-  checkPublisherOptions(options)
+  const copied = followRenewals(copySettings(options), options, 'credentials')
+  const { directory, root } = copied
+  checkPublisherOptions(copied)
   const memory = fileMemory(join(directory, 'keys', 'seen'))
   if ((await memory.load()) === null) {
     if (root === undefined)
@@ -92,5 +92,5 @@ export async function openPublisher(
     await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
     await memory.save(encodeSeen({ root: bytes, versions: new Map(), time: 0, files: new Map() }))
   }
-  return workshop(options).publisher
+  return workshop(copied).publisher
 }

@@ -146,10 +146,10 @@ async function upload(lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>, signi
  */
 export async function signTags(
   tags: Readonly<Record<string, { readonly sha256: string; readonly length: number } | null>>,
-  given: TagSigning,
+  signing: TagSigning,
 ): Promise<readonly string[]> {
-  const signing = copyArgument(given)
-  const { trust, signer } = signing
+  const copied = copyArgument(signing)
+  const { trust, signer } = copied
   const targets = Object.entries(tags).map(([tag, image]) => {
     if (!TAG.test(tag)) throw new TrustError('NAME_INVALID', 'an image is signed by its tag, such as "1.2"')
     if (image === null) return [tag, null] as const
@@ -173,9 +173,9 @@ export async function signTags(
   const lists = new Map<string, Uint8Array<ArrayBuffer>>()
   for (const role of roles) {
     const own = targets.filter(([tag]) => role.covers(tag))
-    if (own.length > 0) lists.set(role.role, await listWith(own, role, signing))
+    if (own.length > 0) lists.set(role.role, await listWith(own, role, copied))
   }
-  if (lists.size > 0) await upload(lists, signing)
+  if (lists.size > 0) await upload(lists, copied)
   await ownRoles()
   return [...lists.keys()]
 }

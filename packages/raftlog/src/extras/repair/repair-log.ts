@@ -84,18 +84,18 @@ export interface RepairReport {
  *   restored, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`, `DISK_FULL`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`,
  *   `LOG_FAILED` if a disk fails or the log changes during the repair.
  */
-export async function repairLog(given: RepairParts): Promise<RepairReport> {
-  const parts = copyArgument(given)
-  await enterLog(parts.files)
-  for (const files of [parts.target, parts.salvage]) await checkEmpty(files)
-  const unlock = await lockForReading(parts.files, parts.lock)
+export async function repairLog(parts: RepairParts): Promise<RepairReport> {
+  const copied = copyArgument(parts)
+  await enterLog(copied.files)
+  for (const files of [copied.target, copied.salvage]) await checkEmpty(files)
+  const unlock = await lockForReading(copied.files, copied.lock)
   try {
     // Refuse an unfinished restore. A repair could neither salvage the entries that were never written, nor report them
     // as lost.
-    checkRestored(await parts.files.list())
-    const log = await openForReading(parts, parts.keys, parts)
+    checkRestored(await copied.files.list())
+    const log = await openForReading(copied, copied.keys, copied)
     try {
-      return await repair(parts, log)
+      return await repair(copied, log)
     } finally {
       log.keys.close()
     }

@@ -85,14 +85,14 @@ export interface VerifyParts extends ToolIdentity {
  * @throws {@link RaftLogError} `LOG_MISSING`, `LOG_BUSY` if a process has the log open, `KEYS_LOCKED`, `KEYS_WRONG`,
  *   `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`.
  */
-export async function verifyLog(given: VerifyParts): Promise<Verification> {
-  const parts = copyArgument(given)
-  await enterLog(parts.files)
-  const unlock = await lockForReading(parts.files, parts.lock)
+export async function verifyLog(parts: VerifyParts): Promise<Verification> {
+  const copied = copyArgument(parts)
+  await enterLog(copied.files)
+  const unlock = await lockForReading(copied.files, copied.lock)
   try {
-    const log = await openForReading(parts, parts.keys, parts)
+    const log = await openForReading(copied, copied.keys, copied)
     try {
-      return await verify(parts, log)
+      return await verify(copied, log)
     } finally {
       log.keys.close()
     }

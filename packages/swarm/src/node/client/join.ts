@@ -105,15 +105,15 @@ async function askForClusterId(link: ManagerLink, signal: AbortSignal): Promise<
  * `CERTIFICATE_FAILED`,
  * `CERTIFICATE_UNACCEPTABLE`, `MANAGER_REFUSED`, `ADDRESS_MALFORMED`; `MANAGER_UNREACHABLE` or `JOIN_DELAYED` after five attempts.
  */
-export async function joinCluster(given: JoinOptions): Promise<NodeCredentials> {
-  const [options, byRule] = [copySettings(given), copySettings(given.byRule)]
-  const { token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = options
+export async function joinCluster(options: JoinOptions): Promise<NodeCredentials> {
+  const [copied, byRule] = [copySettings(options), copySettings(options.byRule)]
+  const { token, role, availability = 'active', clock, random, signal, openLink = openManagerLink } = copied
   if (parseJoinToken(token).fips && getFips() === 0)
     throw new SwarmError(
       'FIPS_REQUIRED',
       'the join token is for nodes in FIPS mode only; start Node with --force-fips and an OpenSSL that has it',
     )
-  const key = options.pendingKey ?? (await createPendingKey())
+  const key = copied.pendingKey ?? (await createPendingKey())
   const attempt = async (address: string): Promise<NodeCredentials> => {
     const bundle = await fetchTrustBundle({ address, token, clock, signal, openLink })
     try {
@@ -155,5 +155,5 @@ export async function joinCluster(given: JoinOptions): Promise<NodeCredentials> 
       signal,
     })
   }
-  return await retryJoin(options, async (address) => await attempt(address).catch(skipEvictedManager))
+  return await retryJoin(copied, async (address) => await attempt(address).catch(skipEvictedManager))
 }

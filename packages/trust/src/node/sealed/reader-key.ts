@@ -48,9 +48,9 @@ function findPart(text: string, pattern: RegExp, part: string): string {
  *
  * @throws {@link TrustError} `READER_KEY_INVALID`
  */
-export async function openReaderKey(given: string | Uint8Array): Promise<ReaderKey> {
-  if (given.length > MAX_READER_KEY_BYTES) throw invalid('is too large')
-  const text = typeof given === 'string' ? given : decodeText(given)
+export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKey> {
+  if (file.length > MAX_READER_KEY_BYTES) throw invalid('is too large')
+  const text = typeof file === 'string' ? file : decodeText(file)
   const identity = findPart(text, /(AGE-SECRET-KEY-1[0-9A-Z]*)/gi, 'line AGE-SECRET-KEY-1').toUpperCase()
   const zone = findPart(text, /#\s*zone:[ \t]*([a-z][0-9a-z-]{0,39})/gi, 'line with its zone').toLowerCase()
   const root = findPart(text, /#\s*root:[ \t]*([0-9a-f]{64})\b/gi, 'line with its root').toLowerCase()
