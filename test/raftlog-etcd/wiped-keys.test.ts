@@ -59,7 +59,7 @@ it('a shared log wipes a replaced data key at the end of the rotation, and its e
 })
 
 it('a late answer to a write does not bring back a roster whose data key is wiped', () => {
-  const view = rosterView({ suite } as never)
+  const view = rosterView({ suite, member: testCluster().parts('m1').member } as never)
   const rosterOf = (generation: number) => ({
     generation,
     key: dataKey(systemRandom.bytes(32), suite),

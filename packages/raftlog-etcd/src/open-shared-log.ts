@@ -7,7 +7,7 @@ import { checkRemembered } from './head/remembered-head.ts'
 import { checkMember, checkPin, dataKey, encodeRoster, type Roster } from './keys/roster.ts'
 import { NO_TAG } from './keys/sealed-value.ts'
 import { missing, storeNameOf } from './log-refusals.ts'
-import { type LogParts, logView } from './log-view.ts'
+import { type LogParts, type LogView, logView } from './log-view.ts'
 import type { SharedLog, SharedLogParts } from './shared-log.ts'
 import { sharedLog } from './shared-log-handle.ts'
 
@@ -18,7 +18,19 @@ const DEFAULT_PATIENCE_MS = 20_000
 function partsOf(given: SharedLogParts): LogParts {
   const { prefix = DEFAULT_PREFIX, history = 'forget', patienceMs = DEFAULT_PATIENCE_MS, clusterId, logId } = given
   checkMember({ id: given.member.id, publicKey: given.member.key.publicKey })
-  return { ...given, places: placesOf(prefix, clusterId, logId), history, patienceMs }
+  const member = { id: given.member.id, key: given.member.key }
+  return { ...given, member, places: placesOf(prefix, clusterId, logId), history, patienceMs }
+}
+
+/** Wipes the keys of a log that does not open. */
+async function openOrForget(view: LogView, open: () => Promise<void>): Promise<SharedLog> {
+  try {
+    await open()
+    return sharedLog(view)
+  } catch (error) {
+    view.forget()
+    throw error
+  }
 }
 
 const EMPTY: Omit<HeadRecord, 'change'> = {
@@ -47,26 +59,28 @@ export async function createSharedLog(
   const { put, head } = view.sealHead({ ...EMPTY, change: 1n }, key)
   const absent = [places.head, places.roster].map((at) => ({ key: at, target: 'version', is: '=', value: 0n }) as const)
   const value = encodeRoster(parts, roster, random)
-  try {
-    const request = { compare: absent, success: [put, { kind: 'put', key: places.roster, value } as const] }
-    const { succeeded, revision } = await etcd.txn(request, options)
-    if (!succeeded) throw new RaftLogError('LOG_EXISTS', 'there is a log of this cluster and id already; open it')
-    view.wrote({ ...head, modRevision: revision, seenAt: revision }, roster)
-  } catch (error) {
-    const isUnsure = error instanceof EtcdLogError && (error.code === 'ETCD_UNREACHABLE' || error.code === 'ETCD_FULL')
-    if (!isUnsure) throw error
-    // The answer may have been lost. The log is ours if it uses the key that only we have.
-    const isOurs = (await view.load(options.signal)) && view.roster().key.id === key.id
-    if (!isOurs && error.code === 'ETCD_FULL') throw error
-    if (!isOurs) {
-      throw new EtcdLogError(
-        'APPEND_UNKNOWN',
-        `${storeNameOf(etcd)} did not say whether the log was made; open it, or create it again`,
-        { cause: error },
-      )
+  return await openOrForget(view, async () => {
+    try {
+      const request = { compare: absent, success: [put, { kind: 'put', key: places.roster, value } as const] }
+      const { succeeded, revision } = await etcd.txn(request, options)
+      if (!succeeded) throw new RaftLogError('LOG_EXISTS', 'there is a log of this cluster and id already; open it')
+      view.wrote({ ...head, modRevision: revision, seenAt: revision }, roster)
+    } catch (error) {
+      const isUnsure =
+        error instanceof EtcdLogError && (error.code === 'ETCD_UNREACHABLE' || error.code === 'ETCD_FULL')
+      if (!isUnsure) throw error
+      // The answer may have been lost. The log is ours if it uses the key that only we have.
+      const isOurs = (await view.load(options.signal)) && view.roster().key.id === key.id
+      if (!isOurs && error.code === 'ETCD_FULL') throw error
+      if (!isOurs) {
+        throw new EtcdLogError(
+          'APPEND_UNKNOWN',
+          `${storeNameOf(etcd)} did not say whether the log was made; open it, or create it again`,
+          { cause: error },
+        )
+      }
     }
-  }
-  return sharedLog(view)
+  })
 }
 
 /**
@@ -85,13 +99,14 @@ export async function openSharedLog(
   const view = logView(partsOf(given))
   const [pin, remembered] = [copyArgument(given.pin), copyArgument(given.remembered)]
   const [{ suite }, { signal }] = [given, options]
-  if (!(await view.load(signal))) throw missing()
-  if (pin !== undefined) checkPin(view.roster(), pin, suite)
-  if (remembered !== undefined && pin !== undefined && view.roster().generation > pin.generation)
-    throw new EtcdLogError(
-      'LOG_UNCONFIRMED',
-      'data key was changed since this manager last looked, which a removed one could have done, too; open the log with the pin of a manager that you trust',
-    )
-  if (remembered !== undefined) await checkRemembered(view, remembered, signal)
-  return sharedLog(view)
+  return await openOrForget(view, async () => {
+    if (!(await view.load(signal))) throw missing()
+    if (pin !== undefined) checkPin(view.roster(), pin, suite)
+    if (remembered !== undefined && pin !== undefined && view.roster().generation > pin.generation)
+      throw new EtcdLogError(
+        'LOG_UNCONFIRMED',
+        'data key was changed since this manager last looked, which a removed one could have done, too; open the log with the pin of a manager that you trust',
+      )
+    if (remembered !== undefined) await checkRemembered(view, remembered, signal)
+  })
 }

@@ -1,4 +1,4 @@
-import { joinSignals } from '@leastwise/base'
+import { copyArgument, joinSignals } from '@leastwise/base'
 import { campaign, LEADERSHIP_TTL_MS } from './etcd/campaign.ts'
 import { appender } from './frames/appender.ts'
 import { readMethods } from './frames/read-methods.ts'
@@ -80,8 +80,9 @@ export function sharedLog(view: LogView): SharedLog {
     ...readMethods(handle),
     ...snapshotMethods(handle),
     ...keyMethods(handle, () => pin ?? pinOf(view.roster(), parts.suite)),
-    refresh: async ({ signal, remembered } = {}) => {
+    refresh: async ({ signal, remembered: given } = {}) => {
       check()
+      const remembered = copyArgument(given)
       signal?.throwIfAborted()
       using joined = joinSignals(closing.signal, signal)
       const ends = joined.signal

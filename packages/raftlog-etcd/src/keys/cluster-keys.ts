@@ -1,5 +1,5 @@
-import { equalBytes } from '@leastwise/base'
-import { createDek, type SnapshotSource } from '@leastwise/raftlog/internal'
+import { equalBytes, isThenable } from '@leastwise/base'
+import { copySnapshot, createDek, type SnapshotSource } from '@leastwise/raftlog/internal'
 import { EtcdLogError } from '../errors.ts'
 import { changeHead } from '../head/head-changes.ts'
 import type { HeadRecord } from '../head/head-record.ts'
@@ -95,8 +95,8 @@ async function replaceSnapshot(
   upTo: bigint,
   signal: AbortSignal,
 ): Promise<void> {
-  const made = await source(upTo)
-  signal.throwIfAborted()
+  const given = source(upTo)
+  const made = copySnapshot(isThenable(given) ? await given : given)
   const passed = (now: HeadRecord): boolean =>
     now.snapshot !== null && now.snapshot.index > upTo && now.snapshot.index >= made.index
   const check = (now: HeadRecord): void => {
@@ -104,9 +104,12 @@ async function replaceSnapshot(
     checkSnapshot(made, upTo, now.last)
   }
   try {
+    signal.throwIfAborted()
     await putSnapshot(view, made, { check, restart: false }, signal)
   } catch (error) {
     if (!isConflict(error) || !passed((await view.refresh(signal)).record)) throw error
+  } finally {
+    made.wipe()
   }
 }
 

@@ -3,6 +3,7 @@ import type { SealedLog } from '@leastwise/raftlog/internal'
 import type { HandleParts } from '../handle-parts.ts'
 import type { KeyPin, SharedLog } from '../shared-log.ts'
 import { admit, type RotationWork, rotate } from './cluster-keys.ts'
+import { copyMember } from './member-key.ts'
 
 /** Creates the methods that change the members and the data key of an open log. */
 export function keyMethods(
@@ -36,14 +37,15 @@ export function keyMethods(
           await admit(view, member, closing)
         })
       },
-      become: async (member, { signal } = {}) => {
+      become: async (given, { signal } = {}) => {
         check()
         signal?.throwIfAborted()
         using joined = joinSignals(closing, signal)
         const ends = joined.signal
+        const member = copyMember(given)
         await alone(async () => {
           await view.become(member, ends)
-        })
+        }).finally(() => member.key.secretKey.fill(0))
       },
       remove: async (given, { snapshot, signal }) => {
         check()

@@ -1,4 +1,4 @@
-import { concatBytes } from '@leastwise/base'
+import { concatBytes, copyBytes } from '@leastwise/base'
 import type { RandomSource } from '@leastwise/raftlog/internal'
 import nacl from 'tweetnacl'
 
@@ -36,6 +36,14 @@ export function openMemberKey(secretKey: Uint8Array): MemberKey {
   const own = new Uint8Array(secretKey)
   return { publicKey: new Uint8Array(nacl.scalarMult.base(own)), secretKey: own }
 }
+
+type OwnMember = { readonly id: string; readonly key: MemberKey }
+
+/** A log needs its box key for each new data key. So it keeps a copy, and wipes that when it closes. */
+export const copyMember = ({ id, key }: OwnMember): OwnMember => ({
+  id,
+  key: { publicKey: copyBytes(key.publicKey), secretKey: copyBytes(key.secretKey) },
+})
 
 /** A box that only the holder of the secret part opens. */
 export function sealTo(publicKey: Uint8Array, plain: Uint8Array, random: RandomSource): Uint8Array<ArrayBuffer> {

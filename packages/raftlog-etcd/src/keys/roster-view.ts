@@ -4,6 +4,7 @@ import type { Places } from '../head/places.ts'
 import { damaged, rolledBack } from '../log-refusals.ts'
 import type { SharedLogParts } from '../shared-log.ts'
 import { closedLog } from '../shared-rules.ts'
+import { copyMember } from './member-key.ts'
 import { checkPin, openRoster, pinOf, type Roster } from './roster.ts'
 import {
   type ClearValue,
@@ -97,7 +98,7 @@ const valueOpener =
 /** A view that knows no roster yet. */
 export function rosterView(parts: RosterParts): OwnedRosterView {
   const { etcd, places, suite, random } = parts
-  let { member } = parts
+  let member = copyMember(parts.member)
   const context: ValueContext = parts
   let roster: Roster | null = null
   let rosterRevision = 0n
@@ -138,6 +139,7 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
 
   const takeRoster = (kv: KeyValue): void => {
     if (kv.modRevision <= rosterRevision) return
+    checkOpen()
     const fresh = openRoster(context, kv.value, member)
     if (roster !== null) checkPin(fresh, pinOf(roster, suite), suite)
     adoptIfNewer(fresh, kv.modRevision)
@@ -156,7 +158,8 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
     if (kv === undefined) throw rolledBack()
     const fresh = openRoster(context, kv.value, next)
     if (roster !== null) checkPin(fresh, pinOf(roster, suite), suite)
-    member = next
+    member.key.secretKey.fill(0)
+    member = copyMember(next)
     adoptIfNewer(fresh, kv.modRevision)
   }
 
@@ -171,6 +174,7 @@ export function rosterView(parts: RosterParts): OwnedRosterView {
     checkOpen,
     forget: () => {
       isForgotten = true
+      member.key.secretKey.fill(0)
       wipeCopiesExcept([])
     },
     seal: (place, frame, body) => {
