@@ -122,6 +122,6 @@ for (const name of ['nodeCipherSuite', 'webCipherSuite'] as const)
     },
     {
       reused: { 'verifyHeader 0': 'view' },
-      logged: { '*.open result, openFrame result': 'asked', '*Frame* *.index error, *Frame* *.term error': 'inner' },
+      logged: { '*.open result, openFrame result': 'asked' },
     },
   )
