@@ -105,7 +105,7 @@ entry(
     return [again, again].map((one) => [one.hardState, one.snapshot, one.entries(3), one.termAt(3)])
   },
   {
-    reused: { '*.entries result.data, *.snapshot result.data': 'readOnly' },
+    reused: { '*.snapshot result.data': 'readOnly' },
     logged: { '*.entries result, *.snapshot result.data': 'asked', 'openRaftStorage result': 'content' },
   },
 )

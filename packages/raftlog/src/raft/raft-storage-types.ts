@@ -28,7 +28,7 @@ export interface RaftUpdate {
 
 /**
  * The storage of one Raft node in an encrypted log. Reads are synchronous, and show only what is durable. The newest
- * snapshot and the entries that are not compacted are held in memory. Do not change the bytes that a read returns.
+ * snapshot and the entries that are not compacted are held in memory. Do not change the bytes of `snapshot`.
  */
 export interface RaftStorage extends AsyncDisposable {
   /**
