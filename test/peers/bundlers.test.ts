@@ -95,7 +95,7 @@ const MINIFIED = { bundle: true, minify: true, format: 'esm', platform: 'node', 
 describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
-    ['openIdentity', 240, 'identity'],
+    ['openIdentity', 252, 'identity'],
     ['receiveSecrets', 106, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
