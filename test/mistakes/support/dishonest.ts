@@ -15,7 +15,9 @@ export const WRONG_VALUES: readonly unknown[] = [
 ]
 
 export function closeLater<Block extends { close: () => unknown }>(block: Block): Block {
-  onTestFinished(async () => void (await block.close()))
+  onTestFinished(async () => {
+    await block.close()
+  })
   return block
 }
 

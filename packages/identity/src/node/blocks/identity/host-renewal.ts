@@ -36,6 +36,8 @@ interface HostRenewal {
   readonly watch: (ask: AskHost, listener: Listener) => Promise<void>
   /** Does nothing without a listener. */
   readonly renewSoon: () => void
+  /** Renews if the count has risen, because the certificate may be from such a server. */
+  readonly followEvictedServers: (count: number) => void
 }
 
 // Limit (Certificates): wait of `watchHostCertificate` for the CA at a start | $ | it uses the stored certificate
@@ -91,7 +93,7 @@ async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): P
 export function createHostRenewal(parts: HostParts): HostRenewal {
   const { file, clock, closed, report } = parts
   const { request, wake } = createTrigger()
-  let isWatched = false
+  let [isWatched, evictedServers] = [false, 0]
 
   const firstPair = async (ask: AskHost): Promise<HostPair> => {
     const { host } = file.record()
@@ -133,6 +135,10 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
   return {
     renewSoon: () => {
       if (isWatched) request()
+    },
+    followEvictedServers: (count) => {
+      if (isWatched && count > evictedServers) request()
+      evictedServers = count
     },
     watch: async (ask, listener) => {
       closed.throwIfAborted()
