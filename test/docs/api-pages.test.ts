@@ -15,3 +15,7 @@ it('no API page names a release of Leastwise', () => {
   const release = /\b(release|Leastwise)\s+(before\s+)?0\.\d|\b(earlier|former|older)\s+releases?\b/i
   expect(pages.filter((page) => release.test(read(page)))).toEqual([])
 })
+
+it('no API page calls a parameter given or passed; rename its copy instead', () => {
+  expect(pages.filter((page) => /(\(|, |^ {2})(given|passed)\??: /m.test(read(page)))).toEqual([])
+})

@@ -47,18 +47,18 @@ const EMPTY: Omit<HeadRecord, 'change'> = {
  * been created.
  */
 export async function createSharedLog(
-  given: SharedLogParts,
+  parts: SharedLogParts,
   options: { readonly signal: AbortSignal },
 ): Promise<SharedLog> {
-  const parts = partsOf(given)
-  const { places, suite, random, etcd, member } = parts
+  const copied = partsOf(parts)
+  const { places, suite, random, etcd, member } = copied
   const key = dataKey(createDek(random), suite)
   const members = [{ id: member.id, publicKey: new Uint8Array(member.key.publicKey) }]
   const roster: Roster = { generation: 1, key, members, previous: null, vouches: [] }
-  const view = logView(parts)
+  const view = logView(copied)
   const { put, head } = view.sealHead({ ...EMPTY, change: 1n }, key)
   const absent = [places.head, places.roster].map((at) => ({ key: at, target: 'version', is: '=', value: 0n }) as const)
-  const value = encodeRoster(parts, roster, random)
+  const value = encodeRoster(copied, roster, random)
   return await openOrForget(view, async () => {
     try {
       const request = { compare: absent, success: [put, { kind: 'put', key: places.roster, value } as const] }
@@ -93,12 +93,12 @@ export async function createSharedLog(
  * @throws {@link EtcdLogError} `LOG_UNCONFIRMED` if `remembered` is given, and the data key is newer than `pin`.
  */
 export async function openSharedLog(
-  given: SharedLogParts,
+  parts: SharedLogParts,
   options: { readonly signal: AbortSignal },
 ): Promise<SharedLog> {
-  const view = logView(partsOf(given))
-  const [pin, remembered] = [copyArgument(given.pin), copyArgument(given.remembered)]
-  const [{ suite }, { signal }] = [given, options]
+  const view = logView(partsOf(parts))
+  const [pin, remembered] = [copyArgument(parts.pin), copyArgument(parts.remembered)]
+  const [{ suite }, { signal }] = [parts, options]
   return await openOrForget(view, async () => {
     if (!(await view.load(signal))) throw missing()
     if (pin !== undefined) checkPin(view.roster(), pin, suite)
