@@ -48,7 +48,7 @@ export function memoryStore(): Store {
   }
   return {
     read: async (name, from) =>
-      await Promise.resolve(tail(name, from).map(({ index, record }) => ({ index, record: copyBytes(record) }))),
+      await Promise.resolve(tail(name, from).map(({ index, record }) => ({ index, record: copyRecord(record) }))),
     append: async (name, index, record) => {
       const records = names.get(name) ?? []
       const isNext = index === (records.at(-1)?.index ?? -1) + 1
@@ -56,7 +56,7 @@ export function memoryStore(): Store {
         names
           .set(name, records)
           .get(name)
-          ?.push({ index, record: copyBytes(record) })
+          ?.push({ index, record: copyRecord(record) })
       return await Promise.resolve(isNext)
     },
     trim: async (name, before) => {
@@ -65,3 +65,7 @@ export function memoryStore(): Store {
     },
   }
 }
+
+/** A small `Buffer` comes from Node's pool, which is faster than memory of its own. */
+const copyRecord = (record: Uint8Array): Uint8Array =>
+  Buffer.isBuffer(record) ? Buffer.from(record) : copyBytes(record)
