@@ -36,13 +36,12 @@ export const EXCEPTIONS = {
   live: 'The host gives this object so that the call sees its later changes, or writes into it.',
   compared: 'The call has a copy, and only looks for a change in this object. `live-objects.slow.test.ts` reuses it.',
   signed: 'All followers get the same signed bytes, to save memory. A receiver refuses changed bytes.',
-  readOnly: 'A Raft storage returns the bytes that it holds, as its manual says. A copy would slow each read.',
+  readOnly: 'A Raft storage returns the snapshot that it holds, as its manual says. It can have a gigabyte.',
   owned: 'The call takes these bytes over, and wipes them when it is done with them.',
   content: 'JSON shows the decrypted content of a storage, which programs read today. The manual warns of that.',
   handedOn: 'An authorizer gets the peer that the call then returns, so it can add fields. Later checks use a copy.',
   prepares: 'The entry itself awaits something, and makes the call only then.',
-  inner:
-    'The runtime quotes a field of a state or a frame. Only our own calls fill in that field, and never with text.',
+  inner: 'The runtime quotes a field of a state. Only our own calls fill in that field, and never with text.',
   lent: 'Programs compare this copy by its identity, so it is replaced only after a change. The entry checks that.',
   asked: 'The purpose of the call is to hand out this key, token or secret.',
 } as const
