@@ -2,7 +2,7 @@
 import { createServer as createHttpServer } from 'node:http'
 import { createServer } from 'node:https'
 import { PassThrough } from 'node:stream'
-import type { TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
 import { runInNewContext } from 'node:vm'
 import { createUnlockKey, openManager } from '@leastwise/cluster'
 import * as node from '@leastwise/identity/node/parts'
@@ -82,7 +82,7 @@ async function startCa() {
   const tls = { ...node.secureContextOptions({ ...worker.tls, certificateChain: pem }), requestCert: true }
   const clients: string[] = []
   const server = createServer(tls, ({ socket }, response) => {
-    clients.push(identity.parseCertificate((socket as TLSSocket).getPeerCertificate().raw).pem)
+    if (socket instanceof TLSSocket) clients.push(identity.parseCertificate(socket.getPeerCertificate().raw).pem)
     response.writeHead(403).end()
   })
   return { clients, url: `https://127.0.0.1:${await listen(server)}/api/v1/cfssl/sign` }
@@ -149,6 +149,22 @@ describe.each(['journal', 'manager'])('the command of a %s in a store', (kind) =
     expect(state.last()).toBe(command)
   })
 
+  it('keeps the identity or else the content of plain data', async () => {
+    await using state = await open()
+    const command = { user: { id: 1 }, zones: ['web'] }
+    await state.commit(command)
+    expect(state.last()).toBe(command)
+    for (const change of [
+      (): unknown => command.user.id++,
+      () => command.zones.push('pay'),
+      () => (command.zones = []),
+    ]) {
+      const before = structuredClone(command)
+      await Promise.all([state.commit(command), change()])
+      expect(state.last()).toEqual(before)
+    }
+  })
+
   it('keeps its content if it is reused', async () => {
     await using state = await open()
     const changes: ((command: ReturnType<typeof make>) => unknown)[] = [
@@ -187,14 +203,15 @@ describe('a proxy with members that it does not list', () => {
   it('can be reused as a grant', async () => {
     await using signer = await node.openCa({ store: memoryStore() })
     const grant = over({ nodeId: cluster.newId(), role: 'worker' as const }, {})
-    const [pem] = await Promise.all([signer.sign(worker.csr.pem, grant), Object.assign(grant, { zone: 'pay' })])
-    expect(identity.parseCertificate(pem).dnsNames.join()).not.toContain('pay.')
+    const signing = signer.sign(worker.csr.pem, grant)
+    Object.assign(grant, { zone: 'pay' })
+    expect(identity.parseCertificate(await signing).dnsNames.join()).not.toContain('pay.')
   })
 })
 
 it.each([
   ['another realm', runInNewContext('Uint8Array.of(1, 2)') as Uint8Array],
-  ['the proxy of a sandbox', new Proxy(Uint8Array.of(1, 2), { get: forward })],
+  ['the proxy of a sandbox', new Proxy<Uint8Array>(Uint8Array.of(1, 2), { get: forward })],
 ])('a store takes bytes from %s', async (_what, bytes) => {
   const store = memoryStore()
   await store.append('ca', 0, bytes)
