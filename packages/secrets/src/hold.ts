@@ -42,12 +42,16 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
     state.clear()
     cursor = FRESH_CURSOR
   }
+  const valueOf = (secretId: unknown, id: string): HeldValue | undefined => {
+    const held = values.get(id)
+    return held?.secretId === String(secretId) ? held : undefined
+  }
   /** Returns the value that a task gets for an id, or `undefined` if it is missing or not granted to the task. */
   const find = (task: AssignedTask, id: string): HeldValue | undefined => {
-    if (task.secretIds.includes(id)) return values.get(ownId(id, task.id)) ?? values.get(id)
+    if (task.secretIds.includes(id)) return valueOf(id, ownId(id, task.id)) ?? values.get(id)
     // A task with its own value takes no part in the rotation of the shared value.
     const of = task.secretIds.find((secretId) => otherIds(secretId).includes(id))
-    return of === undefined || values.has(ownId(of, task.id)) ? undefined : values.get(id)
+    return of === undefined || valueOf(of, ownId(of, task.id)) !== undefined ? undefined : valueOf(of, id)
   }
 
   return {

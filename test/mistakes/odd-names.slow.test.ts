@@ -1,0 +1,67 @@
+// No id or name, however close to another, gives a task the secret of another task.
+import * as secrets from '@leastwise/secrets/parts'
+import { expect, it } from 'vitest'
+import { signal } from './support/cluster.ts'
+
+const { initial, decide, evolve } = secrets.secretCatalogue
+const IDS = ['db', 'DB', 'db.web', 'db.next', 'db.previous', 'db.web.next', 'db.web.1', 'constructor', '1']
+const TASKS = ['web', 'next', 'web.1', 'web.next', 'constructor']
+const FORMS = ['plain', 'pinned', 'rotating'] as const
+
+const run = (state: typeof initial, ...commands: Parameters<typeof decide>[1][]) =>
+  commands.reduce((before, command) => decide(before, command).reduce(evolve, before), state)
+
+/** Grants a task a new secret. Each of its values is its id. */
+function withTask(state: typeof initial, taskId: string, id: string, form: (typeof FORMS)[number] = 'plain') {
+  const references = [{ secretId: id, target: '__proto__', ...(form === 'pinned' && { version: 1 }) }]
+  return run(
+    state,
+    { type: 'create', id, name: taskId, value: id, now: 1 },
+    { type: 'grant', taskId, nodeId: 'node', references },
+    ...(form === 'rotating' ? [{ type: 'update', id, value: `${id} `, next: true, now: 2 } as const] : []),
+  )
+}
+
+const setOf = (state: typeof initial) => secrets.completeSet(secrets.assignmentsOf(state, 'node'))
+
+async function readBy(hold: Pick<secrets.Hold<never>, 'reader'>, taskId: string): Promise<string[]> {
+  const reads = await Promise.allSettled(IDS.map(async (id) => await hold.reader(taskId).read(id, { signal })))
+  const values = reads.flatMap((read) => (read.status === 'fulfilled' ? [read.value] : []))
+  return [...new Set(values.map((value) => value.expose((bytes) => Buffer.from(bytes).toString().trim())))]
+}
+
+it.each(IDS.slice(1))('the secrets db and %s stay apart', async (other) => {
+  for (const taskId of TASKS)
+    for (const [mine, theirs] of FORMS.flatMap((one) => FORMS.map((two) => [one, two] as const))) {
+      const alone = withTask(initial, taskId, 'db', mine)
+      const history = secrets.catalogueHistory(withTask(alone, '1', other, theirs))
+      const restarted = Array.from(history, secrets.encodeCatalogueEvent).map(secrets.decodeCatalogueEvent)
+      const both = setOf(restarted.reduce(evolve, initial))
+      const title = `${taskId} is ${mine}, the other is ${theirs}`
+      using hold = secrets.createHold()
+      hold.apply(setOf(alone))
+      hold.apply(both)
+      expect(await readBy(hold, '1'), title).toEqual([other])
+      for (const step of [() => 0, () => hold.release('1'), () => hold.apply(both)]) {
+        step()
+        const isDisplaced = mine === 'pinned' && `db.${taskId}.`.startsWith(`${other}.`)
+        expect(await readBy(hold, taskId), title).toEqual(isDisplaced ? [] : ['db'])
+      }
+      hold.apply(setOf(alone))
+      expect(await readBy(hold, taskId), title).toEqual(['db'])
+    }
+})
+
+it('a value that comes before its task and stays after it belongs to no other task', async () => {
+  const alone = withTask(initial, 'web', 'db')
+  const { secrets: values, tasks } = secrets.assignmentsOf(withTask(alone, '1', 'db.web'), 'node')
+  using hold = secrets.createHold()
+  hold.apply(secrets.completeSet({ secrets: values, tasks: tasks.slice(1) }))
+  for (const change of [
+    { action: 'update', item: { kind: 'task', task: tasks[0]! } },
+    { action: 'remove', item: { kind: 'task', id: '1' } },
+  ] as const) {
+    hold.apply({ type: 'incremental', appliesTo: hold.cursor(), resultsIn: change.action, changes: [change] })
+    expect(await readBy(hold, 'web')).toEqual(['db'])
+  }
+})
