@@ -30,6 +30,18 @@ describe('the sweep for the secrets of dead workers', requires('tmpfs'), () => {
     expect([await sweep(), existsSync(root)]).toEqual([[[root, null]], false])
   })
 
+  it('wipes each directory although the listener throws', async () => {
+    const other = freshRoot()
+    const roots = [root, join(other, 'leastwise-worker')]
+    for (const each of roots) mkdirSync(each, { recursive: true, mode: 0o700 })
+    writeFileSync(`${roots[1]}.alive`, '')
+    const fail = () => {
+      throw new Error('no logger')
+    }
+    await expect(wipeOtherRoots('', fail, [parent, other])).rejects.toThrow('no logger')
+    expect(roots.filter((each) => existsSync(each))).toEqual([])
+  })
+
   it('leaves the directory of another user alone', async () => {
     mkdirSync(root, 0o700)
     const uid = vi.spyOn(process, 'geteuid').mockReturnValue(54_321)

@@ -84,14 +84,23 @@ export async function wipeOtherRoots(
   onWipe: (root: string, error: Error | null) => void,
   moreParents: readonly string[] = [],
 ): Promise<void> {
+  const results: Parameters<typeof onWipe>[] = []
   for (const root of listDeliveryRootsWithSocket(moreParents)) {
     if (root === own) continue
     try {
-      if (await wipeDeliveryRootIfWorkerDead(root)) onWipe(root, null)
+      if (await wipeDeliveryRootIfWorkerDead(root)) results.push([root, null])
     } catch (error) {
-      onWipe(root, asError(error))
+      results.push([root, asError(error)])
     }
   }
+  // The reports come last, so a listener that throws prevents no wipe.
+  for (const [root, failure] of results)
+    try {
+      onWipe(root, failure)
+    } catch (error) {
+      if (failure !== null) throw error
+      onWipe(root, asError(error))
+    }
 }
 
 /**
