@@ -4,11 +4,11 @@ import { readdirSync, statSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { openCa, openIdentity } from '@leastwise/identity/node'
+import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { issueCertificate, parseCertificateChain, verifyPeer } from '@leastwise/identity/parts'
 import { openJournal } from '@leastwise/raftlog/node'
-import { startTask } from '@leastwise/secrets/node/parts'
-import { generateUnlockKey } from '@leastwise/tokens/node'
+import { openSecrets, startTask } from '@leastwise/secrets/node/parts'
+import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { withStoredNumbers } from '../../packages/base/src/stored-fields.ts'
 import { readStoredTime } from '../../packages/base/src/stored-time.ts'
@@ -53,6 +53,51 @@ it("an option may come from the host's own prototype, but not from Object.protot
   await expect(whilePolluted({ uses: 100 }, async () => await create({}))).rejects.toThrow('Object.prototype.uses')
   expect(await whilePolluted({ uses: 100 }, async () => await create({ uses: 2 }))).toMatchObject({ maxUses: 2 })
   expect(await create(Object.create({ uses: 3 }) as object)).toMatchObject({ maxUses: 3 })
+})
+
+it('no inherited zone outlasts the pollution in a replay or a snapshot', async () => {
+  const shared = { store: memoryStore(), unlockKey: generateUnlockKey() }
+  await using ca = await openCa(shared)
+  const open = async () => {
+    const secrets = await openSecrets({ ...shared, ca })
+    const tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })
+    for (const block of [secrets, tokens]) onTestFinished(async () => await block.close())
+    return { secrets, tokens }
+  }
+  const first = await open()
+  for (const name of ['kept', 'gone']) await first.secrets.put(name, 'value')
+  const { token } = await first.tokens.create({ role: 'worker', uses: 2 })
+  const replayed = await whilePolluted({ zone: 'pay', zones: ['pay'] }, async () => {
+    await first.secrets.remove('gone')
+    return await open()
+  })
+  for (const { secrets, tokens } of [replayed, await open()]) {
+    expect((await secrets.list()).map(({ zones }) => zones)).toEqual([undefined])
+    expect(await tokens.redeem(token)).not.toHaveProperty('zone')
+  }
+})
+
+it('a certificate gets no inherited lifetime', async () => {
+  await using ca = await openCa({ store: memoryStore(), lifetimeMs: HOUR_MS })
+  const grant = { nodeId: stranger.peer.nodeId, role: 'worker' } as const
+  const chain = await whilePolluted({ lifetimeMs: 100 * HOUR_MS }, async () => await ca.sign(stranger.csr.pem, grant))
+  expect(parseCertificateChain(chain)[0]?.notAfter).toBeLessThan(Date.now() + 2 * HOUR_MS)
+})
+
+it('a journal opens with a key that is read-only in Object.prototype', async () => {
+  const event = [{ frozen: { count: 1 } }, new Map([['frozen', 1]])]
+  const options = {
+    store: memoryStore(),
+    unlockKey: generateUnlockKey(),
+    initial: {},
+    evolve: (_: object, next: object) => next,
+  }
+  Reflect.defineProperty(Object.prototype, 'frozen', { value: 0, configurable: true })
+  onTestFinished(() => void Reflect.deleteProperty(Object.prototype, 'frozen'))
+  await using journal = await openJournal(options)
+  await journal.append(event)
+  await using again = await openJournal(options)
+  expect(again.state).toEqual(event)
 })
 
 it('a program gets no inherited variable', requires('POSIX'), async () => {

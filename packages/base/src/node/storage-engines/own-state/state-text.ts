@@ -181,7 +181,8 @@ function decodeJsonValue(json: unknown, seen: unknown[]): unknown {
       const record = remember((tag === 'o' ? {} : Object.create(null)) as Record<string, unknown>)
       for (let at = 1; at < parts.length; at += 2) {
         const [key, value] = [String(parts[at]), decodeJsonValue(parts[at + 1], seen)]
-        if (key !== '__proto__') record[key] = value
+        // An assignment fails for `__proto__`, and for each field of a frozen `Object.prototype`.
+        if (!(key in record)) record[key] = value
         else Object.defineProperty(record, key, { value, configurable: true, enumerable: true, writable: true })
       }
       return record
