@@ -8,17 +8,19 @@ const IDS = ['db', 'DB', 'db.web', 'db.next', 'db.previous', 'db.web.next', 'db.
 const TASKS = ['web', 'next', 'web.1', 'web.next', 'constructor']
 const FORMS = ['plain', 'pinned', 'rotating'] as const
 
-const run = (state: typeof initial, ...commands: Parameters<typeof decide>[1][]) =>
+const run = (state: typeof initial, ...commands: secrets.SecretCatalogueCommand[]) =>
   commands.reduce((before, command) => decide(before, command).reduce(evolve, before), state)
 
 /** Grants a task a new secret. Each of its values is its id. */
 function withTask(state: typeof initial, taskId: string, id: string, form: (typeof FORMS)[number] = 'plain') {
-  const references = [{ secretId: id, target: '__proto__', ...(form === 'pinned' && { version: 1 }) }]
+  const references = [
+    { secretId: id, target: '__proto__', uid: null, gid: null, mode: 0o400, ...(form === 'pinned' && { version: 1 }) },
+  ]
   return run(
     state,
-    { type: 'create', id, name: taskId, value: id, now: 1 },
+    { type: 'create', id, name: taskId, value: Buffer.from(id), labels: {}, now: 1 },
     { type: 'grant', taskId, nodeId: 'node', references },
-    ...(form === 'rotating' ? [{ type: 'update', id, value: `${id} `, next: true, now: 2 } as const] : []),
+    ...(form === 'rotating' ? [{ type: 'update', id, value: Buffer.from(`${id} `), next: true, now: 2 } as const] : []),
   )
 }
 
