@@ -37,7 +37,10 @@ export function openMemberKey(secretKey: Uint8Array): MemberKey {
   return { publicKey: new Uint8Array(nacl.scalarMult.base(own)), secretKey: own }
 }
 
-type OwnMember = { readonly id: string; readonly key: MemberKey }
+interface OwnMember {
+  readonly id: string
+  readonly key: MemberKey
+}
 
 /** A log needs its box key for each new data key. So it keeps a copy, and wipes that when it closes. */
 export const copyMember = ({ id, key }: OwnMember): OwnMember => ({
