@@ -12,7 +12,7 @@ import socket
 import ssl
 import sys
 import time
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -48,7 +48,7 @@ class Worker:
     def __init__(self, directory: Path, tmpfs: Path, urls: list[str]) -> None:
         self.file, self.tmpfs, self.urls = directory / "state.json", tmpfs, urls
         self.tag, self.is_current, self.applied, self.confirmed_at = "", False, False, 0.0
-        self.sender = ""
+        self.senders: set[str] = set()
         self.secrets: dict[str, Json] = {}
         self.sent_versions: dict[str, int] = {}
         self.foreign_urls: set[str] = set()
@@ -80,7 +80,9 @@ class Worker:
             context.load_verify_locations(cadata=self.state["roots"])
         if as_member:
             context.load_cert_chain(self.file.with_name("tls.pem"))
-        with closing(http.client.HTTPConnection(url.netloc)) as connection:
+        with closing(http.client.HTTPConnection(url.netloc)) as connection, ExitStack() as cleanup:
+            signal.alarm(60)  # The timeout of a socket begins again with each byte.
+            cleanup.callback(signal.alarm, 0)
             plain = socket.create_connection((url.hostname, url.port or 443), timeout=30)
             connection.sock = context.wrap_socket(plain, server_hostname="swarm-manager")
             if route != "trust":
@@ -174,6 +176,7 @@ class Worker:
         """Gives each value the path TMPFS/NODE/TASK/FILE, and removes all other files of this node."""
         sent = {item["secret"]["id"]: item["secret"] for item in items if item["kind"] == "secret"}
         versions = {secret_id: secret.get("valueVersion", 1) for secret_id, secret in sent.items()}
+        require(all(isinstance(version, int) for version in versions.values()), "a version is no whole number")
         secrets = dict(sent)
         for secret_id in sent.keys() & self.secrets.keys():
             # A restored server sends an older value. Its next change counts, even with a lower version than ours.
@@ -206,12 +209,15 @@ class Worker:
                 temporary.unlink(missing_ok=True)
 
     def poll(self) -> None:
-        response = self.post("secrets", {"after": self.tag[:64], "applied": self.applied})
+        response = self.post("secrets", {"after": self.tag, "applied": self.applied})
         require(response["nodeId"] == self.leaf.node, "the response is for another node")
         try:
             self.accept_list(response["evictions"])
         except Exception as error:  # The set still counts, or a released task would keep its values.
             print(f"{self.urls[0]}: {error}", file=sys.stderr)
+        self.senders |= {self.server.node, self.server.serial}
+        if evicted := self.senders & self.state["evicted"].keys():  # It may have sent forged tasks with the true tag.
+            self.tag, self.senders = "", self.senders - evicted
         self.check_server()  # The list may evict its own sender.
         if response["tag"] is None:  # A restored CA lacks this node.
             self.save(renew_at=0)
@@ -220,9 +226,8 @@ class Worker:
         self.write_files()
         if response["tag"] in (None, self.tag):
             time.sleep(1)
-        self.tag = response["tag"] or self.tag
-        if self.server.node != self.sender:  # The former server may have sent forged tasks with the true tag.
-            self.tag, self.sender = self.tag if "set" in response else "", self.server.node
+        if not evicted:
+            self.tag = str(response["tag"] or self.tag)[:64]
         require(time.time() < self.state["valid_until"], "the server sends no current list")
 
     def run(self, token: str) -> None:
@@ -254,6 +259,7 @@ if __name__ == "__main__":
     sys.stdout.reconfigure(line_buffering=True)
     for stop in (signal.SIGINT, signal.SIGTERM):
         signal.signal(stop, lambda *_: sys.exit(0))
+    signal.signal(signal.SIGALRM, lambda *_: require(False, "the request has not ended in a minute"))
     if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it.
         signal.signal(signal.SIGHUP, lambda *_: sys.exit(0))
     worker = Worker(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3:])

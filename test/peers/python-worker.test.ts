@@ -3,7 +3,9 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
+import { connect, createServer as createTcpServer } from 'node:net'
 import { basename, join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { createCsr } from '@leastwise/identity'
 import { type Ca, createNodeKey, exportPrivateKey, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { openSecrets } from '@leastwise/secrets/node'
@@ -29,7 +31,8 @@ async function openServer(clock = machineClock(), root: { root?: string; key?: s
   const shared = { store: memoryStore(), unlockKey: generateUnlockKey(), clock }
   const ca = await openCa({ ...shared, ...root, lifetimeMs: 60 * MINUTE_MS })
   const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
-  const secrets = await openSecrets({ ...shared, ca })
+  const events: string[] = []
+  const secrets = await openSecrets({ ...shared, ca, onEvent: ({ event }) => void events.push(event) })
   const me = await openIdentity({ ...shared, store: memoryStore(), ca })
   const port = await freePort()
   const listen = () => me.serveHttps({ tokens, secrets }).listen(port, '127.0.0.1')
@@ -41,7 +44,7 @@ async function openServer(clock = machineClock(), root: { root?: string; key?: s
   })
   const { token } = await tokens.create({ role: 'worker', zone: 'pay' })
   const restart = (): void => void (server = listen())
-  return { ca, tokens, secrets, me, token, stop, restart, url: `https://127.0.0.1:${port}` }
+  return { ca, tokens, secrets, me, events, token, stop, restart, url: `https://127.0.0.1:${port}` }
 }
 
 /** A server with a certificate of `ca`. Without a response for the route, it tells its client that it is evicted. */
@@ -59,9 +62,18 @@ async function openRogue(ca: Ca, role: 'manager' | 'worker', responses: Record<s
   return { routes, url: `https://127.0.0.1:${port}` }
 }
 
-function startWorker(directory: string, urls: readonly string[], { token = '', aheadMinutes = 0 } = {}) {
+function startWorker(
+  directory: string,
+  urls: readonly string[],
+  { token = '', aheadMinutes = 0, alarmSeconds = 0 } = {},
+) {
   const ahead = `import runpy, time; now = time.time; time.time = lambda: now() + ${aheadMinutes * 60}`
-  const program = aheadMinutes === 0 ? ['worker.py'] : ['-c', `${ahead}; runpy.run_path("worker.py", None, "__main__")`]
+  const early = `import runpy, signal; alarm = signal.alarm; signal.alarm = lambda s: alarm(min(s, ${alarmSeconds}))`
+  const prelude = alarmSeconds === 0 ? ahead : early
+  const program =
+    aheadMinutes + alarmSeconds === 0
+      ? ['worker.py']
+      : ['-c', `${prelude}; runpy.run_path("worker.py", None, "__main__")`]
   const args = ['-B', ...program, join(directory, 'state'), join(directory, 'tmpfs'), ...urls]
   const child = spawn(PYTHON, args, { cwd: EXAMPLE, env: { LEASTWISE_TOKEN: token } })
   const exited = once(child, 'close').then(([code]) => code as number | null)
@@ -271,6 +283,61 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
     await worker.receives('from the other server')
     await worker.kill()
     await startWorker(worker.directory, [server.url]).prints('the server is evicted')
+  })
+
+  it('asks for no further set when a balancer changes its server', async () => {
+    const [server, second, port] = [await openServer(), await freePort(), await freePort()]
+    await using other = await openIdentity({ store: memoryStore(), ca: server.ca })
+    await using _listening = other.serveHttps({ secrets: server.secrets }).listen(second, '127.0.0.1')
+    const { directory, kill } = await joinWorker(server)
+    await kill()
+    let polls = 0
+    const balancer = createTcpServer((client) => {
+      const target = (polls += 1) % 2 === 0 ? second : Number(new URL(server.url).port)
+      pipeline(client, connect(target, '127.0.0.1'), client, () => undefined)
+    }).listen(port, '127.0.0.1')
+    onTestFinished(() => void balancer.close())
+    server.events.length = 0
+    const worker = startWorker(directory, [`https://127.0.0.1:${port}`])
+    // An eviction ends the poll, and changes no secret.
+    for (const count of [2, 3, 4, 5]) {
+      await expect.poll(() => polls, PATIENT).toBeGreaterThanOrEqual(count)
+      await server.ca.evict(String(count).repeat(25))
+    }
+    await worker.kill()
+    expect(server.events.filter((event) => event === 'secrets-sent')).toHaveLength(1)
+  })
+
+  it.each([
+    ['the true tag', {}, 1],
+    ['a number as its tag', { tag: 1 }, 1],
+    ['a huge tag', { tag: ['a'.repeat(17_000)] }, 1],
+    ['a text as its version', {}, '"1"'],
+  ])('drops a forged task with %s at the eviction of its server', async (_, fields, version) => {
+    const server = await openServer()
+    const { directory, nodeId, kill, file } = await joinWorker(server)
+    await kill('SIGTERM')
+    const peer = { nodeId, clusterId: server.ca.clusterId }
+    const answer = JSON.parse(await server.secrets.assignments(peer, '')) as { set: string; evictions: string }
+    const secrets = { ...answer, set: answer.set.replace('"backup"', '"forged"'), ...fields }
+    secrets.set = secrets.set.replace(/(?<="valueVersion":)\d+/, String(version))
+    const rogue = await openRogue(server.ca, 'manager', { secrets })
+    startWorker(directory, [rogue.url, server.url])
+    await expect.poll(() => rogue.routes.size, PATIENT).toBe(1)
+    await server.ca.evict(ROGUE_ID)
+    secrets.evictions = await server.ca.evictions()
+    await expect.poll(() => existsSync(file) && !existsSync(join(file, '../../forged')), PATIENT).toBe(true)
+  })
+
+  it('leaves a server whose response never ends', async () => {
+    const [server, port] = [await openServer(), await freePort()]
+    const slow = createServer(server.me.serverOptions(), (_, response) => {
+      const timer = setInterval(() => response.write(' '), 100)
+      response.on('close', () => clearInterval(timer))
+    }).listen(port, '127.0.0.1')
+    onTestFinished(() => slow.close().closeAllConnections())
+    const options = { token: server.token, alarmSeconds: 2 }
+    await startWorker(tempDir(), [`https://127.0.0.1:${port}`, server.url], options).prints('joined as')
   })
 
   it('exits if no server has the root of its token', async () => {
