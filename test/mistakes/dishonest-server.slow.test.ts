@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import { json } from 'node:stream/consumers'
+import { IDENTITY_LINK, type IdentityLink } from '@leastwise/base/node'
 import { parseCertificate } from '@leastwise/identity'
 import { createManualClock, memoryStore, openIdentity } from '@leastwise/identity/node'
 import { completeSet } from '@leastwise/secrets'
@@ -24,7 +25,9 @@ const switchProtocol: Lie = (_, response) => {
 
 /** A worker has the task `true`. The first of its two addresses is that of the liar. */
 async function openScene() {
-  const [clock, store] = [createManualClock(), memoryStore()]
+  const [clock, memory] = [createManualClock(), memoryStore()]
+  const store = { ...memory, append: vi.fn(memory.append) }
+  const fillStore = () => store.append.mockRejectedValue(new Error('the store is full'))
   const honest = await openHonestServer({ clock })
   const { ca, secrets } = honest
   const sign = async (csr: string) => await ca.sign(csr, { nodeId: 'e'.repeat(25), role: 'manager' })
@@ -58,11 +61,13 @@ async function openScene() {
       },
       { timeout: 30_000, interval: 20 },
     )
+  const started: string[] = []
   const work = async () => {
     const [tasks, stop] = [new Map<string, string>(), new AbortController()]
     const ended = receiveSecrets({
       ...{ identity: await open(), clock, signal: stop.signal, stopGraceMs: 0, onError: ignore },
       run: async ({ taskId, directory, signal }) => {
+        started.push(taskId)
         tasks.set(taskId, directory)
         await once(signal, 'abort')
         tasks.delete(taskId)
@@ -72,7 +77,20 @@ async function openScene() {
     return () => [...tasks].map(([taskId, directory]) => `${taskId} ${readFileSync(`${directory}/db`, 'utf8')}`)
   }
   const forgedSet = answer.set.replace('"true"', '"forged"').replace(/("task":\{"id":")./, '$1z')
-  return { honest, clock, url, lies, forgedSet, open, evict, advanceUntil, work }
+  return {
+    honest,
+    clock,
+    fillStore,
+    url,
+    lies,
+    trueSet: answer.set,
+    forgedSet,
+    started,
+    open,
+    evict,
+    advanceUntil,
+    work,
+  }
 }
 
 it.each([
@@ -98,6 +116,42 @@ it('an evicted server that withholds the lists loses its worker after a day', as
   await advanceUntil(tasks, ['true old'])
 })
 
+it('a server that lets a poll time out during each request for a list loses its worker too', async () => {
+  const { lies, clock, open, evict, advanceUntil } = await openScene()
+  await evict({ staysOnline: true })
+  await clock.advance(90_000_000)
+  const opening = open().then((worker) => Reflect.get(worker, IDENTITY_LINK) as IdentityLink)
+  lies['evictions'] = async () => {
+    const deadline = new AbortController()
+    lies['secrets'] = async () => await new Promise(() => deadline.abort())
+    await (await opening).askSecrets!({}, deadline.signal).catch(ignore)
+    return { evictions: undefined }
+  }
+  await advanceUntil((await opening).countEvictedServers!, 1)
+})
+
+it('a forged task with the id of a true grant ends at the eviction', async () => {
+  const { lies, trueSet, work, evict, advanceUntil } = await openScene()
+  lies['secrets'] = () => ({ set: trueSet.replace('"true"', '"forged"') })
+  const tasks = await work()
+  await expect.poll(tasks, { timeout: 30_000 }).toEqual(['forged old'])
+  await evict()
+  await advanceUntil(() => tasks().includes('forged old'), false)
+  await advanceUntil(tasks, ['true old'])
+})
+
+it('the eviction of a server that has not lied restarts no task', async () => {
+  const { honest, started, work, evict, advanceUntil } = await openScene()
+  const tasks = await work()
+  await expect.poll(tasks, { timeout: 30_000 }).toEqual(['true old'])
+  await evict()
+  for (const value of ['new', 'newer']) {
+    await honest.secrets.put('db', value)
+    await advanceUntil(tasks, [`true ${value}`])
+  }
+  expect(started).toEqual(['true'])
+})
+
 it('a new value replaces one with the highest version', async () => {
   const { lies, honest, forgedSet, work, evict, advanceUntil } = await openScene()
   lies['secrets'] = () => ({ set: forgedSet.replace(/(?<="valueVersion":)\d+/, String(Number.MAX_SAFE_INTEGER)) })
@@ -109,16 +163,18 @@ it('a new value replaces one with the highest version', async () => {
   await advanceUntil(tasks, ['true new'])
 })
 
-it.each<[string, Lie]>([
-  ['a true list', () => ({})],
-  ['a huge mark', () => ({ held: HUGE })],
-])('a wrong host certificate beside %s is replaced at the eviction', async (_, lie) => {
-  const { lies, open, evict, advanceUntil } = await openScene()
+it.each<[string, Lie, boolean]>([
+  ['a true list', () => ({}), false],
+  ['a huge mark', () => ({ held: HUGE }), false],
+  ['a full store', () => ({}), true],
+])('a wrong host certificate beside %s is replaced at the eviction', async (_, lie, isFull) => {
+  const { lies, fillStore, open, evict, advanceUntil } = await openScene()
   const { ca } = await openHonestServer()
   lies['evictions'] = lie
   lies['host'] = async ({ csr }) => ({ certificate: await ca.signHost(csr, { hosts: ['forged.internal'] }) })
   const names: unknown[] = []
   await (await open()).watchHostCertificate(({ cert }) => names.push(new X509Certificate(cert).subjectAltName))
+  if (isFull) fillStore()
   await evict()
   await advanceUntil(() => names.at(-1), 'DNS:web.internal')
 })

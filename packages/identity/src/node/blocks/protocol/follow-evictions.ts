@@ -20,7 +20,7 @@ interface FollowParts {
   readonly clock: Clock
   /** Calls the route `evictions`. */
   readonly ask: (message: Message, signal: AbortSignal) => Promise<Message>
-  /** Leaves the current server. */
+  /** Leaves the server that `ask` has called last. */
   readonly moveOn: () => void
   /** Is called after each attempt, also after a failed one. */
   readonly onAttempt: () => void
@@ -55,7 +55,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
 
   while (identity.isEvicted !== true) {
     const startedAt = readMonotonic(clock)
-    let [pauseMs, isDown] = [LIST_PAUSE_MS, false]
+    let pauseMs = LIST_PAUSE_MS
     try {
       // The responses of `receiveSecrets` bring lists too.
       if (Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2 || lost.ids().join() !== told) await fetchList()
@@ -63,14 +63,13 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     } catch (error) {
       signal.throwIfAborted()
       explain(error)
-      isDown = isOutage(error)
       // A slow failure may mean that the server is overloaded.
       pauseMs = Math.min(Math.max(backoff.next(), 4 * (readMonotonic(clock) - startedAt)), LIST_PAUSE_MS)
     } finally {
       parts.onAttempt()
     }
     // An evicted server could otherwise keep this node for ever, by withholding the lists that name it.
-    if (!isDown && clock.now() > parts.evictions.held.view.validUntil) parts.moveOn()
+    if (clock.now() > parts.evictions.held.view.validUntil) parts.moveOn()
     await sleepOrWake(pauseMs * (0.5 + Math.random() / 2), { clock, signal, wake: lost.wake })
   }
 }
