@@ -7,16 +7,15 @@ import { type Outcome, record } from './outcome.ts'
 const TIME_ZONES = ['Pacific/Kiritimati', 'America/St_Johns', 'Asia/Kathmandu']
 const UMASKS = [0o027, 0o077]
 
-/** These calls only construct an object of `@peculiar/x509`, whose parser takes an inherited field for one of ASN.1. */
-const OF_THE_LIBRARY = /^to(X509|Pkcs10)/
+/** These calls fail in the ASN.1 parser of `@peculiar`, which takes an inherited field for one of its schema. */
+const OF_THE_LIBRARY = /^(toX509|toPkcs10|createRoot$)/
 
 function unpolluted(call: () => unknown): unknown {
   Reflect.deleteProperty(Object.prototype, 'polluted')
-  try {
-    return call()
-  } finally {
+  return whenDone(call(), (result) => {
     Reflect.set(Object.prototype, 'polluted', 'yes')
-  }
+    return result
+  })
 }
 
 export const foreignEnvironment: Sweep = async (entry, isExcepted) => {
