@@ -67,3 +67,32 @@ it('a value that comes before its task and stays after it belongs to no other ta
     expect(await readBy(hold, 'web')).toEqual(['db'])
   }
 })
+
+it.each(IDS.slice(1))('incremental sets keep db and %s apart', async (other) => {
+  for (const taskId of TASKS)
+    for (const [mine, theirs] of FORMS.flatMap((one) => FORMS.map((two) => [one, two] as const))) {
+      const state = withTask(initial, taskId, 'db', mine)
+      const alone = secrets.assignmentsOf(state, 'node')
+      const both = secrets.assignmentsOf(withTask(state, '1', other, theirs), 'node')
+      using hold = secrets.createHold()
+      hold.apply(secrets.completeSet(alone))
+      hold.apply(secrets.incrementalSet(alone, both, hold.cursor())!)
+      expect(await readBy(hold, '1')).toEqual([other])
+      expect(await readBy(hold, taskId)).not.toContain(other)
+      hold.apply(secrets.incrementalSet(both, alone, hold.cursor())!)
+      expect(await readBy(hold, taskId)).toEqual(['db'])
+    }
+})
+
+it('a small set costs little in a hold with many tasks', () => {
+  const tasks = Array.from({ length: 10_000 }, (_, at) => ({ id: `task-${at}`, secretIds: ['db'] }))
+  using hold = secrets.createHold()
+  const start = process.cpuUsage()
+  hold.apply(secrets.completeSet({ secrets: [], tasks }))
+  const forAll = process.cpuUsage(start).user
+  for (const task of tasks.slice(0, 1000)) {
+    const changes = [{ action: 'update', item: { kind: 'task', task } }] as const
+    hold.apply({ type: 'incremental', appliesTo: hold.cursor(), resultsIn: task.id, changes })
+  }
+  expect(process.cpuUsage(start).user).toBeLessThan(10 * forAll)
+})
