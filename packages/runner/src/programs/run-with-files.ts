@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ProgramEnd } from '@leastwise/agent'
 import { withoutPrototype } from '@leastwise/base'
-import { systemClock } from '@leastwise/base/node'
+import { systemClock, withSafeKill } from '@leastwise/base/node'
 import { stopGracefully } from '@leastwise/contract'
 import { deliver, planDelivery, Secret } from '@leastwise/secrets/internal'
 import { chooseTmpfs, SECRETS_DIR_VARIABLE, startWiper } from '@leastwise/secrets/node/internal'
@@ -65,7 +65,7 @@ export async function runWithFiles(
     })
     const exited = once(child, 'exit')
     const stop = (): void => {
-      stopGracefully({ signal: (name) => void child.kill(name), exited }, stopGraceMs, systemClock)
+      stopGracefully({ signal: (name) => void withSafeKill(child).kill(name), exited }, stopGraceMs, systemClock)
     }
     signal.addEventListener('abort', stop)
     const [code, name] = (await exited.finally(() => {

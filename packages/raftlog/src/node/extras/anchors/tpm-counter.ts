@@ -1,5 +1,6 @@
-import { execFile } from 'node:child_process'
+import { type ExecFileOptions, execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { withSafeKill } from '@leastwise/base/node'
 import type { AnchorOptions } from '../../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../../errors.ts'
 import type { MonotonicCounter } from '../../../extras/anchors/counter-anchor.ts'
@@ -21,7 +22,11 @@ const TIMEOUT_MS = 10_000
 const FIRST_HANDLE = 0x01000000
 const LAST_HANDLE = 0x01ffffff
 
-const run = promisify(execFile)
+async function run(program: string, args: readonly string[], options: ExecFileOptions): Promise<{ stdout: Buffer }> {
+  const running = promisify(execFile)(program, args, { ...options, encoding: 'buffer' })
+  withSafeKill(running.child)
+  return await running
+}
 
 /**
  * Returns a monotonic counter in a TPM 2.0, for `counterAnchor`. It runs the programs of tpm2-tools. Before the first
@@ -49,7 +54,6 @@ export function tpmCounter({ handle, tcti, programs = '/usr/bin' }: TpmCounterOp
     signal?.throwIfAborted()
     try {
       const { stdout } = await run(`${programs}/${program}`, [...args], {
-        encoding: 'buffer',
         timeout: TIMEOUT_MS,
         env: tcti === undefined ? {} : { TPM2TOOLS_TCTI: tcti },
         ...(signal === undefined ? {} : { signal }),

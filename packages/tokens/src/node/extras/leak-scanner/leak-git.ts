@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { isError, withoutPrototype } from '@leastwise/base'
+import { withSafeKill } from '@leastwise/base/node'
 import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
 import { byteReader } from './leak-byte-reader.ts'
 import { createByteScanner } from './leak-bytes.ts'
@@ -40,7 +41,7 @@ interface Options {
  * @throws GitError after the output has ended, if git is not installed or has failed.
  */
 export async function* outputOf(args: readonly string[], { signal }: Options): AsyncGenerator<Buffer, void, void> {
-  const git = spawn('git', [...args], { stdio: ['ignore', 'pipe', 'pipe'], env: environment() })
+  const git = withSafeKill(spawn('git', [...args], { stdio: ['ignore', 'pipe', 'pipe'], env: environment() }))
   let words = ''
   git.stderr.setEncoding('utf8').on('data', (text: string) => {
     words = (words + text).slice(0, MAX_WORDS)
@@ -72,10 +73,12 @@ export async function* scanObjects(
   files: readonly GitFile[],
   { signal }: Options,
 ): AsyncGenerator<FileFinding, void, void> {
-  const git = spawn('git', ['--no-replace-objects', 'cat-file', '--batch'], {
-    stdio: ['pipe', 'pipe', 'ignore'],
-    env: environment(),
-  })
+  const git = withSafeKill(
+    spawn('git', ['--no-replace-objects', 'cat-file', '--batch'], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+      env: environment(),
+    }),
+  )
   const end = ended(git, signal).catch(() => null) // An abort is reported by the checks of `signal` below.
   try {
     // If git ends early, the missing answer is detected below.
