@@ -18,7 +18,7 @@ function withTask(state: typeof initial, taskId: string, id: string, form: (type
   ]
   return run(
     state,
-    { type: 'create', id, name: taskId, value: Buffer.from(id), labels: {}, now: 1 },
+    { type: 'create', id, name: `of-${taskId}`, value: Buffer.from(id), labels: {}, now: 1 },
     { type: 'grant', taskId, nodeId: 'node', references },
     ...(form === 'rotating' ? [{ type: 'update', id, value: Buffer.from(`${id} `), next: true, now: 2 } as const] : []),
   )
@@ -82,6 +82,12 @@ it.each(IDS.slice(1))('incremental sets keep db and %s apart', async (other) => 
       hold.apply(secrets.incrementalSet(both, alone, hold.cursor())!)
       expect(await readBy(hold, taskId)).toEqual(['db'])
     }
+})
+
+it.each(['web.2', 7])('the task %s keeps its pinned value beside a secret that cannot have that id', async (taskId) => {
+  using hold = secrets.createHold()
+  hold.apply(setOf(withTask(withTask(initial, taskId as string, 'db', 'pinned'), '1', 'db.web')))
+  expect(await readBy(hold, taskId as string)).toEqual(['db'])
 })
 
 it('a small set costs little in a hold with many tasks', () => {

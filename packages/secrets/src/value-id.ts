@@ -1,9 +1,18 @@
 /**
  * Returns the secret to which a value belongs. The id `db.next` may name a secret of its own, or a value of `db`. The
- * longest id that is granted on the node wins. The server and the worker must agree on this.
+ * longest id that is granted on the node wins, if it can have such a value. The server and the worker must agree.
  */
-export function secretIdOf(valueId: string, isGranted: (secretId: string) => boolean): string | undefined {
-  for (let end = valueId.length; end > 0; end = valueId.lastIndexOf('.', end - 1))
-    if (isGranted(valueId.slice(0, end))) return valueId.slice(0, end)
+export function secretIdOf(
+  valueId: string,
+  isGranted: (secretId: string) => boolean,
+  isTask: (taskId: string) => boolean,
+): string | undefined {
+  // An id from plain JavaScript may be a number.
+  const namesTask = (text: string): boolean => ([text, Number(text)] as string[]).some(isTask)
+  for (let end = valueId.length; end > 0; end = valueId.lastIndexOf('.', end - 1)) {
+    const [secretId, rest] = [valueId.slice(0, end), valueId.slice(end + 1)]
+    if (isGranted(secretId) && (end === valueId.length || /^(next|previous)$/.test(rest) || namesTask(rest)))
+      return secretId
+  }
   return undefined
 }
