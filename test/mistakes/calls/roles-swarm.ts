@@ -64,7 +64,7 @@ entry(
       if (event.type === 'session' || event.type === 'renewed') await manager.nodes.renew(credentials.nodeId)
     }
   },
-  { logged: { 'runAgent 0.saveCredentials 0.privateKey': 'asked' } },
+  { logged: { 'runAgent 0.saveCredentials 0': 'asked' } },
 )
 
 entry(

@@ -1,14 +1,26 @@
-import { copyData } from '@leastwise/base'
-import type { AgentEvent } from './events.ts'
+import { copyArgument, copyData } from '@leastwise/base'
+import type { AgentEvent, NodeCredentials } from './events.ts'
+
+const copies = new WeakMap<NodeCredentials, NodeCredentials>()
+const withoutKey = (credentials: NodeCredentials): object => ({ ...credentials, privateKey: '[secret]' })
 
 /**
- * Copies an event for the host. Its credentials keep their private key, also in their own JSON, which a host may store.
- * But `console.log` and the JSON of the whole event leave the key out.
+ * Returns the host's copy of the credentials. `saveCredentials` and the event get the same one. It keeps its private
+ * key, also in its own JSON, which a host may store. But `console.log` leaves the key out.
  */
+export function toHostsCredentials(own: NodeCredentials): NodeCredentials {
+  const known = copies.get(own)
+  if (known !== undefined) return known
+  const copy = copyArgument(own)
+  copies.set(own, copy)
+  return Object.defineProperty(copy, Symbol.for('nodejs.util.inspect.custom'), { value: () => withoutKey(copy) })
+}
+
+/** Copies an event for the host. Its JSON has no private key. */
 export function toHostsEvent(own: AgentEvent): AgentEvent {
-  const event = copyData(own)
-  if (!('credentials' in event)) return event
-  const shown = (): object => ({ ...event.credentials, privateKey: '[secret]' })
-  Object.defineProperty(event.credentials, Symbol.for('nodejs.util.inspect.custom'), { value: shown })
-  return Object.defineProperty(event, 'toJSON', { value: () => ({ ...event, credentials: shown() }) })
+  if (!('credentials' in own)) return copyData(own)
+  const event = { ...own, credentials: toHostsCredentials(own.credentials) }
+  return Object.defineProperty(event, 'toJSON', {
+    value: () => ({ ...event, credentials: withoutKey(event.credentials) }),
+  })
 }

@@ -1,7 +1,8 @@
-import { copyArgument, createSerialQueue, equalBytes } from '@leastwise/base'
+import { createSerialQueue, equalBytes } from '@leastwise/base'
 import { createTrigger, type Trigger } from '@leastwise/identity/internal'
 import { systemVerifier } from '@leastwise/identity/node/internal'
 import type { NodeCredentials } from '../../client/events.ts'
+import { toHostsCredentials } from '../../client/hosts-event.ts'
 import { buildTlsReport, isSameTlsReport } from '../../client/tls-report.ts'
 import { validateReceivedTrustBundle } from '../../client/validate-issued.ts'
 import { errorCodeOf } from '../../wire/status.ts'
@@ -68,7 +69,7 @@ export function createAgentIdentity(options: RunAgentOptions): AgentIdentity {
   const change = async (decide: () => Promise<NodeCredentials>): Promise<NodeCredentials> =>
     await inTurn(async () => {
       const next = await decide()
-      await options.saveCredentials(copyArgument(next))
+      await options.saveCredentials(toHostsCredentials(next))
       const before = credentials
       credentials = next
       // The node must register again, because a manager learns a node's issuer and trust bundle only from a
