@@ -149,6 +149,8 @@ describe('an operator with an external CA', () => {
     await expect(open(http).issueOperator(csr, grant, ending)).rejects.toThrowCode('LIFETIME_EXCEEDS_ISSUER')
     const forged = { ...csr, publicKey: (await createCsr(createNodeKey())).publicKey }
     await expect(open(http).issueOperator(forged, grant, asking())).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
+    const unsigned = parseCsr(csr.der.with(-1, csr.der.at(-1)! ^ 1))
+    await expect(open(http).issueOperator(unsigned, grant, asking())).rejects.toThrowCode('CSR_SIGNATURE_INVALID')
     const gone = AbortSignal.abort(new Error('gave up'))
     await expect(open(http).issueOperator(csr, grant, asking({ signal: gone }))).rejects.toThrow('gave up')
     expect(http.asked).toEqual([])
