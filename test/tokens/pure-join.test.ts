@@ -39,6 +39,11 @@ describe('mintJoinToken and redeemJoinToken', () => {
     expect(JSON.stringify(first.events)).not.toContain(first.token.split('-')[3])
   })
 
+  it.each([-1, PORTS.now + 0.5])('refuse the time %d, which no stored event may have', (now) => {
+    const { token, events } = mint()
+    expect(() => redeem(apply(events), token, { now })).toThrow('now must be an integer')
+  })
+
   it('refuse any other string', () => {
     const registry = apply(mint().events)
     expect(() => redeem(registry, 'let me in')).toThrowCode('TOKEN_MALFORMED')

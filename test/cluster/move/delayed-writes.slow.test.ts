@@ -103,23 +103,26 @@ describe('the last write of a move', () => {
     await expect(moving).rejects.toThrow('the target is a second copy')
   })
 
-  it('is a success only with a closed source, at whichever read the source is reopened', async () => {
-    const codes: unknown[] = []
-    for (let number = 1, reads = 1; number <= reads + 1; number += 1) {
-      const from = NEW.store()
-      await populate(from)
-      reads = 0
-      const read: Store['read'] = async (name, ...range) => {
-        if (name === 'ca' && ++reads === number) await reopen(from)
-        return await from.store.read(name, ...range)
+  it.each([{ blocks: NAMES }, { blocks: ['ca'] as const }])(
+    'of $blocks is a success only with a closed source, at whichever read it is reopened',
+    async ({ blocks }) => {
+      const codes: unknown[] = []
+      for (let number = 1, reads = 1; number <= reads + 1; number += 1) {
+        const from = NEW.store()
+        await populate(from)
+        reads = 0
+        const read: Store['read'] = async (name, ...range) => {
+          if (name === 'ca' && ++reads === number) await reopen(from)
+          return await from.store.read(name, ...range)
+        }
+        await move({ store: { ...from.store, read } }, NEW.directory(), { blocks }).then(
+          async () => await expect(contentAt(from)).rejects.toThrowCode('STATE_MOVED'),
+          (error: unknown) => codes.push((error as { code: unknown }).code),
+        )
       }
-      await move({ store: { ...from.store, read } }, NEW.directory()).then(
-        async () => await expect(contentAt(from)).rejects.toThrowCode('STATE_MOVED'),
-        (error: unknown) => codes.push((error as { code: unknown }).code),
-      )
-    }
-    expect(new Set(codes)).toEqual(new Set(['CLUSTER_EXISTS', 'STATE_MOVED']))
-  })
+      expect(new Set(codes)).toEqual(new Set(['CLUSTER_EXISTS', 'STATE_MOVED']))
+    },
+  )
 
   it.each(['the source', 'its response', 'the next write'])('ends the advice to undo, if %s fails', async (what) => {
     const [from, to] = [NEW.store(), NEW.store()]

@@ -115,6 +115,12 @@ async function testNodeUnder({ certificate, privateKey }: TestRoot) {
 }
 
 describe('a rotation', () => {
+  it.each([batch(1), finish([])])('does not quote a text that is given as the members of $type', (command) => {
+    expect(() => decided(reissuing(), { ...command, members: 'hunter2' } as never)).toThrow(
+      /^members must be an array(?!.*hunter2)/,
+    )
+  })
+
   it('goes through all of its phases, each with the right trust bundles, issuer and chain', () => {
     const pem = { old: old.certificate.pem, next: next.certificate.pem }
     const issuer = (state: AuthorityState): Certificate => issuingPartsOf(founded(state), NOW).certificate
