@@ -4,13 +4,15 @@ import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { openManager } from '@leastwise/cluster'
-import { openCa, openIdentity } from '@leastwise/identity/node'
+import { openCa, openIdentity, openKeyFile } from '@leastwise/identity/node'
 import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import { directorySource } from '@leastwise/trust/node'
 import { describe, expect, it } from 'vitest'
+import { findProxy } from '../../packages/base/src/node/http/proxy-variables.ts'
 import { locateRequest } from '../../packages/secrets/src/node/blocks/program-request.ts'
 import { operate } from '../cluster/support/operator-command.ts'
 import { machineOptions, memoryCa } from '../identity/blocks/support.ts'
+import { setProxyVariables } from '../support/forward-proxy.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { blocks } from './blocks.ts'
@@ -102,6 +104,26 @@ it('chown keeps a key file and its mode', requires('root'), async () => {
   await sh('chown 4711 identity.key')
   await sh(`chown ${await remedyOf(openCertificate, /\d+(?= \(chown\))/)} identity.key`)
   expect([await openCertificate(), statSync(at('identity.key')).mode & 0o777]).toEqual([before, 0o600])
+})
+
+it("chown and chmod make a key file's directory usable, and keep its other files", requires('root'), async () => {
+  const { sh, at } = openShell()
+  const open = async () => await (await openKeyFile(at('node.key'))).close()
+  await sh('echo heron > other; chown 4711:4712 . other; chmod 775 .')
+  await sh(`chown ${await remedyOf(open, /(?<=its directory.*)\d+(?= \(chown\))/)} .`)
+  await sh(`${await remedyOf(open, /chmod [^)]+/)} .`)
+  await open()
+  expect(await sh('ls -dn . other; cat other')).toMatch(/^drwxr-xr-x.* 0 +4712 .*\n-rw-r--r--.* 4711 +4712 .*\nheron/)
+})
+
+it('the variables for a forward proxy name it, its login and its exceptions', async () => {
+  const { text } = blocks(readPage('manager/operations/forward-proxies.md'))[0]!
+  const variables = (await openShell().sh(`${text}\nenv`)).matchAll(/^(\w+_PROXY)=(.*)/gm)
+  setProxyVariables(Object.fromEntries([...variables].map(([, name, value]) => [name!, value!])))
+  const proxyOf = (host: string) => findProxy(new URL(`https://${host}`))
+  expect(proxyOf('shop.example')).toMatchObject({ origin: 'http://proxy.example:3128' })
+  expect(JSON.stringify(proxyOf('shop.example'))).toContain(btoa('USER:PASSWORD'))
+  expect(['vault.corp.example', 'db.internal'].map(proxyOf)).toEqual([null, null])
 })
 
 it('the copy of a journal has its events, also after the repair of lost modes', async () => {

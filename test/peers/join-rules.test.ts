@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -8,6 +9,7 @@ import { type ManagerEvent, openManager, openNode } from '@leastwise/cluster'
 import Provider from 'oidc-provider'
 import { expect, it, onTestFinished } from 'vitest'
 import { createJwtSigner, jobClaims, podClaims } from '../cluster/support/jwt-issuer.ts'
+import { operate } from '../cluster/support/operator-command.ts'
 import { listenForTest } from '../support/forward-proxy.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { freePort } from './support/free-port.ts'
@@ -16,6 +18,7 @@ import { describePeer, needs, program } from './support/needs.ts'
 import { startPostgres } from './support/postgres.ts'
 import { replicasOn } from './support/replicas.ts'
 import { until } from './support/until.ts'
+import { readPage } from './support/user-project.ts'
 import { createNginxCertificate } from './support/web-proxies.ts'
 
 const TEST_MS = 120_000
@@ -90,15 +93,19 @@ async function startKubernetes(directory: string) {
   }
   const tokenOf = async (account: string, spec: object): Promise<string> =>
     (await post(`namespaces/jobs/serviceaccounts/${account}/token`, { spec })).status?.token ?? ''
-  return { issuer, caFile, tokenOf }
+  const kubectl = (words: readonly string[]): Buffer =>
+    execFileSync(program('kubectl'), [...words, '-s', issuer, '--token', admin, '--certificate-authority', caFile], {
+      env: { HOME: directory },
+    })
+  return { issuer, caFile, tokenOf, kubectl }
 }
 
-describePeer('a join rule for Kubernetes', needs('kube-apiserver', 'etcd', 'openssl', 'setpriv'), () => {
+describePeer('a join rule for Kubernetes', needs('kube-apiserver', 'kubectl', 'etcd', 'openssl', 'setpriv'), () => {
   it(
     'admits a pod of its service account once, and renews its certificate',
     async () => {
       const directory = tempDir()
-      const { issuer, caFile, tokenOf } = await startKubernetes(directory)
+      const { issuer, caFile, tokenOf, kubectl } = await startKubernetes(directory)
       const refusals: string[] = []
       const onEvent = (event: ManagerEvent): void => {
         if (event.event === 'join-refused') refusals.push(`${event.reason}: ${event.message}`)
@@ -108,10 +115,10 @@ describePeer('a join rule for Kubernetes', needs('kube-apiserver', 'etcd', 'open
       const { cluster, audience } = await manager.joinRules.create(rule)
       mkdirSync(join(directory, 'join'))
       const jwtFile = join(directory, 'join/token')
-      const open = async (name: string, account: string, more: object = {}) => {
+      const open = async (name: string, account: string, more: object = {}, ruleName = 'pods') => {
         const boundObjectRef = { apiVersion: 'v1', kind: 'Pod', name: account }
         writeFileSync(jwtFile, await tokenOf(account, { audiences: [audience], boundObjectRef, ...more }))
-        const byRule = { cluster, rule: 'pods', jwtFile }
+        const byRule = { cluster, rule: ruleName, jwtFile }
         return await openNode({ directory: join(directory, name), managers: [manager.address], join: byRule })
       }
       const refusalOf = async (account: string, more: object = {}): Promise<string | undefined> => {
@@ -120,6 +127,13 @@ describePeer('a join rule for Kubernetes', needs('kube-apiserver', 'etcd', 'open
       }
 
       expect(await refusalOf('runner')).toMatch(/^keys-unavailable: .* 403$/)
+      const [printed] = /(?<=`kubectl )get [^`]+/.exec(readPage('manager/guides/join-rules.md'))!
+      const keys = join(directory, 'keys.json')
+      writeFileSync(keys, kubectl(printed.split(' ')))
+      const flags = ['--issuer', issuer, '--kubernetes', 'jobs/other', '--keys', keys, '--data', join(directory, 'm')]
+      expect(await operate(['join-rule', 'create', 'offline', ...flags])).toMatchObject({ code: 0 })
+      await (await open('offline', 'other', {}, 'offline')).close()
+
       const tokenFile = join(directory, 'manager.token')
       writeFileSync(tokenFile, await tokenOf('other', {}), { mode: 0o600 })
       await manager.joinRules.create({ ...rule, tokenFile })

@@ -1,4 +1,4 @@
-import { execFile, spawn } from 'node:child_process'
+import { execFile, execSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -9,6 +9,7 @@ import { tempDir } from '../support/temp-dir.ts'
 import { until } from '../support/until.ts'
 import { freePort } from './support/free-port.ts'
 import { describePeer, needs, program } from './support/needs.ts'
+import { readPage } from './support/user-project.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 // Inside the repository, so that the imports resolve.
@@ -33,7 +34,7 @@ function writePrograms(): void {
       )
 }
 
-describePeer('the guide on replacing a shared token', needs('setpriv'), () => {
+describePeer('the guide on replacing a shared token', needs('setpriv', 'curl'), () => {
   it('moves a fleet, lets each machine enrol only once, and ends without the shared token', async () => {
     writePrograms()
     const cwd = tempDir()
@@ -66,6 +67,9 @@ describePeer('the guide on replacing a shared token', needs('setpriv'), () => {
     const stop = await startServer({ SHARED_TOKEN })
     const [s42, old] = [tempDir(), { MACHINE: 's42', SHARED_TOKEN }]
     expect([await asOldAgent('s42'), await asOldAgent('s42', 'wrong')]).toEqual([200, 401])
+    const [curl] = /(?<=`)curl [^`]+/.exec(readPage('manager/guides/shared-token.md'))!
+    const command = curl.replace('http://127.0.0.1:3000', ORIGIN).replace('old-secret', SHARED_TOKEN)
+    expect(execSync(command, { env: {}, encoding: 'utf8', stdio: 'pipe' })).toBe('no jobs for s42')
     expect(await runAgent(s42, old)).toBe('200 no jobs for s42\n')
     expect([await asOldAgent('s42'), await asOldAgent('s43')]).toEqual([401, 200])
     expect(await runAgent(tempDir(), old)).toMatch(/TOKEN_NEEDED[\s\S]*refused the enrolment with 401/)

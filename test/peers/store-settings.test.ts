@@ -53,6 +53,14 @@ async function expectWarning(store: ReadyStore, text: string | RegExp): Promise<
   return warnings().join('\n')
 }
 
+/** Expects that a new store has the one record, and writes a further one without a warning. */
+async function expectCured(store: ReadyStore): Promise<void> {
+  const warnings = collectWarnings()
+  vi.mocked(process.emitWarning).mockClear()
+  expect(await store.read('a', 0)).toHaveLength(1)
+  expect([await store.append('a', 1, RECORD), warnings()]).toEqual([true, []])
+}
+
 /**
  * The first append waits for the host's lock. After its caller has given up, a further append takes no connection. It
  * fails after 40 seconds, or succeeds when the lock ends.
@@ -144,6 +152,30 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
       if (reserved === true || word === 'pg_temp')
         expect(await postgresStore(pool, { prefix }).append('a', 0, RECORD), prefix).toBe(true)
     }
+  })
+
+  it('warns of the prefix pg_temp, whose records another connection lacks', async () => {
+    const { url } = await postgres.createDatabase()
+    const warnings = collectWarnings()
+    const open = () => postgresStore(connect(url, { max: 1 }), { prefix: 'pg_temp.' })
+    expect(await open().append('a', 0, RECORD)).toBe(true)
+    expect(warnings().join()).toContain('"pg_temp." names temporary tables')
+    expect(await open().read('a', 0)).toEqual([])
+  })
+
+  it('advises values of fsync and synchronous_commit that end the warning, and keep the records', async () => {
+    const server = await startPostgres('-c', 'synchronous_standby_names=*', '-c', 'synchronous_commit=local')
+    onTestFinished(server.close)
+    const { url } = await server.createDatabase()
+    const standby = url.replace(`:${server.port}/`, `:${await server.startStandby()}/`)
+    const store = postgresStore(connect(url))
+    const advice = await expectWarning(store, /fsync.*synchronous_commit/)
+    await store.append('a', 0, RECORD)
+    const settings = [...advice.matchAll(/(fsync|synchronous_commit) (?:to )?(\w+)/g)]
+    await server.crash(...settings.map(([, name, value]) => `--${name}=${value}`))
+    await expectCured(postgresStore(connect(url, { max: 1 })))
+    const copy = connect(standby)
+    await until('both records on the standby', async () => (await copy.query('TABLE block_records')).rowCount === 2)
   })
 
   it('warns of fsync and of an unlogged table, as postgresLog does', async () => {
@@ -266,6 +298,20 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
     await mariadb.restart('SIGKILL')
     const again = mysqlStore(connect(await mariadb.createDatabase()), { prefix: 'fleet.' })
     expect(await again.read('a', 0)).toHaveLength(2)
+  })
+
+  it('advises a value of sync_binlog that ends the warning, and keeps the records', async () => {
+    const server = await startMariadb('--log-bin=binlog', '--sync-binlog=0')
+    onTestFinished(server.close)
+    const url = await server.createDatabase()
+    await server.restart('SIGTERM')
+    const pool = connect(url)
+    const advice = await expectWarning(mysqlStore(pool), 'sync_binlog')
+    await mysqlStore(pool).append('a', 0, RECORD)
+    await pool.query(`SET GLOBAL ${/sync_binlog to \d+/.exec(advice)![0].replace(' to ', ' = ')}`)
+    await expectCured(mysqlStore(pool))
+    await server.restart('SIGKILL')
+    expect(await mysqlStore(connect(url)).read('a', 0)).toHaveLength(2)
   })
 
   it("does not fill the host's pool while its table is locked", async () => {
@@ -446,6 +492,16 @@ describePeer('redisStore', needs('redis-server'), () => {
     server.configure(settings.flatMap((setting) => `--${setting}`.split(' ')))
     await server.crash()
     expect(await redisStore(openIoredis(server)).read('a', 0)).toHaveLength(1)
+  })
+
+  it('advises a command for no-appendfsync-on-rewrite that ends the warning, and changes no key', async () => {
+    const client = openIoredis(await start('--no-appendfsync-on-rewrite', 'yes'))
+    const advice = await expectWarning(redisStore(client), 'no-appendfsync')
+    await redisStore(client).append('a', 0, RECORD)
+    const keys = await client.call('DBSIZE')
+    await client.call(.../(?:CONFIG )?SET no-\S+ \w+/i.exec(advice)![0].split(' '))
+    expect(await client.call('DBSIZE')).toBe(keys)
+    await expectCured(redisStore(client))
   })
 
   it('writes and warns through a cluster', async () => {

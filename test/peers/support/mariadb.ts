@@ -17,13 +17,13 @@ export interface TestMariadb {
 }
 
 /** Starts MariaDB on loopback, without accounts. The suite needs `mariadbd`. */
-export async function startMariadb(): Promise<TestMariadb> {
+export async function startMariadb(...more: readonly string[]): Promise<TestMariadb> {
   const [directory, port] = [mkdtempSync(join(tmpdir(), 'lw-')), await freePort()]
   const settings = [`--datadir=${directory}`, `--socket=${directory}/socket`, `--user=${userInfo().username}`]
   const network = ['--bind-address=127.0.0.1', `--port=${port}`, '--skip-grant-tables']
   const url = `mysql://root@127.0.0.1:${port}`
   const start = async () => {
-    const server = spawn(program('mariadbd'), ['--no-defaults', ...settings, ...network], { stdio: 'ignore' })
+    const server = spawn(program('mariadbd'), ['--no-defaults', ...settings, ...network, ...more], { stdio: 'ignore' })
     const admin = await until('MariaDB', () => createConnection(url).catch(() => null))
     const kill = async (signal: NodeJS.Signals): Promise<void> => {
       admin.destroy()

@@ -32,8 +32,8 @@ export interface TestPostgres {
   readonly configure: (files: Readonly<Record<string, string>>) => Promise<void>
   /** Starts a read-only standby that follows this server, and returns its port. */
   readonly startStandby: () => Promise<number>
-  /** Ends the server without a checkpoint, and starts it again with its files. */
-  readonly crash: () => Promise<void>
+  /** Ends the server without a checkpoint, and starts it again with its files and these further flags. */
+  readonly crash: (...changed: readonly string[]) => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -119,10 +119,10 @@ export async function startPostgres(...more: readonly string[]): Promise<TestPos
       await until('the standby', () => query(urlOf('postgres', own, 'postgres'), 'SELECT 1').catch(() => null))
       return own
     },
-    crash: async () => {
+    crash: async (...changed) => {
       postgres.kill('SIGQUIT')
       await once(postgres, 'exit')
-      postgres = start(bin('postgres'), ...flags)
+      postgres = start(bin('postgres'), ...flags, ...changed)
       await until('PostgreSQL', () => query(admin, 'SELECT 1').catch(() => null))
     },
     close: async () => {

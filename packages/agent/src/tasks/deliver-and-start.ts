@@ -93,7 +93,7 @@ export type AdmittedLaunch = (
 ) => Promise<LaunchedTask>
 
 const FILES_LOST_MESSAGE =
-  'stopped because its secret files were deleted on the node; keep them from being deleted (loginctl enable-linger), and run a new task'
+  "stopped because its secret files were deleted on the node; turn on systemd's lingering for the worker's user, and run a new task"
 
 function secretSignalOf({ container }: Task): NodeJS.Signals | null {
   const text = container.labels[SECRET_SIGNAL_LABEL]

@@ -23,10 +23,14 @@ const SETTINGS = [
   [
     'kernel/apparmor_restrict_unprivileged_userns',
     '1',
-    'AppArmor restricts user namespaces, so give the worker a profile with the rule "userns," or allow them for all programs with sysctl kernel.apparmor_restrict_unprivileged_userns=0',
+    'AppArmor restricts user namespaces, so give the worker a profile with the rule "userns," or allow them for all programs with the sysctl setting kernel.apparmor_restrict_unprivileged_userns=0',
   ],
-  ['kernel/unprivileged_userns_clone', '0', 'allow user namespaces with sysctl kernel.unprivileged_userns_clone=1'],
-  ['user/max_user_namespaces', '0', 'allow user namespaces with sysctl user.max_user_namespaces=15000'],
+  [
+    'kernel/unprivileged_userns_clone',
+    '0',
+    'allow user namespaces with the sysctl setting kernel.unprivileged_userns_clone=1',
+  ],
+  ['user/max_user_namespaces', '0', 'allow user namespaces with the sysctl setting user.max_user_namespaces=15000'],
 ] as const
 
 function remedyForPrograms(isRoot: boolean): string | undefined {
