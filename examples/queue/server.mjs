@@ -17,7 +17,11 @@ const ca = await openCa(shared)
 const tokens = await openJoinTokens({ ...shared, trustBundle: () => ca.trustBundle })
 const secrets = await openSecrets({ ...shared, ca })
 const me = await openIdentity({ directory: 'server', unlockKey: UNLOCK_KEY, ca }) // Each server needs its own key.
-const queue = new Queue('jobs', { connection: { url: REDIS_URL } })
+
+// A job needs this server, so its attempts must outlast a restart. Without limits, Redis keeps each finished job.
+const backoff = { type: 'exponential', delay: 1000 }
+const defaultJobOptions = { attempts: 12, backoff, removeOnComplete: true, removeOnFail: 1000 }
+const queue = new Queue('jobs', { connection: { url: REDIS_URL }, defaultJobOptions })
 
 // Only members reach this listener. `secrets.read` also refuses a worker outside the secret's zone.
 const server = me.serveHttps({ tokens }, async (request, response) => {
@@ -48,7 +52,7 @@ const commands = {
     return `stored ${name}`
   },
   async add(name, failures = '0') {
-    const job = await queue.add(name, { failures: Number(failures) }, { attempts: 3, backoff: 1000 })
+    const job = await queue.add(name, { failures: Number(failures) })
     return `added job ${job.id}`
   },
   async evict(nodeId) {

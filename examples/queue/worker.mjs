@@ -48,6 +48,12 @@ worker.on('error', (error) => console.error(error.message))
 worker.on('completed', (job) => console.log(`job ${job.id} is done`))
 worker.on('failed', async (job, error) => {
   console.log(`job ${job?.id} has failed: ${error.message}`)
-  // An evicted worker would only use up the attempts of other jobs.
+  // A worker that is evicted, or has expired and cannot renew, would only use up the attempts of other jobs.
   if (error.message === 'PEER_EVICTED' || identity.isEvicted) await stop()
+  else if (identity.expiresAt <= Date.now())
+    await identity.renewNow().catch(async ({ message }) => {
+      console.error(`the certificate has expired: ${message}`)
+      process.exitCode = 1
+      await stop()
+    })
 })
