@@ -10,6 +10,7 @@ import { type Node, openManager, openNode, type Peer, type Refusal } from '@leas
 import * as undici from 'undici'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLines } from '../cluster/support/service-stacks.ts'
+import { whilePolluted } from '../mistakes/support/environment.ts'
 import { requires } from '../support/probes.ts'
 import { until } from '../support/until.ts'
 
@@ -46,18 +47,18 @@ describe('services between the nodes of a cluster', requires('tmpfs'), () => {
   })
 
   /** A service of `api` that answers with the caller's identity. If `admit` is null, `serve` is never called. */
-  const serve = async (admit: ((peer: Peer | null) => boolean) | null) => {
+  const serve = async (admit: ((peer: Peer | null) => boolean) | null, { tls }: Pick<Node, 'tls'> = api) => {
     const heard: string[] = []
     const refusals: Refusal[] = []
-    const server = createServer(api.tls.serverOptions(), (request, response) => {
+    const server = createServer(tls.serverOptions(), (request, response) => {
       heard.push(request.url ?? '')
-      response.end(JSON.stringify(api.tls.peerOf(request)))
+      response.end(JSON.stringify(tls.peerOf(request)))
     })
     servers.push(server)
     const onRefused = (refusal: Refusal): void => {
       refusals.push(refusal)
     }
-    if (admit !== null) api.tls.serve(server, { admit, onRefused })
+    if (admit !== null) tls.serve(server, { admit, onRefused })
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
     return { heard, refusals, server, port: (server.address() as AddressInfo).port }
@@ -197,6 +198,17 @@ describe('services between the nodes of a cluster', requires('tmpfs'), () => {
       await foreign.close()
       await other.close()
     }
+  })
+
+  it('an eviction closes each connection although Object.prototype has a zone', async () => {
+    const services = [await serve(() => true, manager), await serve(() => true, manager)]
+    await using leaving = await joinAs(manager, 'polluted')
+    for (const { port } of services) await ask(leaving, port, { role: 'manager' })
+    await whilePolluted({ zone: 'pay' }, async () => {
+      await manager.nodes.evict(leaving.id)
+      await until('both refusals', () => services.every(({ refusals }) => refusals.length > 0))
+    })
+    for (const { refusals } of services) expect(refusals[0]?.peer).toEqual({ nodeId: leaving.id, role: 'worker' })
   })
 
   it('a service closes the connection of an evicted node, reports the eviction, and refuses new connections from the evicted node', async () => {

@@ -1,4 +1,4 @@
-import { createDeadline, createNotifier, diffMaps } from '@leastwise/base'
+import { createDeadline, createNotifier, diffMaps, runAll } from '@leastwise/base'
 import { NO_LABELS } from '@leastwise/contract'
 import { type Membership, nodeOf } from '@leastwise/identity/internal'
 import {
@@ -99,8 +99,9 @@ export function createManagerTls(first: ManagerIdentity, options: ManagerProofVe
   })
   const proofs = createManagerProofVerifier(options)
   const recheck = (): number => {
-    proofs.recheck()
-    return services.recheck()
+    let closed = 0
+    runAll([proofs.recheck, () => (closed = services.recheck())])
+    return closed
   }
   store.onChange(({ before, after }) => {
     if (before.recoveries !== after.recoveries && listBlockedNodes(after).length > 0) recheck()

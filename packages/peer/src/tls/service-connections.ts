@@ -2,7 +2,7 @@ import type { Http2Session } from 'node:http2'
 import type { Server as HttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import { checkNoInheritedZone, copySettings } from '@leastwise/base'
+import { checkNoInheritedZone, copySettings, readField } from '@leastwise/base'
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
 import type { PeerIdentity, Role } from '@leastwise/identity/internal'
 import {
@@ -44,9 +44,14 @@ export interface Peer {
 export type CompletePeer = (peer: Peer | null) => Peer | null
 
 export function toPublicPeer(peer: PeerIdentity | null): Peer | null {
+  if (peer !== null) checkNoInheritedZone()
+  return toReportedPeer(peer)
+}
+
+/** It never throws, because a failed report of one refusal would leave the other refused connections open. */
+export function toReportedPeer(peer: PeerIdentity | null): Peer | null {
   if (peer === null) return null
-  checkNoInheritedZone()
-  const { nodeId, role, zone } = peer
+  const [{ nodeId, role }, zone] = [peer, readField(peer, 'zone')]
   return zone === undefined ? { nodeId, role } : { nodeId, role, zone }
 }
 
