@@ -102,3 +102,16 @@ it('a small set costs little in a hold with many tasks', () => {
   }
   expect(process.cpuUsage(start).user).toBeLessThan(10 * forAll)
 })
+
+it.each(['web', 'web.next'])('the task %s gets no other version in place of its displaced pin', async (taskId) => {
+  const references = [{ secretId: 'db', target: 'db', uid: null, gid: null, mode: 0o400 }]
+  const state = run(
+    withTask(withTask(initial, taskId, 'db', 'pinned'), '1', 'db.web'),
+    { type: 'update', id: 'db', value: Buffer.from('current'), now: 2 },
+    { type: 'update', id: 'db', value: Buffer.from('next'), next: true, now: 3 },
+    { type: 'grant', taskId: '2', nodeId: 'node', references },
+  )
+  using hold = secrets.createHold()
+  hold.apply(secrets.decodeAssignmentSet(secrets.encodeAssignmentSet(setOf(state))))
+  expect([await readBy(hold, taskId), await readBy(hold, '2')]).toEqual([[], ['current', 'next']])
+})

@@ -1,10 +1,12 @@
 import { checkStringOrNumber } from '@leastwise/base'
 import { checkSet, FRESH_CURSOR } from './assignment-set.ts'
 import type { AssignedTask } from './assignments.ts'
+import type { GrantReference } from './catalogue/catalogue-events.ts'
 import { SecretsError } from './errors.ts'
 import { applySet } from './hold-changes.ts'
 import { createHoldState, type HeldValue, otherIds, ownId } from './hold-state.ts'
 import type { Hold, HoldOptions } from './hold-types.ts'
+import { secretIdOf } from './value-id.ts'
 
 /**
  * Creates an empty {@link Hold}: a worker's in-memory store of the secrets that a manager has assigned to its tasks. It
@@ -46,12 +48,28 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
     const held = values.get(id)
     return held?.secretId === String(secretId) ? held : undefined
   }
+  /** Whether another secret has the id of this task's pinned value. The shared value is then no substitute. */
+  const isDisplaced = (taskId: string, id: unknown, held?: HeldValue): boolean => {
+    const { references } = tasks.get(taskId) as { readonly references?: unknown }
+    return (
+      Array.isArray(references) &&
+      references.some(
+        (one?: GrantReference) => one?.secretId === id && (one?.version ?? held?.version) !== held?.version,
+      ) &&
+      secretIdOf(
+        ownId(String(id), taskId),
+        (other) => state.taskCounts.has(other),
+        (other) => state.named.has(other),
+      ) !== String(id)
+    )
+  }
   /** Returns the value that a task gets for an id, or `undefined` if it is missing or not granted to the task. */
   const find = (task: AssignedTask, id: string): HeldValue | undefined => {
-    if (task.secretIds.includes(id)) return valueOf(id, ownId(id, task.id)) ?? values.get(id)
+    const shared = (of: string, held?: HeldValue) => (isDisplaced(task.id, of, held) ? undefined : held)
+    if (task.secretIds.includes(id)) return valueOf(id, ownId(id, task.id)) ?? shared(id, values.get(id))
     // A task with its own value takes no part in the rotation of the shared value.
     const of = task.secretIds.find((secretId) => otherIds(secretId).includes(id))
-    return of === undefined || valueOf(of, ownId(of, task.id)) !== undefined ? undefined : valueOf(of, id)
+    return of === undefined || valueOf(of, ownId(of, task.id)) !== undefined ? undefined : shared(of, valueOf(of, id))
   }
 
   return {
