@@ -1,3 +1,4 @@
+import { readField } from '@leastwise/base'
 import type { ShownCertificate } from './membership-events.ts'
 import {
   type AcceptedCertificate,
@@ -11,7 +12,7 @@ import {
  * serial numbers and the expiry times.
  */
 export const isSameCertificate = (known: ShownCertificate, shown: ShownCertificate): boolean =>
-  known.fingerprint === undefined || shown.fingerprint === undefined
+  readField(known, 'fingerprint') === undefined || readField(shown, 'fingerprint') === undefined
     ? known.serial === shown.serial && known.notAfter === shown.notAfter
     : known.fingerprint === shown.fingerprint
 
@@ -26,10 +27,8 @@ export const shownBy = ({ serial, notAfter, fingerprint }: ShownCertificate): Sh
  * Looks up a presented certificate among the node's accepted certificates. Returns `null` if it is not among them, even
  * if its signature is valid.
  */
-export const acceptedCertificate = (
-  { accepted = [] }: NodeRecord,
-  shown: ShownCertificate,
-): AcceptedCertificate | null => accepted.find((known) => isSameCertificate(known, shown)) ?? null
+export const acceptedCertificate = (node: NodeRecord, shown: ShownCertificate): AcceptedCertificate | null =>
+  readField(node, 'accepted')?.find((known) => isSameCertificate(known, shown)) ?? null
 
 /**
  * Returns the node's accepted certificates after the node has used `shown`. Only that certificate remains in the list.

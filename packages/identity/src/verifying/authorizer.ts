@@ -1,4 +1,4 @@
-import { formatHex, runAuthorizer } from '@leastwise/base'
+import { formatHex, readField, runAuthorizer } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { ClusterId, Role } from '../certificate/node-identity.ts'
 import { IdentityError } from '../errors.ts'
@@ -110,7 +110,8 @@ function recordedFingerprint({ certificate }: NodeRecord, digest: Digest): strin
 function createKnower(readState: () => Membership, { digest }: MemberOptions) {
   const madeOut = new WeakMap<NodeRecord, string | null>()
   const isForged = (node: NodeRecord, known: AcceptedCertificate, peer: PeerIdentity): boolean => {
-    if (digest === undefined || known.fingerprint !== undefined || node.serial !== known.serial) return false
+    if (digest === undefined || readField(known, 'fingerprint') !== undefined || node.serial !== known.serial)
+      return false
     if (!madeOut.has(node)) madeOut.set(node, recordedFingerprint(node, digest))
     const fingerprint = madeOut.get(node) ?? null
     return fingerprint !== null && peer.fingerprint !== undefined && fingerprint !== peer.fingerprint

@@ -1,3 +1,4 @@
+import { readField } from '@leastwise/base'
 import type { Reach } from '../reach.ts'
 import { DEFAULT_FILE_MODE, type Reference } from '../reference.ts'
 import type { Secret } from '../secret.ts'
@@ -13,14 +14,10 @@ export interface GrantReference extends Omit<Reference, 'source'> {
 /** By default, a file belongs to the task's user, and has the mode 0o400. */
 export type GivenReference = Pick<GrantReference, 'secretId' | 'target'> & Partial<GrantReference>
 
-export function withDefaults({
-  secretId,
-  target,
-  uid = null,
-  gid = null,
-  mode = DEFAULT_FILE_MODE,
-  version,
-}: GivenReference): GrantReference {
+export function withDefaults(given: GivenReference): GrantReference {
+  const { secretId, target } = given
+  const [uid = null, gid = null] = [readField(given, 'uid'), readField(given, 'gid')]
+  const [mode = DEFAULT_FILE_MODE, version] = [readField(given, 'mode'), readField(given, 'version')]
   return { secretId, target, uid, gid, mode, ...(version === undefined ? {} : { version }) }
 }
 

@@ -1,3 +1,4 @@
+import { readField } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import { type SpiffeId, spiffePathOf, type TrustDomain, trustDomainOf } from '../../spiffe/spiffe-id.ts'
 
@@ -15,7 +16,8 @@ export type SpiffeAuthorizer = (peer: SpiffePeer) => void
 const wrongId = (problem: string): IdentityError =>
   new IdentityError('PEER_WRONG_SPIFFE_ID', `${problem}; connect as a workload that is allowed here`)
 
-function idOf({ spiffeId }: SpiffePeer): SpiffeId {
+function idOf(peer: SpiffePeer): SpiffeId {
+  const spiffeId = readField(peer, 'spiffeId')
   if (spiffeId === undefined) throw wrongId('the peer has no SPIFFE ID')
   return spiffeId
 }

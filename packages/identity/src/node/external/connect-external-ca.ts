@@ -1,4 +1,4 @@
-import { copySettings } from '@leastwise/base'
+import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { followRenewals } from '@leastwise/base/node'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { parseCfsslUrl } from '../../external/cfssl-url.ts'
@@ -31,6 +31,7 @@ export const connectExternalCa = (
   identity: () => ClientIdentity | null = () => null,
   intermediates: readonly Certificate[] = [],
 ): ExternalAuthority => {
+  checkNotPolluted('serverRoots')
   const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')
   return openExternalAuthority({
     urls: urls.map(parseCfsslUrl),

@@ -5,6 +5,7 @@ import {
   describeConversion,
   equalBytes,
   errorCodeOf,
+  readField,
   type SerialQueue,
 } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'
@@ -225,7 +226,8 @@ export async function openKeyFile(
   path: string,
   options: KeyFileOptions = {},
 ): Promise<KeyFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
-  const { files = systemFiles, random = systemRandom, allowGroupWrite = false } = options
+  const { files = systemFiles, random = systemRandom } = options
+  const allowGroupWrite = readField(options, 'allowGroupWrite') ?? false
   const place = heldPlace(files, path)
   const refuse = (error: unknown): never => {
     throw readFailed(error)

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
-import { copySettings } from '@leastwise/base'
+import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { onDrainNotice } from './drain-session.ts'
 import type { Dialer, HotTls } from './hot-tls-types.ts'
 import { type GrpcCredentials, onGrpcSession, replaceGrpcHandshake, watchGrpcCall } from './private-fields.ts'
@@ -65,6 +65,7 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
   grpc: GrpcModule<Channel>,
   options: HotGrpcOptions,
 ): Channel {
+  checkNotPolluted('servername')
   const { target, servername = 'swarm-manager', channel = {} } = copySettings(options)
   // Only the built-in handshake calls this check. That handshake would skip the checks of `hot`, so it has to fail.
   const verify = { checkServerIdentity: () => new Error('this version of @grpc/grpc-js is not supported') }

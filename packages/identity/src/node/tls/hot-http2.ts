@@ -6,7 +6,7 @@ import {
   connect,
   type OutgoingHttpHeaders,
 } from 'node:http2'
-import { copySettings } from '@leastwise/base'
+import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { readableAfterClose, resetsApart } from '@leastwise/base/node'
 import { onDrainNotice } from './drain-session.ts'
 import type { HotTls } from './hot-tls-types.ts'
@@ -104,6 +104,7 @@ function counted(session: ClientHttp2Session, authority: string, giveUp: () => v
  */
 export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2Options = {}): HotHttp2 {
   const url = new URL(authority)
+  checkNotPolluted('servername')
   const { servername, session: settings } = copySettings(options)
   let current: Opened | null = null
 

@@ -1,4 +1,4 @@
-import { copyArgument, formatHex } from '@leastwise/base'
+import { checkNotPolluted, copyArgument, formatHex } from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import { checkPlace, type LogContext, proveHeader } from '../../files/log-context.ts'
 import { type DecodedHeader, decodeHeader, FILE_KIND, MAX_HEADER_BYTES, versionOf } from '../../format/file-header.ts'
@@ -126,6 +126,7 @@ export function inspectLog(parts: InspectParts): AsyncGenerator<Inspected, void,
 }
 
 async function* inspectAll(parts: InspectParts): AsyncGenerator<Inspected, void, void> {
+  checkNotPolluted('content')
   const { files, signal } = parts
   if (!(await files.enter({ create: false }))) {
     throw new RaftLogError('LOG_MISSING', 'the log directory does not exist; check its path')

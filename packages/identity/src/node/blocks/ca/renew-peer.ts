@@ -23,7 +23,7 @@ export type RenewPeer = (csr: Csr, peer: Peer) => Promise<string>
 /** What the record of a node says about a peer. */
 interface Findings {
   /** The peer has the node's last certificate, or asks for its key, as after a lost response. */
-  readonly isProven?: boolean
+  readonly isProven: boolean
   /** The certificate was lost in a restore, or was signed elsewhere with the key of a root. */
   readonly isUnrecorded?: boolean
   /** The node has replaced this certificate, and the peer asks for another key than the last one. */
@@ -34,11 +34,11 @@ interface Findings {
 
 function examine(state: CaState, { nodeId, serial, fingerprint }: Peer, csr: Csr, times: CaTimes): Findings {
   const node = nodeOf(state.members, nodeId)
-  if (node === null || !isRemembered(node, times)) return { isUnrecorded: serial !== undefined }
+  if (node === null || !isRemembered(node, times)) return { isProven: false, isUnrecorded: serial !== undefined }
   // Release 0.4 has stored no chain.
   const chain = node.certificate ?? ''
   const [last] = chain === '' ? [] : parseCertificateChain(chain)
-  if (last === undefined) return {}
+  if (last === undefined) return { isProven: false }
   const hasLastKey = equalBytes(last.publicKey, csr.publicKey)
   // A serial number is public, so it proves nothing.
   const isLast = fingerprint === formatHex(systemDigest.sha256(last.der))
@@ -69,7 +69,7 @@ function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findi
       'a manager cannot renew a certificate from a compromised root; demote it until it has renewed',
     )
   if (isCopy === true) throw superseded()
-  if (isProven !== true)
+  if (!isProven)
     throw new IdentityError(
       'NODE_UNKNOWN',
       'the root is compromised, and the CA has no record of this certificate; join with a token',
@@ -94,7 +94,7 @@ export function createRenewPeer(sign: Sign, emit: Emit | undefined): RenewPeer {
     )
   }
   return async (csr, peer) => {
-    let found: Findings = {}
+    let found: Findings = { isProven: false }
     try {
       // The last check sees the newest state, also the certificates of other processes.
       const chain = await sign(csr, peer, (state, times) => {

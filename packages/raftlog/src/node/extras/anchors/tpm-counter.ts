@@ -1,5 +1,6 @@
 import { type ExecFileOptions, execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { checkNotPolluted } from '@leastwise/base'
 import { withSafeKill } from '@leastwise/base/node'
 import type { AnchorOptions } from '../../../anchor/rollback-anchor.ts'
 import { RaftLogError } from '../../../errors.ts'
@@ -45,6 +46,7 @@ async function run(program: string, args: readonly string[], options: ExecFileOp
  * @throws RangeError if the handle is not in the range of the TPM's non-volatile memory.
  */
 export function tpmCounter({ handle, tcti, programs = '/usr/bin' }: TpmCounterOptions): MonotonicCounter {
+  for (const name of ['programs', 'tcti']) checkNotPolluted(name)
   if (!Number.isInteger(handle) || handle < FIRST_HANDLE || handle > LAST_HANDLE) {
     throw new RangeError('handle must be between 0x01000000 and 0x01ffffff')
   }
