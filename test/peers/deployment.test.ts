@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it, onTestFailed } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { blocks } from '../docs/blocks.ts'
 import { describePeer, needs } from './support/needs.ts'
 import {
@@ -74,6 +74,33 @@ describePeer(
         await run('docker rm --force manager')
       },
     )
+
+    it('a worker in a container gives a secret to a container, and keeps its id at a restart', LIMIT, async () => {
+      const { run, follow } = shell
+      await run(`mkdir inside; cd inside; sudo() { "$@"; }; MANAGER_ADDRESS=10.0.0.1:4242; start_manager
+        printf '%s\\n' 'FROM registry.example/leastwise:1' 'USER 0' 'HEALTHCHECK NONE' 'ENTRYPOINT []' | docker build -t my-worker -
+        (umask 077; leastwise token create worker --zone api | head -n 1 > token)
+        printf heron | leastwise secret create db; docker tag node:24-slim localhost:1/base`)
+      onTestFinished(async () => {
+        await run(
+          'docker rm --force $(docker ps --all --quiet) || true; stop $MANAGER_PID; unset LEASTWISE_DATA; cd ..',
+        )
+      })
+      const { text } = blocks(readPage('manager/reference/containers.md')).find((block) =>
+        block.text.includes('my-worker'),
+      )!
+      const container = (await follow(['```console', text, '```'].join('\n'))).trim()
+      const listNodes = 'leastwise node ls --json | jq -c "map(.id) | sort"'
+      await expect.poll(async () => JSON.parse(await run(listNodes)) as unknown, PATIENCE).toHaveLength(2)
+      const nodes = await run(listNodes)
+      await run(`docker restart ${container}
+        leastwise service create --name reader --zone api --secret db --image localhost:1/base -- busybox sleep 600`)
+      const read = 'docker exec $(docker ps --no-trunc | grep "sleep 600" | head -c 12) busybox cat /run/secrets/db'
+      await expect
+        .poll(() => run(`${read} || { leastwise service ls; docker logs ${container}; }`), PATIENCE)
+        .toBe('heron')
+      expect(await run(listNodes)).toBe(nodes)
+    })
 
     it('a worker of the SDK gets its secret in a container without privileges, and stops in order', LIMIT, async () => {
       await shell.follow(readPage('blocks/containers.md'))

@@ -14,6 +14,7 @@ import { freePort } from './support/free-port.ts'
 import { describePeer, needs } from './support/needs.ts'
 import { startPostgres, type TestDatabase, type TestPostgres } from './support/postgres.ts'
 import { replicasOn, secretNames } from './support/replicas.ts'
+import { readPage } from './support/user-project.ts'
 
 const call = { signal: new AbortController().signal }
 const put = (key: string, value = Uint8Array.of(1)) =>
@@ -331,6 +332,10 @@ describePeer('faults of PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       await database.admin('CREATE ROLE replicas LOGIN')
       await database.admin(`CREATE SCHEMA leastwise; SET LOCAL search_path = leastwise; ${POSTGRES_SCHEMA}
         ${/```sql.*\n([^`]+)```/.exec(manual)?.[1]}`)
+      const [policy] = /CREATE POLICY [^`]+/.exec(readPage('manager/reference/postgres.md'))!
+      for (const table of ['_keys', '_counter', '_leases'])
+        await database.admin(`ALTER TABLE leastwise.leastwise${table} ENABLE ROW LEVEL SECURITY;
+          ${policy.replace('_keys', table)}`)
       const connectionString = database.url.replace('app@', 'replicas@')
       const manager = await open({ log: postgresLog({ connectionString, schema: 'leastwise' }) })
       await manager.secrets.create({ name: 'db', value: 'heron' })

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { describeIsolationRemedy } from '../../packages/secrets/src/node/isolation-remedy.ts'
 import { requires } from '../support/probes.ts'
@@ -19,6 +20,17 @@ describe('the remedy for a machine that cannot isolate', requires('namespaces'),
     mockFs('readFileSync', /^\/proc\//, (_real, path) => files[path] ?? failWith('ENOENT')())
     mockFs('existsSync', /env$/, (_real, path) => path in files)
     expect(describeIsolationRemedy(isRoot)).toContain(remedy)
+  })
+
+  it('names a limit that allows user namespaces again', requires('user namespaces', 'mount'), () => {
+    const limit = '/proc/sys/user/max_user_namespaces'
+    mockFs('readFileSync', /^\/proc\//, (_real, path) => (path === limit ? '0' : failWith('ENOENT')()))
+    const [, name, value] = / user\.(\w+)=(\d+)/.exec(describeIsolationRemedy(false))!
+    // Each user namespace has its own settings below `user`, so those of the machine stay as they are.
+    const probe = 'unshare --user echo allowed || echo refused'
+    const script = `echo 0 > ${limit}; ${probe}; echo ${value} > /proc/sys/user/${name}; ${probe}`
+    const output = execFileSync('unshare', ['--user', '--map-root-user', 'sh', '-c', script], { stdio: 'pipe' })
+    expect(String(output)).toBe('refused\nallowed\n')
   })
 
   it('names a missing program only for a user that needs it', () => {
