@@ -90,6 +90,13 @@ it.each(['web.2', 7])('the task %s keeps its pinned value beside a secret that c
   expect(await readBy(hold, taskId as string)).toEqual(['db'])
 })
 
+it('a pinned value stays beside a task that lacks the secret with the longer id', async () => {
+  using hold = secrets.createHold()
+  const state = withTask(withTask(initial, 'web.2', 'db', 'pinned'), '1', 'db.web')
+  hold.apply(setOf(withTask(state, '2', 'other')))
+  expect(await readBy(hold, 'web.2')).toEqual(['db'])
+})
+
 it('a small set costs little in a hold with many tasks', () => {
   const tasks = Array.from({ length: 10_000 }, (_, at) => ({ id: `task-${at}`, secretIds: ['db'] }))
   using hold = secrets.createHold()

@@ -59,7 +59,7 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
       secretIdOf(
         ownId(String(id), taskId),
         (other) => state.taskCounts.has(other),
-        (other) => state.named.has(other),
+        (other) => state.named.get(other),
       ) !== String(id)
     )
   }

@@ -5,13 +5,14 @@
 export function secretIdOf(
   valueId: string,
   isGranted: (secretId: string) => boolean,
-  isTask: (taskId: string) => boolean,
+  secretsOf: (taskId: string) => readonly string[] | undefined,
 ): string | undefined {
   // An id from plain JavaScript may be a number.
-  const namesTask = (text: string): boolean => ([text, Number(text)] as string[]).some(isTask)
+  const namesTask = (text: string, secretId: string): boolean =>
+    ([text, Number(text)] as string[]).some((id) => secretsOf(id)?.includes(secretId) === true)
   for (let end = valueId.length; end > 0; end = valueId.lastIndexOf('.', end - 1)) {
     const [secretId, rest] = [valueId.slice(0, end), valueId.slice(end + 1)]
-    if (isGranted(secretId) && (end === valueId.length || /^(next|previous)$/.test(rest) || namesTask(rest)))
+    if (isGranted(secretId) && (end === valueId.length || /^(next|previous)$/.test(rest) || namesTask(rest, secretId)))
       return secretId
   }
   return undefined
