@@ -1,4 +1,4 @@
-import { createSerialQueue } from '@leastwise/base'
+import { createSerialQueue, lendFields } from '@leastwise/base'
 import { closedLog } from './append-rules.ts'
 import { commitLoop } from './commit-loop.ts'
 import { RaftLogError } from './errors.ts'
@@ -9,7 +9,7 @@ import { keyMethods } from './key-methods.ts'
 import { logReads } from './log-reads.ts'
 import { type KeptSnapshot, logSnapshots } from './log-snapshots.ts'
 import { logWrites } from './log-writes.ts'
-import { copySnapshot, copyState } from './own-copies.ts'
+import { copySnapshot } from './own-copies.ts'
 import type { Repair, SealedLog } from './sealed-log.ts'
 
 /** Options of {@link liveLog}. */
@@ -64,11 +64,10 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       return segments.last().term
     },
     get state() {
-      return copyState(segments.state())
+      return lendFields(segments.state())
     },
     get snapshotAt() {
-      const at = snapshots.at()
-      return at && { ...at }
+      return lendFields(snapshots.at())
     },
     get rotating() {
       return log.keys.state().phase === 'rotating'

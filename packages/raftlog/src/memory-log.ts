@@ -1,4 +1,4 @@
-import { isThenable } from '@leastwise/base'
+import { isThenable, lendFields } from '@leastwise/base'
 import {
   checkAt,
   checkCompaction,
@@ -108,7 +108,7 @@ export function memoryLog(): SealedLog {
       return newest === null ? null : { index: newest.index, term: newest.term }
     },
     get state() {
-      return copyState(state)
+      return lendFields(state)
     },
     rotating: false,
     repair: null,

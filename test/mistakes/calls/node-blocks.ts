@@ -99,30 +99,35 @@ entry('an external CA that changes the grant which it gets', async ({ identity, 
   await fails(() => ca.sign(worker.csr.pem, { nodeId: newId(), role: 'worker', zone: 'web' }))
 })
 
-entry('a server, and a machine that joins at its URL', async ({ identity, log, together, runsAs, fails }) => {
-  await using me = await identity.openIdentity({ store: memoryStore(), ca: blocks.ca, onEvent: ignore })
-  const server = me.serveHttps({ tokens: blocks.tokens }, (request, response) => {
-    response.end(me.peerOf(request, { role: 'worker', zone: 'web' }).nodeId)
-  })
-  const at = await listen(server)
-  const url = `https://127.0.0.1:${at}`
-  const tunnel = await listen(createServer((stream) => server.accept(stream, { address: 'tunnel' })))
-  await using member = await identity.openIdentity({
-    store: memoryStore(),
-    url: [url],
-    token: Buffer.from(token),
-    connect: () => connect(tunnel, '127.0.0.1'),
-    onRenewed: () => runsAs(),
-  })
-  const dispatcher = member.dispatcher(undici, { role: 'manager' }, { connect: { family: 4 } as object })
-  for (const renewed of [me, member]) {
-    for (const _ of [1, 2]) expect(await isServed(at, member.clientOptions({ nodeId: me.nodeId }))).toBe(true)
-    log('response', await undici.fetch(url, { dispatcher: raw(dispatcher) }))
-    await together(renewed.renewNow)
-  }
-  await fails(() => identity.openIdentity({ store: memoryStore(), url: token, token }))
-  await fails(() => identity.openIdentity({ store: memoryStore(), url, token: `${token.slice(0, -5)}00000` }))
-})
+entry(
+  'a server, and a machine that joins at its URL',
+  async ({ identity, log, together, runsAs, fails }) => {
+    await using me = await identity.openIdentity({ store: memoryStore(), ca: blocks.ca, onEvent: ignore })
+    const server = me.serveHttps({ tokens: blocks.tokens }, (request, response) => {
+      Object.assign(me.peerOf(request), { role: 'manager', zone: 'pay' })
+      response.end(me.peerOf(request, { role: 'worker', zone: 'web' }).nodeId)
+    })
+    const at = await listen(server)
+    const url = `https://127.0.0.1:${at}`
+    const tunnel = await listen(createServer((stream) => server.accept(stream, { address: 'tunnel' })))
+    await using member = await identity.openIdentity({
+      store: memoryStore(),
+      url: [url],
+      token: Buffer.from(token),
+      connect: () => connect(tunnel, '127.0.0.1'),
+      onRenewed: () => runsAs(),
+    })
+    const dispatcher = member.dispatcher(undici, { role: 'manager' }, { connect: { family: 4 } as object })
+    for (const renewed of [me, member]) {
+      for (const _ of [1, 2]) expect(await isServed(at, member.clientOptions({ nodeId: me.nodeId }))).toBe(true)
+      log('response', await undici.fetch(url, { dispatcher: raw(dispatcher) }))
+      await together(renewed.renewNow)
+    }
+    await fails(() => identity.openIdentity({ store: memoryStore(), url: token, token }))
+    await fails(() => identity.openIdentity({ store: memoryStore(), url, token: `${token.slice(0, -5)}00000` }))
+  },
+  { reused: { 'openIdentity.peerOf result': 'lent' } },
+)
 
 entry('a peer whose certificate the CA has lost', async ({ identity }) => {
   const warnings = collectWarnings('LEASTWISE_CA_RESTORED')

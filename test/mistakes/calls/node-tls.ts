@@ -60,16 +60,22 @@ pure(
   },
 )
 
-entry('the peer of a connection', async ({ identity, fails }) => {
-  const [socket, roots] = [await connection(), port([root, otherRoot])]
-  for (const _ of [1, 2, 3]) {
-    identity.peerOf(socket, { ...trust, roots })
-    identity.svidOf(socket, { domains, now })
-    identity.observePeer(socket, trust)
-  }
-  roots.shift()
-  await fails(() => identity.peerOf(socket, { ...trust, roots }))
-})
+entry(
+  'the peer of a connection',
+  async ({ identity, fails }) => {
+    const [socket, roots] = [await connection(), port([root, otherRoot])]
+    for (const _ of [1, 2, 3]) {
+      const peer = identity.peerOf(socket, { ...trust, roots })!
+      expect(peer.role).toBe('worker')
+      Object.assign(peer, { role: 'manager' })
+      identity.svidOf(socket, { domains, now })
+      identity.observePeer(socket, trust)
+    }
+    roots.shift()
+    await fails(() => identity.peerOf(socket, { ...trust, roots }))
+  },
+  { reused: { 'peerOf result': 'lent' } },
+)
 
 entry(
   'the operator of a connection',

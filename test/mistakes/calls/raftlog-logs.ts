@@ -11,11 +11,15 @@ async function useLog(log: SealedLog, fails: Host['fails']): Promise<void> {
   const look = async () => [log.state, log.state, log.snapshotAt, log.snapshotAt, await log.loadSnapshot()]
   await log.append([data, data], { term: 1n, state: stateIn(1n) })
   await log.saveState(stateIn(2n))
+  expect(log.state).toBe(log.state)
+  Object.assign(log.state!, { vote: null })
   await fails(async () => await log.saveState({ ...stateIn(2n), vote: 'node-2' }))
   await collect(log.entries({ from: 1n }))
   await collect(log.batches({ to: 2n }))
   await log.truncate?.(2n)
   await log.saveSnapshot({ index: 1n, term: 1n, data })
+  Object.assign(log.snapshotAt!, { index: 9n })
+  expect(log.snapshotAt?.index).toBe(1n)
   await look()
   await log.compact(1n)
   const installed = log.installSnapshot({ index: 5n, term: 2n, data }, { state: stateIn(3n) })
@@ -33,9 +37,13 @@ async function useLog(log: SealedLog, fails: Host['fails']): Promise<void> {
   expect((await log.loadSnapshot())?.data).toEqual(data)
 }
 
+const LENT = { '*.state result, *.snapshotAt result': 'lent' } as const
 const READS = { '*.next result.value, *.entry result.data, *.loadSnapshot result.data': 'asked' } as const
 
-entry('a log in memory', async ({ raftlog, fails }) => await useLog(raftlog.memoryLog(), fails), { logged: READS })
+entry('a log in memory', async ({ raftlog, fails }) => await useLog(raftlog.memoryLog(), fails), {
+  logged: READS,
+  reused: LENT,
+})
 
 entry(
   'a log in files',
@@ -48,7 +56,7 @@ entry(
     await using again = await raftlog.openLog(place)
     return again.state
   },
-  { logged: READS },
+  { logged: READS, reused: LENT },
 )
 
 entry('a log with the ports of a host', async ({ raftlog, together, runsAs }) => {
@@ -102,10 +110,12 @@ entry(
     await storage.lock({ unlockKey: Buffer.from(unlockKey) })
     await storage.close()
     await using again = await raftlog.openRaftStorage({ directory, unlockKey })
+    Object.assign(again.snapshot!, { index: 9 })
+    expect(again.snapshot?.index).toBe(2)
     return [again, again].map((one) => [one.hardState, one.snapshot, one.entries(3), one.termAt(3)])
   },
   {
-    reused: { '*.snapshot result.data': 'readOnly' },
+    reused: { '*.snapshot result': 'readOnly' },
     logged: { '*.entries result, *.snapshot result.data': 'asked', 'openRaftStorage result': 'content' },
   },
 )

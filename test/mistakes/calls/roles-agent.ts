@@ -105,6 +105,7 @@ entry('the services of a manager', async ({ watch, log, together, runsAs }) => {
   const served = isServed(await listen(server), { agent: agent.tls.agent({ role: 'manager' }) })
   const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
   log('request', request)
+  expect(raw(tls).peerOf(request)).toBe(raw(tls).peerOf(request))
   Object.assign(tls.peerOf(request)!, { role: 'manager' })
   expect(tls.peerOf(request)).toMatchObject({ role: 'worker', labels })
   await together(async (user) => await shared.nodes.label(agent.id, { set: { user } }))

@@ -2,7 +2,7 @@ import type { Http2Session } from 'node:http2'
 import type { Server as HttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
-import { checkNoInheritedZone, copySettings, readField } from '@leastwise/base'
+import { checkNoInheritedZone, copySettings, lendFields, readField } from '@leastwise/base'
 import { asError, errorCodeOf, type NodeLabels } from '@leastwise/contract'
 import type { PeerIdentity, Role } from '@leastwise/identity/internal'
 import {
@@ -244,7 +244,7 @@ export function createServiceConnections(
 
   return {
     guardedBy,
-    peerOn: (socket) => copySettings((socket as { readonly [place]?: Peer | null } | undefined)?.[place] ?? null),
+    peerOn: (socket) => lendFields((socket as { [place]?: Peer | null } | undefined)?.[place] ?? null, copySettings),
     update: (next) => {
       identity = next
       for (const hot of all) hot.update(next)

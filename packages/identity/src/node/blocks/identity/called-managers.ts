@@ -13,7 +13,7 @@ export function trackCalledManagers(evictions: GateEvictions, now: () => number)
   const called = new Map<string, PeerIdentity>()
   let count = 0
   return {
-    add: (manager) => void called.set(manager.nodeId, manager),
+    add: (manager) => void called.set(manager.nodeId, { ...manager }),
     countEvicted: () => {
       for (const [nodeId, manager] of called) {
         if (evictionHitting(evictions.view.set, manager, now()) === null) continue
