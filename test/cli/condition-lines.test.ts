@@ -16,7 +16,7 @@ it.each([
     'sealed-value-refused',
     'Node n0 refuses version 1 of the sealed secret db since 5.',
     '(The same goes for 199 more: n1, n2, n3, ...)',
-    'It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again',
+    'It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again db --trust DIR --zone ZONE',
   ],
   [
     'task-held-back',

@@ -139,7 +139,7 @@ describe('content trust after the steps for a leak', () => {
         kind === 'reader' ? 'trust reader rm DIR ZONE NAME' : 'trust zone DIR ZONE --rescue NEW --replace',
         values,
       )
-      await step('secret seal --again --trust DIR', values)
+      await step('secret seal --again --trust DIR --zone ZONE', values)
       expect(await leastwise(['trust', 'status', DIR])).toContain('a removed key could read')
       await seal('new')
 

@@ -29,11 +29,11 @@ export async function startCluster() {
     for (const version of [tag, mockDigestOf(content)]) pushed.set(`${NAME}:${version}`, mockDigestOf(content))
     for (const { registry } of engines) for (const [image, digest] of pushed) registry.set(image, digest)
   }
-  const addWorker = async (options: Partial<ContainerOptions> = {}) => {
+  const addWorker = async (options: Partial<ContainerOptions> = {}, terms: { readonly zone?: string } = {}) => {
     const engine = await MockEngine.start()
     const name = String(engines.push(engine))
     for (const [image, digest] of pushed) engine.registry.set(image, digest)
-    const { token } = await manager.tokens.create({ role: 'worker' })
+    const { token } = await manager.tokens.create({ role: 'worker', ...terms })
     const open = async (containers: Partial<ContainerOptions>) => {
       const settings = { directory: join(directory, name), managers: [manager.address], token }
       const node = await openNode({ ...settings, containers: { socket: engine.socket, ...containers } })

@@ -74,6 +74,6 @@ export const oidcCommands: readonly OperatorCommand[] = [
     summary: 'sign the JWTs and certificates of tasks with the next keys, which are published already',
     show: ({ current }) => `the keys ${current} sign now`,
     notice: ({ former }, { command }) =>
-      `${former === null ? 'All keys are new. Now' : 'Before the next rotation,'} give each server ${command} oidc export or ${command} ca tasks again.`,
+      `${former === null ? 'All keys are new. Now' : 'Before the next rotation,'} give each server ${command} oidc export DIR or ${command} ca tasks again.`,
   }),
 ]

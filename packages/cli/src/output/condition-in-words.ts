@@ -50,7 +50,7 @@ export function describeHealthCondition(condition: Condition, { instant }: Style
     case 'node-held-back':
       return `Node ${nodeId} holds a newer value of the secret ${secret} than version ${version}, because the log was restored.${others} It keeps that value until you ${from === undefined ? `run: leastwise secret update ${secret}` : `change it at ${from}`}`
     case 'sealed-value-refused':
-      return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}.${others} It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again`
+      return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}.${others} It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again ${secret} --trust DIR --zone ZONE`
     case 'trust-expiring': {
       const { role = 'timestamp', expiresAt = null } = condition
       return `The signed metadata (role ${role}) expires at ${instant(expiresAt)}. From then on, nodes start no signed work and open no sealed value. Run: leastwise trust renew DIR${role === 'timestamp' ? '' : ` ${role}`}`
@@ -58,7 +58,7 @@ export function describeHealthCondition(condition: Condition, { instant }: Style
     case 'service-failing':
       return `The service ${condition.service ?? '-'} does not run as it should since ${since}: ${why}. See: leastwise service ls`
     case 'trust-stale':
-      return `Node ${nodeId} cannot refresh the signed metadata since ${since} (${why}). It misses new and revoked work. Check its --trust-source, and: leastwise trust status`
+      return `Node ${nodeId} cannot refresh the signed metadata since ${since} (${why}). It misses new and revoked work. Check its --trust-source, and: leastwise trust status DIR`
     default:
       // A manager of a later release may report kinds of health conditions that this release does not know.
       return `${String(kind)} since ${since} (${why})`

@@ -38,7 +38,10 @@ function listNodeProblems({ id, state, drained, notAfter }: Node, now: number): 
     },
     state === 'suspended' && {
       text: 'The node is suspended, because its removal was reported after a restore.',
-      remedy: ['Remove the node again. If you have not removed it, approve it.', command`node approve ${id}`],
+      remedy: [
+        ['Remove the node again.', command`node rm ${id}`],
+        ['Or approve it, if you know its machine and have not removed it.', command`node approve ${id}`],
+      ],
     },
     state === 'down' && {
       text: 'The node does not answer.',
