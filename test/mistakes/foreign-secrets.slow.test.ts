@@ -14,7 +14,7 @@ it("openSecrets warns of the other tenant's grants, and not of those of an evict
   const warnsUnder = async ({ ca }: typeof own) => {
     using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
     await (await openSecrets({ ...shared, ca })).close()
-    return String(warn.mock.calls).includes('knows no node')
+    return JSON.stringify(warn.mock.calls).includes('knows no node')
   }
   expect([await warnsUnder(own), await warnsUnder(other)]).toEqual([false, true])
   await own.ca.evict(nodeId)
