@@ -144,3 +144,55 @@ describePeer('the commands after an eviction or a leak', machineWith('nginx', 'o
     expect(await run(printedIn('operations/after-a-leak.md', 'jq -r'))).toBe(roots)
   })
 })
+
+describePeer('the command for Traefik', machineWith('traefik', 'curl'), () => {
+  it('gets an identity, and then serves the routes', async () => {
+    const run = await openMachine()
+    const routers = { all: { rule: 'PathPrefix(`/`)', service: 'noop@internal' } }
+    await run(`start_manager --spiffe-trust-domain prod.example; leastwise identity grant proxy --zone api
+      start_worker proxy api; stop $WORKER_PID; echo '${JSON.stringify({ http: { routers } })}' > routes.yml`)
+    await run(`${blockWith('manager/guides/spiffe.md', 'traefik')} &`)
+    // Traefik starts its routers only after it has an identity.
+    await expect.poll(() => run("curl -s -w '%{http_code}' 127.0.0.1"), PATIENCE).toBe('418')
+  })
+})
+
+// `printed-installs.test.ts` runs the first line of the next two blocks.
+describePeer('the commands of a web application', machineWith('nginx', 'initdb', 'psql', 'openssl'), () => {
+  it("bring an agent's report to Express", async () => {
+    const [run, page] = [await openMachine(), 'manager/guides/web-frameworks.md']
+    for (const { language, flags, text } of blocks(readPage(page)))
+      if (language === 'js') await run(`cat > ${flags[0]} <<'END'\n${text}\nEND`)
+    const commands = blockWith(page, 'npm install').replace(/.*\n/, '').replace('sleep 3', 'await_port 3000')
+    expect(await run(commands)).toMatch(/^200 \{"from":"\w+","state":"done"\}$/m)
+  })
+
+  it('bring a secret from PostgreSQL to an agent', async () => {
+    const run = await openMachine()
+    await run(`start_postgres; certify app.example; cp "$REPOSITORY"/examples/web-app/*.mjs .
+      echo 10.0.0.20 db >> /run/hosts; export PGPASSWORD=first; (umask 077; echo SMTP_PASSWORD=heron > smtp.env)
+      psql -c "CREATE ROLE app LOGIN PASSWORD 'first'" -c 'CREATE DATABASE app OWNER app'
+      echo 'server { listen 443 ssl; ssl_certificate /etc/ssl/private/app.example.pem;
+        ssl_certificate_key /etc/ssl/private/app.example.key; location / { proxy_pass http://127.0.0.1:3000;
+        proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection upgrade; } }' > site
+      start_nginx site`)
+    const commands = blockWith('../examples/web-app/README.md', 'npm install').replace(/.*\n/, '')
+    const [server, operator, agent] = commands.split('\n\n')
+    const [token] = /SWMTKN-\S+/.exec(await run(`${server}\nawait_port 3000\n${operator}`))!
+    await run(`(${agent!.replace('SWMTKN-…', token)}\n) > agent.log 2>&1 &`)
+    await expect.poll(() => run('cat agent.log'), PATIENCE).toContain('a password of 5 bytes')
+  })
+})
+
+describePeer("the production example's database", machineWith('initdb', 'psql', 'setpriv'), () => {
+  it('has no port, is closed to other users, and keeps its rows when it stops', async () => {
+    const [run, page] = [await openMachine(), '../examples/production/README.md']
+    const start = blockWith(page, 'initdb').replace(/^npm .*\n/, '')
+    const query = (sql: string): string => `psql "$DATABASE_URL" -Atc "${sql}"`
+    const restart = [printedIn(page, 'pg_ctl'), /^pg_ctl .*/m.exec(start)![0]]
+    const script = [start, query("SELECT 'heron' INTO birds"), ...restart, query('TABLE birds')].join('\n')
+    const asNobody = 'setpriv --reuid=nobody --regid=nogroup --clear-groups'
+    expect(await run(`chown nobody .; ${asNobody} sh -e <<'END'\n${script}\nEND`)).toMatch(/\nheron$/)
+    expect(await run('ss -Hltn; stat -c %a database')).toBe('700')
+  })
+})
