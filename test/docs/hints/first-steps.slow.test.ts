@@ -10,7 +10,7 @@ import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { DAY_MS } from '../../manager/nodes/restore/restore-bed.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
-import { follow, readConsole, run, useManagerIn, VIEWS } from './support.ts'
+import { follow, page, readConsole, run, useManagerIn, VIEWS } from './support.ts'
 
 async function openEmptyManager(view: (typeof VIEWS)[number], options = {}) {
   const place = { directory: useManagerIn(tempDir()), listen: '127.0.0.1:0' }
@@ -88,4 +88,13 @@ it('the other empty lists name the help of their command', async () => {
   await openEmptyManager('status')
   for (const noun of ['operator', 'join-rule', 'identity'])
     expect(await follow(await run(`${noun} ls`), 'help')).toContain(`usage: leastwise ${noun} `)
+})
+
+it('the page on keys removes the lock, and keeps the secrets', async () => {
+  const { manager, place } = await openEmptyManager('status')
+  await run('secret create db < heron')
+  await follow(page('operations/keys.md'), 'autolock off')
+  await manager.close()
+  await using again = await openManager(place)
+  expect(again.secrets.list()).toMatchObject([{ name: 'db', sizeBytes: 5 }])
 })

@@ -103,3 +103,11 @@ it('the rule for pull requests has a zone of its own, and the console removes it
   expect(manager().joinRules.list()).toEqual([])
   await expectKept()
 })
+
+it('the page on SPIFFE renews one node, and prints a CRL', async () => {
+  const [{ bystander, soon, expectKept }, text] = [await openCluster(), page('guides/spiffe.md')]
+  await follow(text, 'node renew NODE', { NODE: bystander.id })
+  await soon('the renewal', () => bystander.count('renewed') === 1)
+  expect(await follow(text, 'cluster crl')).toContain('BEGIN X509 CRL')
+  await expectKept()
+})
