@@ -172,7 +172,8 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
     const advice = await expectWarning(store, /fsync.*synchronous_commit/)
     await store.append('a', 0, RECORD)
     const settings = [...advice.matchAll(/(fsync|synchronous_commit) (?:to )?(\w+)/g)]
-    await server.crash(...settings.map(([, name, value]) => `--${name}=${value}`))
+    server.addFlags(settings.map(([, name, value]) => `--${name}=${value}`))
+    await server.crash()
     await expectCured(postgresStore(connect(url, { max: 1 })))
     const copy = connect(standby)
     await until('both records on the standby', async () => (await copy.query('TABLE block_records')).rowCount === 2)

@@ -32,8 +32,10 @@ export interface TestPostgres {
   readonly configure: (files: Readonly<Record<string, string>>) => Promise<void>
   /** Starts a read-only standby that follows this server, and returns its port. */
   readonly startStandby: () => Promise<number>
-  /** Ends the server without a checkpoint, and starts it again with its files and these further flags. */
-  readonly crash: (...changed: readonly string[]) => Promise<void>
+  /** Ends the server without a checkpoint, and starts it again with its files. */
+  readonly crash: () => Promise<void>
+  /** Adds flags for the next start. */
+  readonly addFlags: (further: readonly string[]) => void
   readonly close: () => Promise<void>
 }
 
@@ -119,10 +121,11 @@ export async function startPostgres(...more: readonly string[]): Promise<TestPos
       await until('the standby', () => query(urlOf('postgres', own, 'postgres'), 'SELECT 1').catch(() => null))
       return own
     },
-    crash: async (...changed) => {
+    addFlags: (further) => void flags.push(...further),
+    crash: async () => {
       postgres.kill('SIGQUIT')
       await once(postgres, 'exit')
-      postgres = start(bin('postgres'), ...flags, ...changed)
+      postgres = start(bin('postgres'), ...flags)
       await until('PostgreSQL', () => query(admin, 'SELECT 1').catch(() => null))
     },
     close: async () => {
