@@ -89,7 +89,7 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
   const former = new Set<Opened<Channel>>()
   // A former channel is closed only after its last call, because closing would fail calls that wait for a connection.
   const closeFormer = (opened: Opened<Channel>): void => {
-    if (former.delete(opened)) opened.channel.close()
+    if (former.delete(opened)) closeChannel(opened)
   }
   const swap = (): void => {
     const before = current
@@ -103,7 +103,7 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
       isOpen = false
       leave()
       for (const opened of former) closeFormer(opened)
-      current.channel.close()
+      closeChannel(current)
     },
     getTarget: () => current.channel.getTarget(),
     getConnectivityState: (tryToConnect) => current.channel.getConnectivityState(tryToConnect),
@@ -123,6 +123,12 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
     },
   }
   return followed as Channel
+}
+
+/** A channel that closes in the turn of its first call still connects in the next turn, and would stay connected. */
+function closeChannel({ channel }: Opened<GrpcChannel>): void {
+  channel.close()
+  setImmediate(() => channel.close())
 }
 
 const secure = async (hot: Dialer, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
