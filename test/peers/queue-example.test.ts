@@ -1,6 +1,7 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { symlinkSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join, resolve } from 'node:path'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
@@ -19,6 +20,8 @@ const PAGE = blocks(FILES.get('README.md')!)
 const [FIRST_COMMANDS, RETRIED, LATER_COMMANDS, TAKEN_OVER] = PAGE.filter(({ language }) => language === 'text').map(
   ({ text }) => text,
 ) as [string, string, string, string]
+/** Moves the clock of a process a year ahead at a line of input. */
+const AGEING = `--import=data:text/javascript,const { now } = Date; process.stdin.once('data', () => (Date.now = () => now() + 3e10)).unref()`
 const PATIENT = { timeout: 90_000 }
 
 /** The words of one of the README's commands, with the path of its program. */
@@ -44,7 +47,7 @@ function start(cwd: string, args: readonly string[], env: NodeJS.ProcessEnv) {
     return output.split('\n').at(-2)!
   }
   const stop = async (): Promise<number | null> => (child.kill('SIGTERM') ? await exited : null)
-  return { exited, prints, type, stop, output: () => output }
+  return { input: child.stdin, exited, prints, type, stop, output: () => output }
 }
 
 const PEERS = needs('nginx', 'redis-server', 'openssl', 'setpriv')
@@ -72,7 +75,7 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     await server.prints('ready')
     async function startWorker(directory: string, JOIN_TOKEN: string) {
       const env = { REDIS_URL, JOIN_TOKEN, ORIGIN: `https://127.0.0.1:${nginxPort}`, NODE_EXTRA_CA_CERTS: 'nginx.pem' }
-      const worker = start(project, ['worker.mjs', directory], env)
+      const worker = start(project, [AGEING, 'worker.mjs', directory], env)
       await worker.prints(' in the zone ')
       return { ...worker, nodeId: /node (\w{25})/.exec(worker.output())![1]! }
     }
@@ -97,10 +100,28 @@ describePeer('the example of a BullMQ queue, behind an nginx that ends TLS', PEE
     await second.prints('job 4 has failed: JOB_NOT_ACTIVE')
     expect(await second.stop()).toBe(0)
 
+    // A job outlasts an outage of the server, and leaves Redis when it is done.
+    await server.type('add charge')
+    await server.stop()
+    const patient = await startWorker('second', '')
+    await expect.poll(() => patient.output().split('job 5 has failed').length, PATIENT).toBeGreaterThan(3)
+    server = start(project, ['server.mjs'], settings)
+    await Promise.all([server.prints('ready'), patient.prints('job 5 is done')])
+    await patient.stop()
+    const [reply] = (await once(connect(redisPort, '127.0.0.1').end('EXISTS bull:jobs:4 bull:jobs:5\r\n'), 'data')) as [
+      Buffer,
+    ]
+    expect(String(reply)).toBe(':1\r\n')
+
     const outsider = await startWorker('web', await server.type('invite web'))
     await server.type('add charge')
-    await outsider.prints('job 5 has failed: SECRET_WRONG_ZONE')
-    expect([await outsider.stop(), await server.stop()]).toEqual([0, 0])
+    await outsider.prints('job 6 has failed: SECRET_WRONG_ZONE')
+    expect(await server.stop()).toBe(0)
+
+    // An expired worker that cannot renew takes no more jobs.
+    outsider.input.write('\n')
+    await outsider.prints('the certificate has expired')
+    expect(await outsider.exited).toBe(1)
 
     const tunnelled = Buffer.concat(behindNginx.sent().map(payloadOf)).toString('latin1')
     const inRedis = Buffer.concat(beforeRedis.sent()).toString('latin1')
