@@ -18,6 +18,7 @@ const examples = PAGES.flatMap((page) =>
 it.each([
   ['tokens follow a root rotation', /openJoinTokens\(.*ca\.trustBundle/, /\(\) => ca\.trustBundle/],
   ['an own transport fetches lists', /renew: \(csr, options\)/, /updateEvictions|receiveSecrets/],
+  ['a repeated gRPC call has a deadline', /makeUnaryRequest.*setInterval/s, /deadline/],
   ['a journal with secrets is locked', /openJournal\(.*secretCatalogue/, /unlockKey/],
   ['a stored identity has a stored CA', /shared = .*openIdentity\(\{ directory: '/s, /shared = \{ directory/],
 ])('%s', (_, use, need) => {
