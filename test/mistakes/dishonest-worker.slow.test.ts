@@ -1,11 +1,11 @@
 // A worker with a valid certificate changes each field of each route.
-import { X509Certificate } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
-import { request } from 'node:https'
+import { type RequestOptions, request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { createCsr } from '@leastwise/identity'
-import { createNodeKey } from '@leastwise/identity/node'
+import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
 import { expect, it } from 'vitest'
 import type { RouteName } from '../../packages/identity/src/node/blocks/protocol/messages.ts'
 import { openHonestServer, WRONG_VALUES } from './support/dishonest.ts'
@@ -48,4 +48,36 @@ it.each(Object.entries(FIELDS))('no field of %s reaches another node or the log'
 
   expect([await ca.node(victim.nodeId), await secrets.grants()]).toEqual(before)
   expect(JSON.stringify(events)).not.toMatch(new RegExp(`FORGED|"bill"|${victim.nodeId}`))
+})
+
+it("a member of another tenant gets only the public routes, even with a member's id", async () => {
+  const [own, other] = [await openHonestServer(), await openHonestServer()]
+  const member = await own.join('pay')
+  const key = createNodeKey()
+  const csr = (await createCsr(key)).pem
+  const cert = await other.ca.sign(csr, { nodeId: member.nodeId, role: 'worker', zone: 'pay' })
+  const stranger = {
+    key: createPrivateKey({ key: Buffer.from(exportPrivateKey(key)), format: 'der', type: 'pkcs8' }).export({
+      format: 'pem',
+      type: 'pkcs8',
+    }),
+    cert,
+    ca: own.ca.trustBundle,
+    servername: 'swarm-manager',
+    agent: false,
+  }
+
+  async function servedRoutes(options: RequestOptions, token: string): Promise<string[]> {
+    const served: string[] = []
+    for (const route of Object.keys(FIELDS)) {
+      const message = JSON.stringify({ csr: (await createCsr(createNodeKey())).pem, token, after: '' })
+      const sent = request(`${own.url}/.leastwise/v1/${route}`, { ...options, method: 'POST' }).end(message)
+      const [response] = (await once(sent, 'response').catch(() => [])) as [IncomingMessage?]
+      if (response !== undefined) await text(response)
+      if (response?.statusCode === 200) served.push(route)
+    }
+    return served
+  }
+  expect(await servedRoutes(member.clientOptions(), await own.invite('pay'))).toEqual(Object.keys(FIELDS))
+  expect(['trust', 'health']).toEqual(expect.arrayContaining(await servedRoutes(stranger, await other.invite('pay'))))
 })

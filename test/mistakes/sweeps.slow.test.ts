@@ -22,6 +22,8 @@ function openFaulty() {
     wait: async (given: AbortSignal) => {
       for (const _ of [1, 2, 3]) if (await later(() => given.aborted)) throw new Error('no code')
     },
+    notify: ({ onDone }: { onDone: () => void }) => onDone(),
+    knows: (name: string) => name in { web: true },
     count: (text: string) => BigInt(text),
     defaults: () => ({ polluted: Reflect.get({}, 'polluted') as unknown }),
   }
@@ -47,6 +49,8 @@ it.each<[keyof typeof SWEEPS, string, Fault]>([
   ['logged', 'describe result.value', ({ describe }) => describe()],
   ['logged', 'count 0 error', ({ count }) => count('1')],
   ['aborted', 'wait gives Error: no code', async ({ wait }) => await wait(signal)],
+  ['listeners', 'notify 0.onDone', ({ notify }) => notify({ onDone: () => undefined })],
+  ['names', 'knows 0 gives true for constructor', ({ knows }) => knows('web')],
   ['environment', 'defaults result.polluted', ({ defaults }) => defaults()],
 ])('the sweep %s finds: %s', async (name, finding, fault) => {
   const findings = await SWEEPS[name](

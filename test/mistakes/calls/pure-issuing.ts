@@ -21,23 +21,27 @@ import { crossSigned, nextKey, nextRoot, operator, operatorGrant, revoked } from
 
 const { csr, grant, leaf, key } = worker
 
-pure('parsing', ({ identity }) => {
-  const parsed = [
-    identity.parseCsr(csr.der),
-    identity.parseCertificate(leaf.der),
-    identity.parseCertificateChain(Buffer.from(identity.formatCertificateChain([leaf]))),
-    identity.parseTrustBundle(Buffer.from(root.pem)),
-  ]
-  identity.pemInFile('certificate', leaf.der)
-  identity.readNodeNames(leaf.dnsNames, identity.parseNodeSubject(leaf.subject))
-  identity.parseOperatorSubject(operator.subject)
-  identity.parseClusterId(clusterId)
-  identity.parseNodeId(grant.nodeId)
-  identity.parseZone('web')
-  identity.isClosedAddress(identity.classifyAddress('127.0.0.1')!)
-  identity.encodeEcdsaSignature(new Uint8Array(64).fill(7))
-  return parsed
-})
+pure(
+  'parsing',
+  ({ identity }) => {
+    const parsed = [
+      identity.parseCsr(csr.der),
+      identity.parseCertificate(leaf.der),
+      identity.parseCertificateChain(Buffer.from(identity.formatCertificateChain([leaf]))),
+      identity.parseTrustBundle(Buffer.from(root.pem)),
+    ]
+    identity.pemInFile('certificate', leaf.der)
+    identity.readNodeNames(leaf.dnsNames, identity.parseNodeSubject(leaf.subject))
+    identity.parseOperatorSubject(operator.subject)
+    identity.parseClusterId(clusterId)
+    identity.parseNodeId(grant.nodeId)
+    identity.parseZone('web')
+    identity.isClosedAddress(identity.classifyAddress('127.0.0.1')!)
+    identity.encodeEcdsaSignature(new Uint8Array(64).fill(7))
+    return parsed
+  },
+  { names: { 'pemInFile 0': 'literal' } },
+)
 
 pure('issuing', async ({ identity }) => {
   await identity.selfSignedRoot(rootKey, { ...ports, clusterId, trustDomain, commonName: 'shop' })
@@ -113,5 +117,9 @@ pure(
     identity.defaultCrypto.getRandomValues(new Uint8Array(16))
     return new Uint8Array(await identity.defaultCrypto.subtle.digest({ name: 'SHA-256' }, leaf.der))
   },
-  { reused: { '*.getRandomValues 0': 'live' }, logged: { 'createRoot result.privateKey': 'asked' } },
+  {
+    names: { '*.digest 0': 'literal' },
+    reused: { '*.getRandomValues 0': 'live' },
+    logged: { 'createRoot result.privateKey': 'asked' },
+  },
 )

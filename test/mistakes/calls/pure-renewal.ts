@@ -20,25 +20,29 @@ pure('the time of a renewal', async ({ identity, watch, fails }) => {
   return [schedule.instantOf(3), schedule.cancel(3), schedule.nextAt(), schedule.size(), schedule.take(now, 1)]
 })
 
-entry('the loop of renewals', async ({ identity, together, runsAs }) => {
-  const trigger = identity.createTrigger()
-  trigger.request()
-  await trigger.wake({ signal })
-  await together(async (user) => {
-    const renew = async () => {
-      runsAs(user)
-      return worker.leaf
-    }
-    const loop = identity.renewals(worker.leaf, {
-      renew,
-      clock,
-      signal,
-      jitter: () => 0.5,
-      issuerClock: identity.issuerClock,
-      onState: () => runsAs(user),
+entry(
+  'the loop of renewals',
+  async ({ identity, together, runsAs }) => {
+    const trigger = identity.createTrigger()
+    trigger.request()
+    await trigger.wake({ signal })
+    await together(async (user) => {
+      const renew = async () => {
+        runsAs(user)
+        return worker.leaf
+      }
+      const loop = identity.renewals(worker.leaf, {
+        renew,
+        clock,
+        signal,
+        jitter: () => 0.5,
+        issuerClock: identity.issuerClock,
+        onState: () => runsAs(user),
+      })
+      await loop.next()
+      await loop.next()
+      await loop.return()
     })
-    await loop.next()
-    await loop.next()
-    await loop.return()
-  })
-})
+  },
+  { listeners: { 'renewals 1.onState': 'passedOn' } },
+)

@@ -2,9 +2,9 @@ import { webcrypto } from 'node:crypto'
 import type { KeyWrapper } from '@leastwise/raftlog/parts'
 import * as web from '@leastwise/raftlog/web'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { wrapBoundKey } from '../../../packages/raftlog/src/keys/keyring.ts'
-import { startPlugIn } from '../../raftlog/support/keepers-plug-in.ts'
+import { startPlugIn, writeFields } from '../../raftlog/support/keepers-plug-in.ts'
 import { entry, pure } from '../support/catalogue.ts'
 import { signal } from '../support/cluster.ts'
 import { type Host, SECRET } from '../support/entry.ts'
@@ -44,6 +44,19 @@ for (const [name, create] of Object.entries(WRAPPERS))
     },
     { logged: { '*.unwrap result': 'asked' } },
   )
+
+entry(
+  'a KMS that changes its key',
+  async ({ raftlog, runsAs }) => {
+    const [{ socketPath, methods }, onKeyChange] = [await startPlugIn(), vi.fn(() => runsAs())]
+    const kms = raftlog.kmsWrapper({ socketPath, onKeyChange })
+    const wrapped = await kms.wrap(data)
+    methods['Status'] = () => writeFields(['v2', 'ok', 'next-key'].map((text, at) => [at + 1, text]))
+    await kms.unwrap(wrapped)
+    expect(onKeyChange).toHaveBeenCalledOnce()
+  },
+  { logged: { '*.unwrap result': 'asked' }, listeners: { 'kmsWrapper 0.onKeyChange': 'passedOn' } },
+)
 
 pure(
   'key rings and shares',

@@ -99,6 +99,17 @@ entry('a worker', async ({ secrets, watch, fails }) => {
   expect(isPlaced).toBe(true)
 })
 
+entry('a worker whose server is down', async ({ secrets }) => {
+  const stop = new AbortController()
+  return await secrets.receiveSecrets({
+    identity: port(blocks.member),
+    signal: stop.signal,
+    ask: async () => await Promise.reject(new Error('the server is down')),
+    onError: () => stop.abort(),
+    run: () => expect.unreachable(),
+  })
+})
+
 entry('placed files', async ({ secrets }) => {
   await using placed = await secrets.placeSecrets({ pin: data }, { owner })
   const wasPlaced = hasSecret(placed.directory)

@@ -100,31 +100,39 @@ pure(
   { reused: { 'completeSet 0': 'view', 'createHold.tasks result': 'hostsOwn' } },
 )
 
-pure('a delivery', async ({ secrets, fails }) => {
-  const mount = secrets.memoryMount({ capacityBytes: 1000 })
-  const plan = secrets.planDelivery('t1', [...references, { ...references[0]!, target: 'other' }], { uid: 1, gid: 1 })
-  await secrets.deliver(mount, plan, secrets.restrict(reader, ['s1']), { signal, replace: true })
-  const files = [{ name: 'pin', value: new secrets.Secret(SECRET).clone(), ...owner }]
-  secrets.checkFiles('t2', files)
-  await fails(() =>
-    secrets.checkFiles('t2', [{ ...owner, name: generateUnlockKey().replaceAll('/', 'a'), value: '' as never }]),
-  )
-  await mount.place('t2', plan.directory, files, { signal })
-  await (await mount.exchange('t1', files, { signal }))()
-  const found = (await mount.list()).map((id) => isRight(mount.files(id)!.get('pin')!.value))
-  return [found, await secrets.withdrawExcept(mount, ['t1']), await secrets.withdraw(mount, 't1')]
-})
+pure(
+  'a delivery',
+  async ({ secrets, fails }) => {
+    const mount = secrets.memoryMount({ capacityBytes: 1000 })
+    const plan = secrets.planDelivery('t1', [...references, { ...references[0]!, target: 'other' }], { uid: 1, gid: 1 })
+    await secrets.deliver(mount, plan, secrets.restrict(reader, ['s1']), { signal, replace: true })
+    const files = [{ name: 'pin', value: new secrets.Secret(SECRET).clone(), ...owner }]
+    secrets.checkFiles('t2', files)
+    await fails(() =>
+      secrets.checkFiles('t2', [{ ...owner, name: generateUnlockKey().replaceAll('/', 'a'), value: '' as never }]),
+    )
+    await mount.place('t2', plan.directory, files, { signal })
+    await (await mount.exchange('t1', files, { signal }))()
+    const found = (await mount.list()).map((id) => isRight(mount.files(id)!.get('pin')!.value))
+    return [found, await secrets.withdrawExcept(mount, ['t1']), await secrets.withdraw(mount, 't1')]
+  },
+  { names: { 'memoryMount.place 2': 'once' } },
+)
 
-pure('templates and a cache', async ({ secrets }) => {
-  const template = await secrets.parseTemplate('{{ pin }}{{ other }}', 'none')
-  secrets.renderTemplate(template, new Map(secrets.filesOf(template).map((file) => [file, new Secret(SECRET)])))
-  const files = { references: [...references, { ...references[0]!, target: 'other' }], reader }
-  const made = secrets.withTemplates(files, secrets.readTemplates(JSON.stringify({ both: template })))
-  using cache = secrets.cachedReader(made.reader, { ttlMs: 1000, maxBytes: 1000, clock: secrets.createManualClock() })
-  for (const { secretId } of made.references) (await cache.read(secretId, { signal }))[Symbol.dispose]()
-  cache.forget('template-0')
-  return [cache.size(), isRight(await cache.read('s1', { signal }))]
-})
+pure(
+  'templates and a cache',
+  async ({ secrets }) => {
+    const template = await secrets.parseTemplate('{{ pin }}{{ other }}', 'none')
+    secrets.renderTemplate(template, new Map(secrets.filesOf(template).map((file) => [file, new Secret(SECRET)])))
+    const files = { references: [...references, { ...references[0]!, target: 'other' }], reader }
+    const made = secrets.withTemplates(files, secrets.readTemplates(JSON.stringify({ both: template })))
+    using cache = secrets.cachedReader(made.reader, { ttlMs: 1000, maxBytes: 1000, clock: secrets.createManualClock() })
+    for (const { secretId } of made.references) (await cache.read(secretId, { signal }))[Symbol.dispose]()
+    cache.forget('template-0')
+    return [cache.size(), isRight(await cache.read('s1', { signal }))]
+  },
+  { names: { 'renderTemplate 0.as': 'literal' } },
+)
 
 pure(
   'names and the texts of the kernel',

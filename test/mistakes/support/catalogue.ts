@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { abortedCalls } from '../sweeps/aborted-calls.ts'
 import { asyncContext } from '../sweeps/async-context.ts'
+import { failingListeners } from '../sweeps/failing-listeners.ts'
 import { foreignEnvironment } from '../sweeps/foreign-environment.ts'
+import { inheritedNames } from '../sweeps/inherited-names.ts'
 import { loggedSecrets } from '../sweeps/logged-secrets.ts'
 import { reusedObjects } from '../sweeps/reused-objects.ts'
 import type { Entry, Exceptions, Sweep } from './entry.ts'
@@ -12,6 +14,8 @@ export const SWEEPS = {
   logged: loggedSecrets,
   environment: foreignEnvironment,
   aborted: abortedCalls,
+  listeners: failingListeners,
+  names: inheritedNames,
 } satisfies Record<string, Sweep>
 
 export type ExceptionsBySweep = { readonly [Name in keyof typeof SWEEPS]?: Exceptions }

@@ -43,5 +43,8 @@ export const EXCEPTIONS = {
   prepares: 'The entry itself awaits something, and makes the call only then.',
   inner: 'The runtime quotes a field of a state. Only our own calls fill in that field, and never with text.',
   lent: 'Programs compare this copy by its identity, so it is replaced only after a change. The entry checks that.',
+  literal: 'The type allows only a few fixed words, so no name from a user gets there.',
+  once: 'The call changes its object, so each repetition is refused.',
+  passedOn: "The listener runs within the host's own call, which fails with its error.",
   asked: 'The purpose of the call is to hand out this key, token or secret.',
 } as const
