@@ -52,6 +52,7 @@ worker.on('failed', async (job, error) => {
   if (error.message === 'PEER_EVICTED' || identity.isEvicted) await stop()
   else if (identity.expiresAt <= Date.now())
     await identity.renewNow().catch(async ({ message }) => {
+      if (identity.expiresAt > Date.now()) return // Another renewal was faster.
       console.error(`the certificate has expired: ${message}`)
       process.exitCode = 1
       await stop()

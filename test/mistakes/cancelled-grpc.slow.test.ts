@@ -1,5 +1,4 @@
 // Cancels, closes or disconnects at the `await`s of a gRPC call. The call must end, and no connection may stay open.
-import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import * as grpc from '@grpc/grpc-js'
 import { memoryStore, openIdentity } from '@leastwise/identity/node'
@@ -25,7 +24,7 @@ async function openScene() {
 it.each<[string, (scene: Awaited<ReturnType<typeof openScene>>) => unknown]>([
   ['the client closes', ({ client }) => client.close()],
   ['the identity closes', async ({ me }) => await me.close()],
-  ['the server closes', async ({ server }) => await once(server.close(), 'close')],
+  ['the server closes', async ({ server }) => await server[Symbol.asyncDispose]()],
   ['the service shuts down', ({ service }) => service.forceShutdown()],
   ['the connection breaks', ({ sockets }) => [...sockets].map((socket) => socket.destroy())],
 ])('a call ends when %s', async (_, cancel) => {
@@ -33,7 +32,9 @@ it.each<[string, (scene: Awaited<ReturnType<typeof openScene>>) => unknown]>([
     const scene = await openScene()
     let cancelled: unknown
     const stop = atAwait(step, () => (cancelled = cancel(scene)))
-    const outcome = await askGrpc(scene.client).catch(({ code }: grpc.ServiceError) => grpc.status[code])
+    const outcome = await askGrpc(scene.client).catch(
+      (error: unknown) => grpc.status[(error as grpc.ServiceError).code],
+    )
     const count = stop()
     expect(outcome, `await ${step}`).toMatch(step === Infinity ? 'manager' : /^(manager|[A-Z_]+)$/)
     await cancelled

@@ -38,7 +38,11 @@ describePeer('an example under libfaketime', needs('faketime'), () => {
         encoding: 'utf8',
         timeout: 100_000,
       } as const
-      const { status, stdout, stderr } = spawnSync('faketime', ['-m', '-f', '+0', process.execPath, file], options)
+      const { status, stdout, stderr } = spawnSync(
+        program('faketime'),
+        ['-m', '-f', '+0', process.execPath, file],
+        options,
+      )
       expect(status, stderr).toBe(0)
       expect(Number.parseInt(stdout, 10)).toBeGreaterThan(Date.now() + 365 * 86_400_000)
     },
