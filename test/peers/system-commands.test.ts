@@ -196,3 +196,26 @@ describePeer("the production example's database", machineWith('initdb', 'psql', 
     expect(await run('ss -Hltn; stat -c %a database')).toBe('700')
   })
 })
+
+describePeer('the commands of an example', machineWith('initdb', 'psql', 'openssl', 'setpriv'), () => {
+  it('start PostgreSQL as a service, with a random password', async () => {
+    const run = await openMachine()
+    await run(
+      'start_manager; start_worker worker db; mkdir -m 1777 /srv/pg; cp "$REPOSITORY"/examples/postgresql/*.sh .',
+    )
+    const commands = blockWith('../examples/postgresql/README.md', 'psql')
+    expect(await run(`${commands} <<< "SELECT 'heron'"; echo "$PGPASSWORD"`)).toMatch(/heron.*\n[0-9a-f]{32}$/s)
+    await expect(run('PGPASSWORD=secret psql -h /srv/pg -U postgres')).rejects.toThrow('authentication failed')
+  })
+
+  it.each(['pure', 'raft', 'sites'])('copy and run %s', async (name) => {
+    const [run, page] = [await openMachine(), `../examples/${name}/README.md`]
+    await run('ln -s "$REPOSITORY/examples" node_modules/leastwise')
+    const shown =
+      name === 'pure' ? /pass [1-9]/ : blocks(readPage(page)).find(({ language }) => language === 'text')!.text
+    // The packages of this repository are installed already.
+    const stdout = await run(`${blockWith(page, 'cp -r').replace(/^npm .*\n/, '')} 2> stderr`)
+    // Any node can win Raft's election.
+    expect(stdout.replace(/leader [a-c] /, 'leader b ')).toMatch(shown)
+  })
+})
