@@ -46,6 +46,25 @@ const withTidyPem = ({ privateKey, certificateChain, trustBundle }: TlsIdentity)
   trustBundle: pemForTls(trustBundle),
 })
 
+const ONE_CERTIFICATE = /^-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n$/
+
+/**
+ * Appends the only root to a lone leaf of it. OpenSSL would send that root anyway, but it verifies the leaf in each
+ * handshake to find it.
+ */
+export function withRoot(context: SecureContextOptions): SecureContextOptions {
+  const [leaf, root] = [String(context.cert), String(context.ca)]
+  if (!ONE_CERTIFICATE.test(leaf) || !ONE_CERTIFICATE.test(root) || leaf === root) return context
+  try {
+    return new X509Certificate(leaf).checkIssued(new X509Certificate(root))
+      ? { ...context, cert: leaf + root }
+      : context
+  } catch {
+    // TLS skips a root that it cannot read.
+    return context
+  }
+}
+
 export function presentIdentity(identity: TlsIdentity, managers: HotTlsOptions['managers']): PresentedIdentity {
   let current = identity
   let context = secureContextOptions(identity)
