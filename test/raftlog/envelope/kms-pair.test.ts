@@ -52,6 +52,14 @@ describe('a KMS that throws for the ciphertext of another key', () => {
     expect(keys.bytes).toBe(before)
   })
 
+  it.each([0, 1])('reports that outage at place %i also if both keys have one id', async (at) => {
+    const pair = [kmsKey(2, 'same'), kmsKey(1, 'same')]
+    const { keys } = await setUp({ unlockKey: pair[at]! })
+    pair[at]!.unwrap.mockRejectedValue(new Error('throttled'))
+    pair[1 - at]!.unwrap.mockResolvedValue(null as never)
+    await expect(open(keys, { unlockKey: pair })).rejects.toThrow('throttled')
+  })
+
   it('lets a log open with both keys before and after its move', async () => {
     const [next, former] = [kmsKey(2), kmsKey(1)]
     const place = { directory: join(tempDir(), 'log'), clusterId: 'c', logId: 'n1', keys: new MemoryKeys() }
