@@ -18,7 +18,7 @@ function listPrintedCalls(source: string): readonly string[] {
   const steps = code.match(/(?<=\bcommand: \[)'[^\]]*/g) ?? []
   return [
     ...(code.match(
-      /(?<=(?<!usage: )(?:leastwise|\$\{(?:profile\.)?command\}) |\bcommand`)[a-z](?:[\w -]|\$\{\w+\})*/g,
+      /(?<=(?<!usage: )(?:leastwise|\$\{(?:profile\.)?command\}) |\bcommand`|\b[Rr]un:? (?=(?:trust|secret|node) ))[a-z](?:[\w -]|\$\{\w+\})*/g,
     ) ?? []),
     ...steps.map((words) => words.replaceAll(/[',]/g, '')),
   ]
@@ -32,6 +32,10 @@ const READS = /^(status|\S+ (ls|inspect|explain|info|settings))\b/
 /** The commands that other tests run, each with the text by which its test does so. */
 const RUN_ELSEWHERE = {
   'trust sign': ['test/cli/trust-sign.slow.test.ts', ': leastwise trust sign DIR NAME '],
+  // The tests of the next three do not take the call from the message.
+  'trust delegate': ['test/cli/trust-commands.slow.test.ts', "done('delegate', directory, "],
+  'trust rotate': ['test/recovery/content-trust.slow.test.ts', "step('trust rotate DIR ROLE'"],
+  'trust zone': ['test/cli/seal-commands.slow.test.ts', "'zone', directory, 'pay', '--rescue', rescue.recipient]"],
   completion: ['test/cli/completion.test.ts', 'completion'],
   console: ['test/cli/console-command.slow.test.ts', "'console'"],
   run: ['test/cli/run-shared.slow.test.ts', 'run('],
@@ -55,6 +59,7 @@ it('a test runs each command that a message prints', async () => {
   ]
   const sample = "'Run: leastwise node drain NODE', command`secret retire db`, { command: ['node', 'demote', id] }"
   expect(namesOf(listPrintedCalls(sample))).toEqual(['node drain', 'secret retire', 'node demote'])
+  expect(namesOf(listPrintedCalls('set it, and run trust renew'))).toEqual(['trust renew'])
 
   const tests = readAll('test/docs/hints') + read('test/docs/printed-hints.slow.test.ts')
   const followed = tests.match(/(?<=\b(?:follow|cure|launch)\([^\n]*?(?<!\['[^\n]*), ')[a-z][^']*/g)!
