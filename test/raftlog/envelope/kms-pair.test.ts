@@ -56,7 +56,7 @@ describe('a KMS that throws for the ciphertext of another key', () => {
     const pair = [kmsKey(2, 'same'), kmsKey(1, 'same')]
     const { keys } = await setUp({ unlockKey: pair[at]! })
     pair[at]!.unwrap.mockRejectedValue(new Error('throttled'))
-    pair[1 - at]!.unwrap.mockResolvedValue(null as never)
+    pair[1 - at]!.unwrap.mockResolvedValue(null)
     await expect(open(keys, { unlockKey: pair })).rejects.toThrow('throttled')
   })
 
