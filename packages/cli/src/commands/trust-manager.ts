@@ -42,7 +42,7 @@ export async function openTrustManager(given: ParsedArguments, options: Publicat
       manager = null
       const { code } = toPublicError(error)
       options.warn(
-        `the manager of LEASTWISE_DATA was not asked (${code}); to send it the publication later, run trust renew`,
+        `the manager of LEASTWISE_DATA was not asked (${code}); to send it the publication later, run trust renew DIR`,
       )
     }
   }
