@@ -36,6 +36,8 @@ const TESTED = [
   ['docs/manager/reference/containers.md', 'my-worker', 'test/peers/deployment.test.ts'],
   ['docs/manager/reference/join-rules.md', 'previews', PAGES],
   ['docs/manager/reference/signed-work.md', 'git clone', COMMANDS],
+  ['examples/own-orchestrator/README.md', 'tsc -p', INSTALLS],
+  ['examples/programs/README.md', 'job-runner.mjs data', INSTALLS],
   ['examples/web-app/README.md', 'node server.mjs', SYSTEM],
 ] as const
 
@@ -50,8 +52,6 @@ const NOT_RUN = [
   ],
   ['docs/manager/reference/tasks.md', 'loginctl enable-linger', 'It changes the running systemd of the machine.'],
   ['docs/reference/systems.md', 'apk add', "It needs Alpine and Alpine's packages."],
-  ['examples/own-orchestrator/README.md', 'tsc -p', 'It installs the newest compiler. A scenario runs the same files.'],
-  ['examples/programs/README.md', 'job-runner.mjs data', 'tools/check-packages.mjs runs the same program.'],
 ] as const
 
 const SKIPPED_FOLDERS = ['api', 'contributing', 'dist', 'node_modules', 'src']

@@ -13,6 +13,7 @@ import type { NewTokenAnswer } from '../../packages/contract/src/answers/tokens.
 import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { contentOfKeyFile } from '../cluster/support/key-file-of-a-process.ts'
 import { answerOf, operate, refusalCode } from '../cluster/support/operator-command.ts'
+import { argumentsIn, fillIn, page } from '../docs/hints/calls.ts'
 import { until as settled } from '../support/until.ts'
 import { type MadeCa, makeCa, makeServerCertificate, START_MS } from './support/cfssl.ts'
 import { freePort } from './support/free-port.ts'
@@ -22,6 +23,7 @@ import { until } from './support/until.ts'
 const pemOfKey = (key: Uint8Array): string =>
   `-----BEGIN PRIVATE KEY-----\n${Buffer.from(key).toString('base64')}\n-----END PRIVATE KEY-----\n`
 
+const PAGE = page('operations/external-ca.md')
 const TOKEN_KEY = '0123456789abcdef0123456789abcdef'
 const CONFIG = {
   signing: {
@@ -140,6 +142,8 @@ describePeer('the orchestrator with cfssl', needs('cfssl'), () => {
     await manager.process.wait('signing-delayed', (line) => line['code'] === 'EXTERNAL_CA_UNREACHABLE')
     const nodes = await manager.call<readonly NodeAnswer[]>('node/ls')
     expect(nodes.map(({ certificate }) => certificate).sort()).toEqual(['issued', 'issued', 'pending'])
+    const info = argumentsIn(PAGE.split('## When the CA is unavailable')[1]!, 'ca info')
+    expect((await operate([...info, '--data', manager.data])).stdout).toContain('EXTERNAL_CA_UNREACHABLE')
     server = await start()
     expect((await joining).nodeId).not.toBe(first.nodeId)
   })
@@ -192,12 +196,22 @@ describePeer('the orchestrator with cfssl', needs('cfssl'), () => {
     const more = [...options.slice(0, 2), '--external-ca-server-root', ca.certificate, ...auth, ...client]
     const started = ['manager', '--data', own.data, '--listen', own.address, '--json', ...more]
     expect(refusalCode(await run(started))).toBe('EXTERNAL_CA_DIFFERS')
-    const moving = await sandbox.manager('own', own.address, { more: [...more, '--external-ca-for-next-root'] })
-    expect(await moving.call<CaAnswer>('ca/info')).toMatchObject({ rootKey: 'log', externalCa: null })
+    const pinned = await sandbox.manager('own', own.address, { more: [...more, '--external-ca-for-next-root'] })
+    expect(await pinned.call<CaAnswer>('ca/info')).toMatchObject({ rootKey: 'log', externalCa: null })
     const stranger = makeCa(sandbox.directory, 'stranger', { algo: 'ecdsa', size: 256 })
-    const refusal = await moving.operate(['root', 'rotate', '--ca-cert', stranger.certificate])
+    const refusal = await pinned.operate(['root', 'rotate', '--ca-cert', stranger.certificate])
     expect(refusalCode(refusal)).toBe('ISSUED_ISSUER_UNTRUSTED')
-    answerOf(await moving.operate(['root', 'rotate', '--ca-cert', ca.certificate]))
+    await pinned.process.kill('SIGTERM')
+    const printed = fillIn(
+      `${/--external-ca https.*(?= &)/.exec(PAGE)![0]} ${/flags above and `(.*?)`/.exec(PAGE)![1]}`,
+      {
+        'https://ca.example:8888': `https://127.0.0.1:${port}`,
+        'root.pem': ca.certificate,
+        'auth.key': sandbox.path('token-key'),
+      },
+    )
+    const moving = await sandbox.manager('own', own.address, { more: [...printed, ...client] })
+    answerOf(await moving.operate(argumentsIn(PAGE, 'root rotate', { 'root.pem': ca.certificate })))
     await settled('the manager has a certificate of the external CA', async () => {
       const leaf = await leafIn(join(moving.data, 'state', 'node.key'))
       return Buffer.compare(leaf.issuer.der, ca.root.subject.der) === 0

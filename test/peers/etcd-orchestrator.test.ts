@@ -8,6 +8,7 @@ import type { SecretAnswer } from '../../packages/contract/src/answers/secrets.t
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
 import { type Manager, run, Sandbox, type WorkerProcess } from '../cluster/support/cluster-processes.ts'
 import { operate } from '../cluster/support/operator-command.ts'
+import { acceptanceIn, argumentsIn, page } from '../docs/hints/calls.ts'
 import { copyData } from '../support/copy-data.ts'
 import { until } from '../support/until.ts'
 import { describePeer, needs } from './support/needs.ts'
@@ -205,11 +206,33 @@ describePeer('three managers over three members of etcd', needs('etcd'), () => {
     const words = ['manager', '--data', second.data, '--listen', second.address, '--json', ...more]
     const alone = await run(words)
     expect([alone.code, alone.stderr]).toEqual([1, expect.stringContaining('LOG_UNCONFIRMED')])
-    const epoch = /--accept-rolled-back-log (\d+)/.exec(alone.stderr)?.[1] ?? ''
+    const printed = acceptanceIn(alone.stderr)
+    expect(acceptanceIn(page('operations/failures.md').split('On etcd, add')[1]!, { EPOCH: printed[1]! })).toEqual(
+      printed,
+    )
     const told = await cluster.sandbox.manager('m2', second.address, {
-      more: [...more, '--accept-rolled-back-log', epoch],
+      more: [...more, ...printed],
     })
     expect(await secretNames(told)).toEqual(['meanwhile'])
+  })
+
+  it('replace a lost one by the hint of a manager token', { timeout: TEST_MS }, async () => {
+    await using cluster = await three()
+    const [{ sandbox, etcd }, [first, second, lost]] = [cluster, cluster.managers]
+    await createSecret(first, 'kept')
+    await lost.process.kill('SIGKILL')
+    const removal = argumentsIn(page('operations/failures.md'), 'node rm MANAGER', { MANAGER: lost.nodeId })
+    expect(await first.operate(removal)).toMatchObject({ code: 0 })
+    const { stdout, stderr } = await operate(['token', 'create', 'manager', '--data', first.data])
+    const printed = argumentsIn(stdout + stderr, 'manager', {
+      FILE: sandbox.tokenFile(stdout.split('\n')[0]!),
+      'HOST:PORT': '127.0.0.1:0',
+      '...': etcd.managerArguments.slice(2),
+    })
+    const { nodeId } = await sandbox.start(printed, { cwd: sandbox.directory }).wait('ready')
+    expect((await operate(['secret', 'ls', '--data', sandbox.path('manager')])).stdout).toContain('kept')
+    const nodes = await first.call<readonly NodeAnswer[]>('node/ls')
+    expect(new Set(nodes.map(({ id }) => id))).toEqual(new Set([first.nodeId, second.nodeId, nodeId]))
   })
 
   it('are locked one by one, and a locked one comes back with its own key', { timeout: TEST_MS }, async () => {

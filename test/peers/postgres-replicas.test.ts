@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { createUnlockKey, type Manager, openManager } from '@leastwise/cluster'
@@ -5,16 +6,20 @@ import { postgresLog } from '@leastwise/cluster/postgres'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { VERSION } from '../../packages/contract/src/system/version.ts'
+import { Sandbox } from '../cluster/support/cluster-processes.ts'
 import { operate } from '../cluster/support/operator-command.ts'
+import { argumentsIn, page } from '../docs/hints/calls.ts'
 import { replicasContract } from '../ports/replicas.ts'
 import { until } from '../support/until.ts'
-import { describePeer, needs } from './support/needs.ts'
+import { describePeer, needs, program } from './support/needs.ts'
 import { saveTables, startPostgres, type TestPostgres } from './support/postgres.ts'
-import { replicasOn, untilReady } from './support/replicas.ts'
+import { replicasOn, secretNames, untilReady } from './support/replicas.ts'
+
+const PAGE = page('operations/postgres.md')
 
 const refusalOf = async (work: Promise<unknown>): Promise<unknown> => await work.catch((error: unknown) => error)
 
-describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () => {
   let postgres: TestPostgres
   beforeAll(async () => {
     // Without fsync, a manager rightly warns, and the contracts expect no other warning.
@@ -33,6 +38,18 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       empty: async () => await database.query('DELETE FROM leastwise_keys'),
       placeOfAcceptance: 'leastwise manager --postgres --accept-rolled-back-log',
     }
+  })
+
+  it('have tables whose rights the calls of psql show', async () => {
+    const { open, log, database } = await replicasOn(postgres)
+    await database.query('CREATE SCHEMA leastwise')
+    await open({ log: log({ schema: 'leastwise' }) })
+    await database.query(
+      'GRANT USAGE ON SCHEMA leastwise TO pg_monitor; GRANT SELECT ON leastwise.leastwise_keys TO pg_monitor',
+    )
+    const calls = PAGE.match(/(?<=`)\\d[^`]*/g)!.flatMap((call) => ['-c', call])
+    const shown = execFileSync(program('psql'), ['-X', ...calls, database.url], { encoding: 'utf8' })
+    expect(shown).toMatch(/pg_monitor=U.*leastwise_keys.*pg_monitor=r/s)
   })
 
   it('give back their leases when they close, and leave the pool of the host open', async () => {
@@ -63,7 +80,7 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       vi.unstubAllEnvs()
     })
     const leastwise = async (...args: string[]) => (await operate([...args, '--postgres'], '', 'leastwise')).stdout
-    const rows = /^REPLICAS +HOST +VERSION\n((?:.+\n)+)/m.exec(await leastwise('status'))?.[1]
+    const rows = /^REPLICAS +HOST +VERSION\n((?:.+\n)+)/m.exec(await leastwise(...argumentsIn(PAGE, 'status')))?.[1]
     expect(
       rows
         ?.trim()
@@ -94,9 +111,12 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     expect([listed.stderr, listed.stdout.includes(node.id)]).toEqual(['', true])
     expect(await leastwise('node', 'rm', node.id)).toMatchObject({ code: 0 })
     const file = join(directory, 'backup')
-    expect(await leastwise('backup', file)).toMatchObject({ code: 0 })
+    const backup = await leastwise('backup', file)
+    expect(backup).toMatchObject({ code: 0 })
+    const values = { 'manager.backup': file, DIGEST: /[0-9a-f]{64}/.exec(backup.stdout)![0] }
     vi.stubEnv('LEASTWISE_POSTGRES_URL', target.database.url)
-    expect(await leastwise('restore', file)).toMatchObject({ code: 0 })
+    const restore = argumentsIn(page('operations/failures.md'), 'restore manager.backup --postgres', values)
+    expect(await operate(restore)).toMatchObject({ code: 0 })
     const restored = await target.open({ unlockKey })
     expect(restored.nodes.list()).toMatchObject([{ id: manager.id }])
     const next = createUnlockKey()
@@ -107,14 +127,34 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
     vi.stubEnv('LEASTWISE_UNLOCK_KEY', `${next},${unlockKey}`)
     expect((await leastwise('autolock', 'rotate')).stderr).toMatch(/^leastwise: REPLICA_LACKS_KEY/)
     await restored.close()
-    expect(JSON.parse((await leastwise('autolock', 'rotate')).stdout)).toEqual({ autolock: true })
-    const { code, stdout } = await operate(['autolock', 'rotate', '--postgres'], '', 'leastwise')
+    const rotate = /The command is `(.*?)`/.exec(PAGE)![1]!.split(' ')
+    expect(JSON.parse((await operate([...rotate, '--json'])).stdout)).toEqual({ autolock: true })
+    const { code, stdout } = await operate(rotate)
     expect([code, stdout.includes('Roll it out alone'), stdout.includes('SWMKEY')]).toEqual([0, true, false])
     await expect(target.open({ unlockKey })).rejects.toThrowCode('KEYS_WRONG')
     expect((await target.open({ unlockKey: next })).id).toBe(manager.id)
   })
 
   describe('and a database that changes behind their back', () => {
+    it('accept a rollback by the command in the refusal, and keep the older state', async () => {
+      const { open, database, unlockKey } = await replicasOn(postgres)
+      const manager = await open()
+      await manager.secrets.create({ name: 'kept', value: 'heron' })
+      const rollBack = await saveTables(database)
+      await manager.secrets.create({ name: 'lost', value: 'egret' })
+      await rollBack()
+      await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
+      const printed = argumentsIn(String(await refusalOf(open())), 'manager')
+      await using sandbox = new Sandbox()
+      const env = { LEASTWISE_POSTGRES_URL: database.url, LEASTWISE_UNLOCK_KEY: unlockKey }
+      // The message omits the two flags that each start of a manager needs.
+      const started = sandbox.start([...printed, '--data', sandbox.path('m'), '--listen', '127.0.0.1:0'], { env })
+      await started.wait('ready')
+      await started.kill('SIGTERM')
+      const next = await open()
+      expect([next.id, secretNames(next)]).toEqual([manager.id, ['kept']])
+    })
+
     it('stop when they were cut off while another history grew past their own', async () => {
       const { open, database } = await replicasOn(postgres)
       const pool = new pg.Pool({ connectionString: database.url })
@@ -179,9 +219,11 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
 
   describe('and backups', () => {
     it('tell the operator to destroy a directory that the command has moved', async () => {
-      const { database, unlockKey, directory: parent } = await replicasOn(postgres)
+      const { open, database, unlockKey, directory: parent } = await replicasOn(postgres)
       const directory = join(parent, 'manager')
-      await (await openManager({ directory, listen: '127.0.0.1:0' })).close()
+      const former = await openManager({ directory, listen: '127.0.0.1:0' })
+      await former.secrets.create({ name: 'kept', value: 'heron' })
+      await former.close()
       onTestFinished(() => {
         vi.unstubAllEnvs()
       })
@@ -192,8 +234,12 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
       onTestFinished(() => {
         write.mockRestore()
       })
-      expect(await operate(['restore', '--postgres', '--data', directory], '', 'leastwise')).toMatchObject({ code: 0 })
+      expect(await operate(argumentsIn(PAGE, 'restore --postgres', { DIRECTORY: directory }))).toMatchObject({
+        code: 0,
+      })
       expect(write.mock.calls.map(([text]) => String(text)).join('')).toContain('Destroy the data directory')
+      const moved = await open()
+      expect([moved.id, secretNames(moved)]).toEqual([former.id, ['kept']])
     })
   })
 })

@@ -1,12 +1,14 @@
 // The commands that install a tarball, in a project beside the clone. The project must keep what it had.
+
 import { exec } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
+import { blocks } from '../docs/blocks.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { describePeer } from './support/needs.ts'
-import { BUILD_LIMIT_MS, lacksPackage } from './support/user-project.ts'
+import { BUILD_LIMIT_MS, installProject, lacksPackage } from './support/user-project.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 const read = (...path: readonly string[]): string => readFileSync(resolve(ROOT, ...path), 'utf8')
@@ -46,5 +48,28 @@ describePeer('the installation', lacksPackage(), () => {
     await sh(`node --input-type=module -e "import '${name}'"`)
     const dependencies = { ...project.dependencies, [name]: expect.stringMatching(/^file:/) as string }
     expect(JSON.parse(read(cwd, 'package.json'))).toMatchObject({ ...project, dependencies })
+  })
+})
+
+describePeer('the commands', lacksPackage(), () => {
+  it.each([
+    ['examples/own-orchestrator/README.md', 'own-orchestrator', /\bpass [1-9]/],
+    ['examples/programs/README.md', '.', /complete: report of tuesday, signed with a key of 13 bytes/],
+  ])('of %s run the example, and keep the project', { timeout: BUILD_LIMIT_MS }, async (page, folder, result) => {
+    const cwd = tempDir()
+    await installProject(cwd, [])
+    const project = JSON.parse(read(cwd, 'package.json')) as object
+    cpSync(join(cwd, 'node_modules/leastwise', page, '..'), join(cwd, folder), { recursive: true })
+    const { text } = blocks(read(page)).find(({ flags }) => flags[0] === 'no-run')!
+    // A new release of the compiler must not change the result of this test.
+    const compiler = ` typescript@${versionOf('node_modules/typescript-native')} `
+    const script = text
+      .match(/(?<=^\$ ).*/gm)!
+      .join(' && ')
+      .replace(' typescript ', compiler)
+    const { stdout } = await promisify(exec)(script, { cwd, env })
+    expect(stdout).toContain(text.replaceAll(/^\$ .*/gm, '').trim())
+    expect(stdout).toMatch(result)
+    expect(JSON.parse(read(cwd, 'package.json'))).toMatchObject(project)
   })
 })

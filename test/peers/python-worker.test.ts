@@ -1,16 +1,18 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { connect, createServer as createTcpServer } from 'node:net'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream'
+import { compileFunction } from 'node:vm'
 import { createCsr } from '@leastwise/identity'
 import { type Ca, createNodeKey, exportPrivateKey, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it, onTestFinished } from 'vitest'
+import { blocks } from '../docs/blocks.ts'
 import { machineClock } from '../support/machine-clock.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import { freePort } from './support/free-port.ts'
@@ -108,6 +110,30 @@ async function joinWorker(server: Awaited<ReturnType<typeof openServer>>, ...oth
 }
 
 describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cryptography', () => {
+  it('runs by the commands of its README, and leaves no secret behind', async () => {
+    const [{ token, url, ca, secrets }, cwd, runtime] = [await openServer(), tempDir(), tempDir()]
+    const [start, grant, , test] = blocks(readFileSync(join(EXAMPLE, 'README.md'), 'utf8')).map(({ text }) => text)
+    mkdirSync(join(cwd, 'node_modules'))
+    symlinkSync(join(EXAMPLE, '../..'), join(cwd, 'node_modules/leastwise'))
+    writeFileSync(join(cwd, 'token'), `${token}\n`)
+    const env = { PATH: `${dirname(PYTHON)}:/usr/bin:/bin`, XDG_RUNTIME_DIR: runtime }
+    // With `exec`, a signal reaches the worker and not the shell.
+    const script = start!.replace(/https:\S+/, url).replace(' python3 ', ' exec python3 ')
+    const child = spawn('sh', ['-ec', script], { cwd, env })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    const findWorker = async () => (await ca.nodes()).find(({ zone }) => zone === 'pay')?.nodeId
+    await expect.poll(findWorker, PATIENT).toBeDefined()
+    const nodeId = (await findWorker())!
+    await compileFunction(`return (async () => { ${grant} })()`, ['secrets', 'nodeId']).call(null, secrets, nodeId)
+    const file = join(runtime, 'secrets', nodeId, 'backup/password')
+    await expect.poll(() => readFileSync(file, 'utf8'), PATIENT).toBe('s3cret')
+    child.kill()
+    expect(await once(child, 'exit')).toEqual([0, null])
+    expect([file, join(cwd, 'state/state.json')].map(existsSync)).toEqual([false, true])
+    // The last block would start this test again.
+    expect(test).toContain(`--config vitest.peers.config.ts test/peers/${basename(import.meta.filename)}`)
+  })
+
   it('receives, replaces and removes a secret, and stops without its files at its own eviction', async () => {
     const server = await openServer()
     const worker = await joinWorker(server)

@@ -6,6 +6,7 @@ import type { OperatorIdentityAnswer } from '../../packages/contract/src/answers
 import { createIdentityFile } from '../../packages/operator/src/identity-file.ts'
 import { type Manager, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../cluster/support/operator-command.ts'
+import { argumentsIn, page } from '../docs/hints/calls.ts'
 import { filesBelow } from '../support/files-below.ts'
 import { until } from '../support/until.ts'
 import { describePeer } from './support/needs.ts'
@@ -25,9 +26,9 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
   const ca = async (manager: Manager): Promise<CaAnswer> => await manager.call<CaAnswer>('ca/info')
   const refused = async (name: string, more: readonly string[]): Promise<string> =>
     refusalCode(await run(['manager', '--data', sandbox.path(name), '--listen', '127.0.0.1:0', '--json', ...more]))
-  const rotated = async (manager: Manager, request: object = {}): Promise<CaAnswer> => {
+  const rotated = async (manager: Manager, call: readonly string[] = ['root', 'rotate']): Promise<CaAnswer> => {
     const before = await ca(manager)
-    await manager.call('root/rotate', request)
+    expect(await manager.operate(call)).toMatchObject({ code: 0 })
     await until('all have come over', async () => {
       const { phase } = await manager.call<RootAnswer>('root/status')
       return phase === 'finishing'
@@ -72,12 +73,17 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
 
   it('moves in from the log by a rotation, without a gap', { timeout: TEST_MS }, async () => {
     const plain = await sandbox.manager('moving')
-    await sandbox.worker(plain, 'w3')
+    const { nodeId } = await sandbox.worker(plain, 'w3')
+    answerOf(await plain.operate(['secret', 'create', 'kept'], 'heron'))
     expect((await ca(plain)).rootKey).toBe('log')
     await plain.process.kill('SIGTERM')
     const manager = await sandbox.manager('moving', plain.address, { more: options('moving') })
     expect((await ca(manager)).rootKey).toBe('log')
-    expect((await rotated(manager)).rootKey).toBe('hsm')
+    expect((await rotated(manager, argumentsIn(page('operations/hsm.md'), 'root rotate'))).rootKey).toBe('hsm')
+    expect(await manager.call('secret/ls')).toMatchObject([{ name: 'kept' }])
+    await expect
+      .poll(async () => await manager.call('node/ls'))
+      .toContainEqual(expect.objectContaining({ id: nodeId, state: 'ready' }))
   })
 
   it('replaces an exposed root after two rotations, and signs after a restart', { timeout: 2 * TEST_MS }, async () => {
@@ -86,7 +92,8 @@ describePeer('an orchestrator whose root key is in a token', lacksSoftHsm(), () 
     await sandbox.worker(manager, 'w4')
     for (let count = 0; count < 2; count += 1) await rotated(manager)
     expect(refusalCode(await manager.operate(['root', 'rotate']))).toBe('ROTATION_BRIDGED')
-    for (let count = 0; count < 2; count += 1) expect((await rotated(manager, { exposed: true })).rootKey).toBe('hsm')
+    for (let count = 0; count < 2; count += 1)
+      expect((await rotated(manager, ['root', 'rotate', '--exposed'])).rootKey).toBe('hsm')
     await manager.process.kill('SIGKILL')
     const again = await sandbox.manager('repeating', manager.address, { more })
     const { token } = answerOf<{ token: string }>(await again.operate(['token', 'create', 'worker']))

@@ -10,7 +10,8 @@ import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { DAY_MS } from '../../manager/nodes/restore/restore-bed.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
-import { follow, page, readConsole, run, useManagerIn, VIEWS } from './support.ts'
+import { page } from './calls.ts'
+import { follow, readConsole, run, useManagerIn, VIEWS } from './support.ts'
 
 async function openEmptyManager(view: (typeof VIEWS)[number], options = {}) {
   const place = { directory: useManagerIn(tempDir()), listen: '127.0.0.1:0' }

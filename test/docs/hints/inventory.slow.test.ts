@@ -32,10 +32,6 @@ const READS = /^(status|\S+ (ls|inspect|explain|info|settings))\b/
 /** The commands that other tests run, each with the text by which its test does so. */
 const RUN_ELSEWHERE = {
   'trust sign': ['test/cli/trust-sign.slow.test.ts', ': leastwise trust sign DIR NAME '],
-  // The tests of the next three do not take the call from the message.
-  'trust delegate': ['test/cli/trust-commands.slow.test.ts', "done('delegate', directory, "],
-  'trust rotate': ['test/recovery/content-trust.slow.test.ts', "step('trust rotate DIR ROLE'"],
-  'trust zone': ['test/cli/seal-commands.slow.test.ts', "'zone', directory, 'pay', '--rescue', rescue.recipient]"],
   completion: ['test/cli/completion.test.ts', 'completion'],
   console: ['test/cli/console-command.slow.test.ts', "'console'"],
   run: ['test/cli/run-shared.slow.test.ts', 'run('],

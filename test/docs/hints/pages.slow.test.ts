@@ -3,7 +3,8 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { imageOf, NAME, startCluster } from '../../manager/services/container-bed.ts'
 import { requires } from '../../support/probes.ts'
-import { follow, openCluster, page, readConsole, run, useManagerIn } from './support.ts'
+import { page } from './calls.ts'
+import { follow, openCluster, readConsole, run, useManagerIn } from './support.ts'
 
 const [FIRST, SECOND] = [`${NAME}:1`, `${NAME}:2`]
 /** Shortens each update. */

@@ -11,7 +11,8 @@ import { MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
 import { requires } from '../../support/probes.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'
-import { fillIn, findCall, follow, page, readConsole, run, useManagerIn, type Values } from './support.ts'
+import { fillIn, findCall, page, type Values } from './calls.ts'
+import { follow, readConsole, run, useManagerIn } from './support.ts'
 
 const LEASTWISE = resolve(import.meta.dirname, '../../../packages/cluster/src/leastwise.js')
 

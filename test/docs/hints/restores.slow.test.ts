@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { BUILDS } from '../../cluster/support/join-rule-rig.ts'
-import { follow, openCluster, page, VIEWS } from './support.ts'
+import { page } from './calls.ts'
+import { follow, openCluster, VIEWS } from './support.ts'
 
 async function suspendNode(view: (typeof VIEWS)[number]) {
   const cluster = await openCluster(view)

@@ -1,6 +1,5 @@
 // The tests of this folder provoke a message, take a call of leastwise from its text, and run that call.
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+
 import * as managerPackage from '@leastwise/manager'
 import { expect, onTestFinished, vi } from 'vitest'
 import { serveOperatorSocket } from '../../../packages/manager/src/server/operator-server.ts'
@@ -8,26 +7,11 @@ import { operate } from '../../cluster/support/operator-command.ts'
 import { createPageReader, textOf } from '../../console/page-text.ts'
 import { openBed } from '../../manager/nodes/restore/restore-bed.ts'
 import { tempDir } from '../../support/temp-dir.ts'
-
-/** The words that a user types in place of each placeholder. After `<`, it is the content of the file. */
-export type Values = Readonly<Record<string, string | readonly string[]>>
+import { fillIn, findCall, type Values } from './calls.ts'
 
 /** The two places that show the problems of a cluster. */
 export const VIEWS = ['status', 'console'] as const
 type View = (typeof VIEWS)[number]
-
-export const page = (path: string): string =>
-  readFileSync(join(import.meta.dirname, '../../../docs/manager', path), 'utf8').replaceAll(/ \\\n +/g, ' ')
-
-/** Returns the call in `text` that begins with `start`. */
-export function findCall(text: string, start: string): string {
-  const call = new RegExp(`(?<=leastwise )${start}.*?(?=[.,:] | if | [ >#]|[\`)]|$)`, 'm')
-  expect(text).toMatch(call)
-  return call.exec(text)![0]
-}
-
-export const fillIn = (call: string, values: Values): readonly string[] =>
-  call.split(' ').flatMap((word) => values[word] ?? word)
 
 /** Runs a call that must succeed, and returns all its output. */
 export async function run(call: string, values: Values = {}, typed = ''): Promise<string> {

@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { SecretAnswer } from '../../../packages/contract/src/answers/secrets.ts'
 import { type Manager, run, Sandbox } from '../../cluster/support/cluster-processes.ts'
+import { acceptanceIn, argumentsIn, page } from '../../docs/hints/calls.ts'
 import { copyData } from '../../support/copy-data.ts'
 
 const names = async (manager: Manager): Promise<readonly string[]> =>
@@ -43,7 +44,7 @@ describe('a manager with a rollback anchor', () => {
     expect(error.message).toMatch(new RegExp(`--accept-rolled-back-log ${epoch} .*what was written since is lost`))
     expect((await run([...start, '--accept-rolled-back-log', '77'])).stderr).toContain('ROLLED_BACK')
 
-    const accepted = [...more, '--accept-rolled-back-log', epoch]
+    const accepted = [...more, ...acceptanceIn(error.message)]
     const third = await sandbox.manager('m', '127.0.0.1:0', { more: accepted })
     expect(await names(third)).toEqual(['yesterday'])
     await create(third, 'tomorrow')
@@ -51,7 +52,27 @@ describe('a manager with a rollback anchor', () => {
     // The old copy is older than what came after it, too, and the word of yesterday accepts nothing any more.
     rmSync(first.data, { recursive: true })
     copyData(copy, first.data)
-    expect((await run([...start, '--accept-rolled-back-log', epoch])).stderr).toContain('ROLLED_BACK')
+    const { stderr } = await run([...start, '--accept-rolled-back-log', epoch])
+    expect(stderr).toContain('ROLLED_BACK')
+
+    const values = { '10.0.0.1:4242': '127.0.0.1:0', FILE: anchor, EPOCH: acceptanceIn(stderr)[1]! }
+    const printed = argumentsIn(page('operations/failures.md'), 'manager [^`]*--anchor', values)
+    await sandbox.start(printed.with(printed.indexOf('--data') + 1, first.data)).wait('ready')
+    expect(await names(first)).toEqual(['yesterday'])
+  })
+
+  it('gets an anchor for its existing log, as the refusal and the page say', { timeout: 60_000 }, async () => {
+    await using sandbox = new Sandbox()
+    const first = await sandbox.manager('m')
+    await create(first, 'kept')
+    await first.process.kill('SIGTERM')
+    const more = ['--anchor', sandbox.path('anchor')]
+    const { stderr } = await run(['manager', '--data', first.data, '--listen', '127.0.0.1:0', ...more])
+    expect(stderr).toContain('ANCHOR_EMPTY')
+    const printed = acceptanceIn(page('../operations/rollback.md').split('For an existing log')[1]!)
+    expect(acceptanceIn(stderr)).toEqual(printed)
+    await (await sandbox.manager('m', '127.0.0.1:0', { more: [...more, ...printed] })).process.kill('SIGTERM')
+    expect(await names(await sandbox.manager('m', '127.0.0.1:0', { more }))).toEqual(['kept'])
   })
 
   it("refuses to start if a data directory with autolock was replaced by another cluster's directory without autolock", {
