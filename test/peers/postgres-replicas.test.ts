@@ -144,11 +144,11 @@ describePeer('replicas on PostgreSQL', needs('initdb', 'pgbouncer', 'psql'), () 
       await manager.secrets.create({ name: 'lost', value: 'egret' })
       await rollBack()
       await expect(manager.closed).rejects.toThrowCode('LOG_ROLLED_BACK')
-      const printed = argumentsIn(String(await refusalOf(open())), 'manager')
       await using sandbox = new Sandbox()
+      const values = { DIR: sandbox.path('m'), 'HOST:PORT': '127.0.0.1:0' }
+      const printed = argumentsIn(String(await refusalOf(open())), 'manager', values)
       const env = { LEASTWISE_POSTGRES_URL: database.url, LEASTWISE_UNLOCK_KEY: unlockKey }
-      // The message omits the two flags that each start of a manager needs.
-      const started = sandbox.start([...printed, '--data', sandbox.path('m'), '--listen', '127.0.0.1:0'], { env })
+      const started = sandbox.start(printed, { env })
       await started.wait('ready')
       await started.kill('SIGTERM')
       const next = await open()

@@ -87,7 +87,7 @@ async function openLockedPublisher(place: string, given: ParsedArguments, manage
       if ((await sealer.status()).draft === null) return result
       throw new TrustError(
         'DRAFT_WAITING',
-        'the change waits for signatures; when it has them, run secret seal --again NAME for each changed secret. If you only lack a new key of another operator, get it, remove the folder draft, and repeat the command',
+        'the change waits for signatures; when it has them, run secret seal --again NAME --trust DIR --zone ZONE for each changed secret. If you only lack a new key of another operator, get it, remove the folder draft, and repeat the command',
       )
     })
   return { use, useNewest, publish, warnings }
@@ -129,7 +129,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
     const kind = found.sealed === true ? 'sealed for another zone' : 'not sealed'
     throw new ClusterError(
       'USAGE',
-      `the manager has a secret ${name} that is ${kind}; choose another name, or run secret seal NAME --replace`,
+      `the manager has a secret ${name} that is ${kind}; choose another name, or run secret seal NAME --replace --trust DIR --zone ZONE, which overwrites that secret`,
     )
   }
   /** Like `find`. The spelling matters, because `secrets.env` makes a variable of it. */
@@ -143,7 +143,9 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
         `tasks or grants use the secret ${found.name}; end them, or keep its spelling`,
       )
     if (replace) return null
-    warnings.add(`the secret keeps the spelling ${found.name}; to change that, run secret seal NAME --replace`)
+    warnings.add(
+      `the secret keeps the spelling ${found.name}; to change that, run secret seal NAME --replace --trust DIR --zone ZONE`,
+    )
     return found
   }
   const requireSecret = async (name: string): Promise<SecretAnswer> => {

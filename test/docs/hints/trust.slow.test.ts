@@ -13,6 +13,7 @@ import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { DAY_MS } from '../../manager/nodes/restore/restore-bed.ts'
 import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
+import { collectWarnings } from '../../support/warnings.ts'
 import { openDirectory } from '../../trust/leak-support.ts'
 import { createSealingZone } from '../../trust/sealing-support.ts'
 import { fillIn, findCall } from './calls.ts'
@@ -27,7 +28,7 @@ async function openOperator(signedDaysAgo = 0) {
   await publisher.sign({ report: { handler: 'report' } })
   await zone.seal('other', 'heron')
   await run('secret seal --again other')
-  const values = { DIR: directory, NAME: 'db' }
+  const values = { DIR: directory, NAME: 'db', ZONE: 'pay' }
   /** Returns the line of the call's output that has these words. */
   const provoke = async (call: string, words: string, typed = ''): Promise<string> => {
     const { stdout, stderr } = await operate(fillIn(call, values), typed)
@@ -80,19 +81,34 @@ describe('the hint with secret seal', { timeout: 60_000 }, () => {
     await manager.secrets.import('db=plain')
     await manager.secrets.create({ name: 'limited', value: 'plain', service: 'shop' })
     const [hint, used] = [await provoke('secret seal db', 'is not sealed'), manager.secrets.inspect('used')]
-    await expect(follow(hint, 'secret seal', { NAME: 'used' }, 'one')).rejects.toThrow('SECRET_IN_USE')
+    await expect(follow(hint, 'secret seal', { ...values, NAME: 'used' }, 'one')).rejects.toThrow('SECRET_IN_USE')
     expect(manager.secrets.inspect('used')).toEqual(used)
     await follow(hint, 'secret seal', values, 'one')
     expect(manager.secrets.inspect('db').sealed).toBe(true)
-    await follow(hint, 'secret seal', { NAME: 'limited' }, 'one')
+    await follow(hint, 'secret seal', { ...values, NAME: 'limited' }, 'one')
     expect(await run('secret inspect limited')).toContain('zone pay; service shop')
     await expectHealthy({ db: 'one' })
   })
 
+  it('seals a secret that a plain one has replaced', async () => {
+    const [{ manager, values, expectHealthy }, warnings] = [await openOperator(), collectWarnings()]
+    // A process warns only once for each name.
+    await run('secret seal resealed', {}, 'one')
+    await manager.secrets.create({ name: 'resealed', value: 'plain', replace: true })
+    await follow(warnings().join('\n'), 'secret seal', values, 'two')
+    expect(manager.secrets.inspect('resealed')).toMatchObject({ sealed: true, zones: ['pay'] })
+    await expectHealthy({ resealed: 'two' })
+  })
+
   it('changes the spelling of a name', async () => {
-    const { manager, provoke, expectHealthy } = await openOperator()
+    const { manager, values, provoke, expectHealthy } = await openOperator()
     await run('secret seal db', {}, 'one')
-    await follow(await provoke('secret seal DB', 'keeps the spelling', 'two'), 'secret seal', { NAME: 'DB' }, 'two')
+    await follow(
+      await provoke('secret seal DB', 'keeps the spelling', 'two'),
+      'secret seal',
+      { ...values, NAME: 'DB' },
+      'two',
+    )
     expect(manager.secrets.inspect('db')).toMatchObject({ name: 'DB', zones: ['pay'] })
     await expectHealthy({ DB: 'two' })
   })

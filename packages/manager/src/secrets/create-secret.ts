@@ -94,7 +94,7 @@ async function commitNewSecret(
   if (isUnsealed)
     warnOnce(
       'LEASTWISE_SECRET_UNSEALED',
-      `a plain secret has replaced the sealed secret ${name}, and managers can read it; seal another value with secret seal --replace`,
+      `a plain secret has replaced the sealed secret ${name}, and managers can read it; to seal another value, run secret seal ${name} --replace --trust DIR --zone ZONE`,
     )
   if (replace) await eraser.eraseSoon()
   return { id, keptLimits: Object.keys(reach).length > Object.keys(given).length }

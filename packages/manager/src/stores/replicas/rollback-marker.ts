@@ -46,7 +46,7 @@ export async function removeRollbackMarker(client: KeyValueStore, signal: AbortS
 export function databaseRolledBackError(mark: number | null, client?: KeyValueStore): EtcdLogError {
   const place =
     client?.storeName === 'PostgreSQL'
-      ? `postgresLog or by one start of leastwise manager --postgres --accept-rolled-back-log ${mark}`
+      ? `postgresLog or by one start of leastwise manager --postgres --accept-rolled-back-log ${mark} --data DIR --listen HOST:PORT`
       : 'openManager'
   const acceptance =
     mark === null ? '' : `, or accept the loss, evictions included, with acceptRollback: ${mark} in ${place}`

@@ -90,7 +90,7 @@ export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKe
       if (sha256 !== secret.current.sha256 && sha256 !== secret.next?.sha256)
         throw new TrustError(
           'SEALED_VALUE_REFUSED',
-          'the value is not the one that the operators have signed; publish the newest metadata, and run secret seal --again NAME',
+          'the value is not the one that the operators have signed; publish the newest metadata, and run secret seal --again NAME --trust DIR --zone ZONE',
         )
       return async () => {
         if (zoneKey?.copy !== copy) zoneKey = { copy, identity: decryptIdentity(identity, copy) }
