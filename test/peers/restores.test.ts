@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   createUnlockKey,
   type Manager,
@@ -95,7 +96,8 @@ async function loseTwice({ options, save }: Way, isAnnounced: boolean): Promise<
   const bringBack = await save(manager)
   const sequences: number[] = []
   for (const losses of [0, 1, 2]) {
-    if (losses > 0) await bringBack(losses)
+    // The report of a lost eviction revokes the older tokens for one use, and knows its time only to the second.
+    if (losses > 0) await Promise.all([bringBack(losses), sleep(1100)])
     manager = await open(losses)
     if (losses > 0) await until('a condition', () => manager.secrets.inspect('db').conditions?.length === 1)
     for (const value of [`a${losses}`, `b${losses}`]) await manager.secrets.update('db', value)
