@@ -104,6 +104,8 @@ async function readDirectoryAndZone(given: ParsedArguments): Promise<readonly [p
   return [place, zone]
 }
 
+const REPLACING_CALL = 'secret seal NAME --replace --trust DIR --zone ZONE'
+
 /** @throws ClusterError `USAGE` if the directory or the zone is not known. */
 export async function openSealing(given: ParsedArguments, manager: string | RemoteManager): Promise<Sealing> {
   const [place, zone] = await readDirectoryAndZone(given)
@@ -129,7 +131,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
     const kind = found.sealed === true ? 'sealed for another zone' : 'not sealed'
     throw new ClusterError(
       'USAGE',
-      `the manager has a secret ${name} that is ${kind}; choose another name, or run secret seal NAME --replace --trust DIR --zone ZONE, which overwrites that secret`,
+      `the manager has a secret ${name} that is ${kind}; choose another name, or run ${REPLACING_CALL}, which overwrites that secret`,
     )
   }
   /** Like `find`. The spelling matters, because `secrets.env` makes a variable of it. */
@@ -143,9 +145,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
         `tasks or grants use the secret ${found.name}; end them, or keep its spelling`,
       )
     if (replace) return null
-    warnings.add(
-      `the secret keeps the spelling ${found.name}; to change that, run secret seal NAME --replace --trust DIR --zone ZONE`,
-    )
+    warnings.add(`the secret keeps the spelling ${found.name}; to change that, run ${REPLACING_CALL}`)
     return found
   }
   const requireSecret = async (name: string): Promise<SecretAnswer> => {
