@@ -212,11 +212,18 @@ describe('the hint for a missing key', { timeout: 60_000 }, () => {
     const rules = [{ names: ['nightly-*'], signers: ['build'] }, { signers: ['targets'] }]
     writeFileSync(file, JSON.stringify({ rules }))
     const hint = await provoke(`trust policy DIR ${file}`, 'is not a role')
-    await follow(hint, 'trust delegate', { ...values, PATTERN: 'nightly-*' })
+    await follow(hint, 'trust delegate', { ...values, ROLE: 'build', PATTERN: 'nightly-*' })
     expect(await run('trust sign DIR nightly-dump --role build -- /dump', values)).not.toContain('warning')
     await expect(publisher.sign({ bill: { handler: 'bill' } }, 'build')).rejects.toThrowCode('DELEGATION_REFUSED')
     expect(await publisher.policy()).toMatchObject({ rules })
     await expectHealthy()
+  })
+
+  it('puts no text of a policy file into the printed command', async () => {
+    const [{ provoke }, file] = [await openOperator(), join(tempDir(), 'policy')]
+    writeFileSync(file, JSON.stringify({ rules: [{ signers: ['targets', 'build;echo heron'] }] }))
+    const hint = await provoke(`trust policy DIR ${file}`, 'is not a role')
+    expect(findCall(hint, 'trust delegate')).not.toContain('heron')
   })
 
   it('replaces a role that nodes refuse, and takes nothing from its unsigned list', async () => {
