@@ -1,13 +1,11 @@
 // Released programs compare these results, or use them as keys. So each stays one object until the host changes it.
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import * as node from '@leastwise/identity/node/parts'
 import { openRaftStorage } from '@leastwise/raftlog/node'
 import { memoryLog } from '@leastwise/raftlog/parts'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
+import { tempDir } from '../support/temp-dir.ts'
 import { hold, manager, trust, worker } from './support/cluster.ts'
 import { pass } from './support/mistakes.ts'
 import { listen } from './support/network.ts'
@@ -51,9 +49,7 @@ it('the state of a log stays the same object', async () => {
 })
 
 it('the snapshot of a Raft storage stays the same object', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'raft-'))
-  onTestFinished(() => rmSync(directory, { recursive: true }))
-  await using storage = await openRaftStorage({ directory })
+  await using storage = await openRaftStorage({ directory: tempDir() })
   await storage.save({ snapshot: { index: 1, term: 1, data: Uint8Array.of(1) } })
   expectLent(() => storage.snapshot, { index: 2 })
 })

@@ -36,10 +36,17 @@ describe.each(VIEWS)('the hint of %s', (view) => {
   })
 
   it('revokes a token that ends, and keeps its nodes', async () => {
-    const { bed, manager, join, cure, read } = await openCluster(view)
-    const node = await join('node', { zone: 'api', uses: 5, lifetimeMs: 2 * DAY_MS })
+    const { bed, manager, start, cure, read } = await openCluster(view)
+    const { id, token } = await manager().tokens.create({
+      role: 'worker',
+      zone: 'api',
+      uses: 5,
+      lifetimeMs: 2 * DAY_MS,
+    })
+    const node = await start('node', { token })
     await bed.advance(1.7 * DAY_MS)
-    await cure('in use will expire', 'token revoke', { ID: manager().nodes.inspect(node.id).tokenId! })
+    await cure('in use will expire', 'token revoke', { ID: id })
+    await expect(start('late', { token })).rejects.toThrowCode('JOIN_TOKEN_REJECTED')
     expect(await read(node)).toBe('amber')
   })
 

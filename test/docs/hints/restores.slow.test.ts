@@ -61,7 +61,7 @@ it('the first command on the page of a suspended node removes it', async () => {
   await expectKept()
 })
 
-it('the approval on that page keeps its zone and labels', async () => {
+it('the approval on the page of a suspended node keeps its zone and labels', async () => {
   const { manager, show, node, start, read } = await suspendNode('console')
   await follow(await show(`/nodes/${node.id}`), 'node approve')
   expect(await read(await start('node'))).toBe('birch')

@@ -52,7 +52,7 @@ describe('a KMS that throws for the ciphertext of another key', () => {
     expect(keys.bytes).toBe(before)
   })
 
-  it.each([0, 1])('reports that outage at place %i also if both keys have one id', async (at) => {
+  it.each([0, 1])('reports the outage of the needed key at place %i if both keys have one id', async (at) => {
     const pair = [kmsKey(2, 'same'), kmsKey(1, 'same')]
     const { keys } = await setUp({ unlockKey: pair[at]! })
     pair[at]!.unwrap.mockRejectedValue(new Error('throttled'))
