@@ -49,5 +49,5 @@ export type { Admission, Callee, Refusal, ServiceTls } from './tls/service-types
 export type { ManagerMetadataSourceOptions } from './trust/manager-source.ts'
 export { createTrustRefreshTracker, type TrustRefreshTracker } from './trust/refresh-report.ts'
 export { createSignedManagerCheck, restrictLinksToSignedManagers } from './trust/signed-managers.ts'
-export { formatSecretReference, formatSigningFlags, quoteForShell } from './trust/signing-flags.ts'
+export { formatSecretReference, formatSigningFlags } from './trust/signing-flags.ts'
 export { type MetadataVerifiedMarker, openMetadataVerifiedMarker } from './trust/trust-mark.ts'

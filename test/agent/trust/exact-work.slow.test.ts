@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { quoteForShell } from '@leastwise/base'
 import { parseTemplate, type Template, type TemplateFormat } from '@leastwise/secrets/parts'
 import type { ContainerSpec, Task } from '@leastwise/swarm'
 import { describe, expect, it } from 'vitest'
@@ -11,7 +12,6 @@ import {
   TEMPLATES_LABEL,
   TIMEOUT_LABEL,
 } from '../../../packages/contract/src/labels.ts'
-import { quoteForShell } from '../../../packages/peer/src/trust/signing-flags.ts'
 import { openSignedWork, secretFile, wireTask } from '../../cluster/support/signed-work-support.ts'
 
 const command = ['/opt/shop', '--serve']

@@ -241,3 +241,15 @@ describe('the hint for a missing key', { timeout: 60_000 }, () => {
     await expectHealthy()
   })
 })
+
+it('the hints for a role quote its name for the shell', { timeout: 60_000 }, async () => {
+  const [{ directory, publisher, published, provoke }, role] = [await openOperator(350), 'build(x)*']
+  await publisher.delegate(role, ['nightly-*'])
+  await publisher.sign({ 'nightly-dump': { handler: 'dump' } }, role)
+  expect(await provoke('trust status DIR', `${role} expires`)).toContain(`trust renew DIR '${role}'`)
+  const copy = await openDirectory({ directory })
+  await copy.forge({ [role]: { body: copy.bodyOf(role) } })
+  for (const [name, content] of copy.files()) writeFileSync(join(published, name), content)
+  expect(await provoke('trust status DIR', 'nodes refuse the role')).toContain(`trust rotate DIR '${role}'`)
+  expect(await provoke(`trust renew DIR ${role}`, 'an empty list')).toContain(`trust rotate DIR '${role}'`)
+})

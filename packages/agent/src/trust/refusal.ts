@@ -1,5 +1,6 @@
+import { quoteForShell } from '@leastwise/base'
 import { ClusterError, detectTemplateFormat, MAX_TASK_MESSAGE_CHARS } from '@leastwise/contract'
-import { formatSigningFlags, quoteForShell } from '@leastwise/peer'
+import { formatSigningFlags } from '@leastwise/peer'
 import type { Template } from '@leastwise/secrets/internal'
 import type { Denial } from '@leastwise/trust'
 import { formatVariableValue } from './signed-texts.ts'

@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import type { Condition } from '@leastwise/contract'
 import type { OutputStyle } from '../flags/command.ts'
 
@@ -53,7 +54,7 @@ export function describeHealthCondition(condition: Condition, { instant }: Style
       return `Node ${nodeId} refuses version ${version} of the sealed secret ${secret} since ${since}.${others} It keeps the value that it has, and gets none after a restart. Update each copy of trust/public, and run: leastwise secret seal --again ${secret} --trust DIR --zone ZONE`
     case 'trust-expiring': {
       const { role = 'timestamp', expiresAt = null } = condition
-      return `The signed metadata (role ${role}) expires at ${instant(expiresAt)}. From then on, nodes start no signed work and open no sealed value. Run: leastwise trust renew DIR${role === 'timestamp' ? '' : ` ${role}`}`
+      return `The signed metadata (role ${role}) expires at ${instant(expiresAt)}. From then on, nodes start no signed work and open no sealed value. Run: leastwise trust renew DIR${role === 'timestamp' ? '' : ` ${quoteForShell(role)}`}`
     }
     case 'service-failing':
       return `The service ${condition.service ?? '-'} does not run as it should since ${since}: ${why}. See: leastwise service ls`

@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import type { ExactFields } from '@leastwise/trust'
 
 /** The work to sign (a command, an image or a handler), as described by the flags of `trust sign`. */
@@ -10,25 +11,6 @@ export interface SignableTaskFields extends ExactFields {
 
 type Flag = readonly [name: string, value: string]
 type SigningFlagValues = Required<Omit<SignableTaskFields, 'command'>>
-
-const SHELL_SAFE_WORD_PATTERN = /^[\w%+,./:@-][\w%+,./:=@-]*$/
-/** Characters that a terminal interprets or hides. */
-const UNPRINTABLE_CHARACTER_PATTERN = /[\p{C}\p{Zl}\p{Zp}]/u
-
-const toOctalEscapes = (character: string): string =>
-  [...Buffer.from(character)].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')
-
-/**
- * Quotes one word for a POSIX shell, on one line. A word with unprintable characters is quoted as `$'…'`. The text
- * inside those quotes never contains an apostrophe. So a shell that does not support `$'…'` still executes no part of
- * the word.
- */
-export function quoteForShell(word: string): string {
-  if (SHELL_SAFE_WORD_PATTERN.test(word)) return word
-  if (!UNPRINTABLE_CHARACTER_PATTERN.test(word)) return `'${word.replaceAll("'", `'"'"'`)}'`
-  const escaped = word.replace(/['\\!\p{C}\p{Zl}\p{Zp}]/gu, (one) => (one === '\n' ? '\\n' : toOctalEscapes(one)))
-  return `$'${escaped}'`
-}
 
 /** Joins key-value pairs to a flag value such as `source=db,mode=0444`. Undefined values are left out. */
 const joinKeyValuePairs = (parts: Readonly<Record<string, number | string | undefined>>): string =>

@@ -1,3 +1,4 @@
+import { quoteForShell } from '@leastwise/base'
 import { customOf } from '../../admit/statement.ts'
 import { TrustError } from '../../errors.ts'
 import {
@@ -43,5 +44,8 @@ export function toSecretTarget(
 export function requireZone({ top }: Publication, zone: string): SignedZone {
   const signed = findZone(top.metadata, zone)
   if (signed !== null) return signed
-  throw new TrustError('ZONE_UNKNOWN', `the zone ${zone} has no key; run: trust zone DIR ${zone} --rescue KEY`)
+  throw new TrustError(
+    'ZONE_UNKNOWN',
+    `the zone ${zone} has no key; run: trust zone DIR ${quoteForShell(zone)} --rescue KEY`,
+  )
 }
