@@ -142,7 +142,8 @@ describe('task isolation on a worker that runs as root', requires('root'), () =>
     for (let look = 0; look < 20; look += 1) expect(processesOf(Number(printed))).toEqual([])
     const { id } = await manager.call<TaskAnswer>('task/run', {
       node: worker.nodeId,
-      command: ['sh', '-c', 'setsid sleep 1000 & id -u >&2; echo up >&2; sleep 1000'],
+      // All three processes exist before the shell prints `up`.
+      command: ['sh', '-c', 'setsid sleep 1000 & sleep 1000 & id -u >&2; echo up >&2; wait'],
       secrets: [],
     })
     await worker.process.wait('task-started', ({ taskId }) => taskId === id)
