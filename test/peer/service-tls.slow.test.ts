@@ -211,6 +211,17 @@ describe('services between the nodes of a cluster', requires('tmpfs'), () => {
     for (const { refusals } of services) expect(refusals[0]?.peer).toEqual({ nodeId: leaving.id, role: 'worker' })
   })
 
+  it('a worker learns of an eviction although Object.prototype has a zone', async () => {
+    const { port, refusals } = await serve(() => true)
+    await using leaving = await joinAs(manager, 'polluted-too')
+    await ask(leaving, port)
+    await whilePolluted({ zone: 'pay' }, async () => {
+      await manager.nodes.evict(leaving.id)
+      await until('the refusal', () => refusals.length > 0)
+    })
+    expect(refusals[0]?.peer).toEqual({ nodeId: leaving.id, role: 'worker' })
+  })
+
   it('a service closes the connection of an evicted node, reports the eviction, and refuses new connections from the evicted node', async () => {
     const { port, refusals } = await serve(() => true)
     const leaving = await joinAs(manager, 'leaving', 'web')
