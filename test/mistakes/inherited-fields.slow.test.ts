@@ -1,6 +1,9 @@
 // A field of `Object.prototype` widens no access: a call ignores it, or throws.
 import { once } from 'node:events'
+import { chmodSync } from 'node:fs'
 import { createServer } from 'node:https'
+import { join } from 'node:path'
+import { connect, type TLSSocket } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import * as identity from '@leastwise/identity/internal'
 import * as node from '@leastwise/identity/node/internal'
@@ -10,15 +13,19 @@ import { planIsolation } from '@leastwise/secrets/node/parts'
 import { assignmentsOf, type SecretCatalogueCommand, secretCatalogue } from '@leastwise/secrets/parts'
 import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens/parts'
 import { expect, it } from 'vitest'
-import { isSameCertificate } from '../../packages/identity/src/membership/accepted-certificates.ts'
+import { acceptedCertificate, isSameCertificate } from '../../packages/identity/src/membership/accepted-certificates.ts'
 import { operatorValidity } from '../../packages/identity/src/operator/issue-operator.ts'
 import { checkPlace } from '../../packages/secrets/src/reach.ts'
+import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import {
   ca,
   clusterId,
   createIntermediate,
   DAY_MS,
+  evictionOf,
+  hold,
+  manager,
   newId,
   now,
   ports,
@@ -28,6 +35,7 @@ import {
   worker,
 } from './support/cluster.ts'
 import { whilePolluted } from './support/environment.ts'
+import { pass } from './support/mistakes.ts'
 import { listen } from './support/network.ts'
 import { openTenant } from './support/tenant.ts'
 
@@ -79,6 +87,31 @@ it('an inherited name lets no worker pass as a manager', async () => {
 it('an inherited fingerprint makes no two certificates the same', async () => {
   const compare = () => isSameCertificate({ serial: '01', notAfter: now }, { serial: '02', notAfter: now })
   expect(await whilePolluted({ fingerprint: 'ab' }, compare)).toBe(false)
+})
+
+it('a node inherits no accepted certificate', async () => {
+  const shown = { serial: '01', notAfter: now }
+  expect(await whilePolluted({ accepted: [shown] }, () => acceptedCertificate({} as never, shown))).toBeNull()
+})
+
+it('an inherited option lets no evicted certificate through a gate', async () => {
+  const server = createServer(node.serverContextOptions(manager.tls))
+  connect({ ...node.clientContextOptions(worker.tls), host: '127.0.0.1', port: await listen(server) }).on('error', pass)
+  const [socket] = (await once(server, 'secureConnection')) as [TLSSocket]
+  const evictions = hold(
+    viewWith({ ...evictionOf(worker), kind: 'certificate', serial: worker.leaf.serial, issuerKeyId: null }),
+  )
+  using gate = await whilePolluted({ demotes: true }, () =>
+    node.createPeerGate({ roots: () => [root], now: Date.now, evictions, whenStale: 'refuse' }),
+  )
+  expect(() => gate.peerOf(socket)).toThrow(expect.objectContaining({ code: 'PEER_EVICTED' }))
+})
+
+it('an inherited option lets no group write beside a key file', requires('POSIX'), async () => {
+  const directory = tempDir()
+  chmodSync(directory, 0o770)
+  const open = async () => await node.openKeyFile(join(directory, 'key'))
+  await expect(whilePolluted({ allowGroupWrite: true }, open)).rejects.toThrow('others may write')
 })
 
 it('an inherited view is no eviction list', async () => {
