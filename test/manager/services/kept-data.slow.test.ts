@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../support/probes.ts'
+import { collectWarnings } from '../../support/warnings.ts'
 import { imageOf, NAME, startCluster } from './container-bed.ts'
 
 const volumes = ['db=/var/lib/db']
@@ -38,6 +39,16 @@ describe('the VOLUMEs of an image', requires('tmpfs'), () => {
     await manager.services.restart('db')
     await settled()
     expect(mounts()).toEqual(before)
+  })
+
+  it('the hint for a VOLUME quotes its path for the shell', async () => {
+    const warnings = collectWarnings('LEASTWISE_CONTAINER')
+    const { addWorker, apply, settled } = await startCluster()
+    const { engine } = await addWorker({ volumes })
+    engine.images.set(imageOf('first'), declaring('/data;echo heron'))
+    await apply()
+    await settled()
+    expect(warnings().join()).toMatch(/give --container-volume 'db=[\w.-]+:\/data;echo heron'/)
   })
 
   it('a copy does not start empty after a wrong path is corrected, until its files are moved or named', async () => {
