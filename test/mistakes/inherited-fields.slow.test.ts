@@ -31,6 +31,7 @@ import {
   ports,
   root,
   spiffeId,
+  trust,
   viewWith,
   worker,
 } from './support/cluster.ts'
@@ -50,6 +51,7 @@ const plan = () =>
   )
 
 it.each<[string, unknown, () => unknown]>([
+  ['zone', 'pay', () => identity.verifyPeerSync(worker.chain, trust)],
   ['level', 'directory', plan],
   ['share', ['/etc'], plan],
   ['service', 'pay', () => checkPlace({ services: ['pay'] }, {})],
