@@ -77,12 +77,16 @@ describe('task.start', requires('namespaces'), () => {
       }
       void task.start('true').then(async ({ exited }) => {
         await exited
-        outcomes.push(await text((await task.start('sh', ['-c', `echo ${OWN}`], PIPES)).child.stdout!))
+        // The end of the output can arrive after the release.
+        outcomes.push(text((await task.start('sh', ['-c', `echo ${OWN}`], PIPES)).child.stdout!))
       })
     }
     const { grant, released, errors } = await setUp({ run })
     for (const taskId of ['chain', 'fails']) await grant(taskId).then(released)
-    expect([outcomes, errors]).toMatchObject([['one\n', { signalCode: 'SIGKILL' }], [{ message: 'declined' }]])
+    expect([await Promise.all(outcomes), errors]).toMatchObject([
+      ['one\n', { signalCode: 'SIGKILL' }],
+      [{ message: 'declined' }],
+    ])
   })
 
   it('passes SIGHUP and the SIGTERM of child.kill to the program, and gives it further streams', async () => {
