@@ -23,6 +23,9 @@ const steps = fc.record({
 })
 type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
 
+/** With some seeds, no random sequence finishes a task during a drain. */
+const DRAIN = (['grant', 'signal', 'finish'] as const).map((call): Step => ({ call, taskId: 'a', drainMs: DRAIN_MS }))
+
 /** Returns the number of tasks that have finished during a drain. */
 async function runSteps(sequence: readonly Step[], options: PlaceSecretsOptions): Promise<number> {
   const [{ identity, secrets, grant, granted }, clock] = [await openLinkedPair(), createManualClock()]
@@ -84,7 +87,7 @@ async function checkSequences(numRuns: number, options: PlaceSecretsOptions = {}
     fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
       drained += await runSteps(sequence, options)
     }),
-    { seed: SEED, numRuns, endOnFailure: true, includeErrorInReport: true },
+    { seed: SEED, numRuns: numRuns + 1, examples: [[DRAIN]], endOnFailure: true, includeErrorInReport: true },
   )
   expect(drained).toBeGreaterThan(0)
 }
