@@ -105,6 +105,7 @@ const idsInBackup = new WeakMap<Member, readonly string[]>()
 
 export async function takeSnapshot(fleet: Fleet, member: Member): Promise<void> {
   idsInBackup.set(member, [...fleet.ids])
+  if (member.role === 'manager') for (const node of fleet.nodes) node.isApprovedSinceBackup = false
   fleet.world.note(member.machine.name, 'gets a snapshot')
   if (needsBackup(fleet, member)) await fleet.world.call(member.machine, 'manager.backup', snapshotOf(member))
   else copyDirectory(member.machine.directory, snapshotOf(member))
@@ -199,7 +200,8 @@ export const FAULTS = {
     // A manager that knows too little is no removal. Only a node that can get a token takes a new id by itself.
     for (const node of fleet.nodes) {
       node.isMissingInBackup = idsInBackup.get(manager)?.includes(node.nodeId) !== true
-      const takesToken = node.options['asksForTokens'] === true && node.isMissingInBackup
+      const needsApproval = node.isMissingInBackup || node.isApprovedSinceBackup === true
+      const takesToken = node.options['asksForTokens'] === true && needsApproval
       node.mayLoseIdentity ||= fleet.shape.kind === 'blocks' || takesToken
     }
     Object.assign(manager, { hasLostFiles: true, mustRefuse: new Set() })

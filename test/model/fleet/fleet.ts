@@ -29,6 +29,8 @@ export interface Member {
   mayLoseIdentity: boolean
   /** Whether the manager was restored in this round of faults, from a backup that lacks this node. */
   isMissingInBackup?: boolean
+  /** Whether the operator has approved this node after the manager's backup. */
+  isApprovedSinceBackup?: boolean
   /** The end of the newest certificate of a cluster's node. */
   notAfter?: number
   /** Whether the disk was full or restored in this round of faults. */

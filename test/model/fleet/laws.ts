@@ -129,6 +129,7 @@ async function followStatus(fleet: Fleet, manager: Member): Promise<string> {
     }
     const { failure } = await world.call(manager.machine, 'manager.nodes.approve', nodeId)
     world.note('operator', `approves ${nodeId}: ${failure?.code ?? 'done'}`)
+    for (const node of fleet.nodes) node.isApprovedSinceBackup ||= node.nodeId === nodeId && failure === undefined
   }
   if (waiting.length > 0) return 'remedied'
   if (rotation !== null) return 'rotating'
