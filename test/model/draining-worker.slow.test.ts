@@ -23,9 +23,6 @@ const steps = fc.record({
 })
 type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never
 
-/** With some seeds, no random sequence finishes a task during a drain. */
-const DRAIN = (['grant', 'signal', 'finish'] as const).map((call): Step => ({ call, taskId: 'a', drainMs: DRAIN_MS }))
-
 /** Returns the number of tasks that have finished during a drain. */
 async function runSteps(sequence: readonly Step[], options: PlaceSecretsOptions): Promise<number> {
   const [{ identity, secrets, grant, granted }, clock] = [await openLinkedPair(), createManualClock()]
@@ -83,12 +80,16 @@ async function runSteps(sequence: readonly Step[], options: PlaceSecretsOptions)
 
 async function checkSequences(numRuns: number, options: PlaceSecretsOptions = {}): Promise<void> {
   let drained = 0
-  await fc.assert(
-    fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
-      drained += await runSteps(sequence, options)
-    }),
-    { seed: SEED, numRuns: numRuns + 1, examples: [[DRAIN]], endOnFailure: true, includeErrorInReport: true },
-  )
+  // With some seeds, no task finishes during a drain. The search then continues with the next seed.
+  for (let seed = SEED; seed < SEED + 5; seed += 1) {
+    await fc.assert(
+      fc.asyncProperty(fc.array(steps, { minLength: 50, maxLength: 50 }), async (sequence) => {
+        drained += await runSteps(sequence, options)
+      }),
+      { seed, numRuns, endOnFailure: true, includeErrorInReport: true },
+    )
+    if (drained > 0) break
+  }
   expect(drained).toBeGreaterThan(0)
 }
 
