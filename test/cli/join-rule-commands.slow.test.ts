@@ -9,7 +9,7 @@ import type { JoinRuleAnswer } from '../../packages/contract/src/answers/join-ru
 import type { NodeAnswer } from '../../packages/contract/src/answers/nodes.ts'
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
 import { findProgramObstacle } from '../../packages/runner/src/programs/program-obstacle.ts'
-import { NO_ISOLATION_CAPABILITIES } from '../../packages/secrets/src/node/isolation-capabilities.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
 import { Sandbox } from '../cluster/support/cluster-processes.ts'
 import { createJwtSigner, jobClaims, podClaims } from '../cluster/support/jwt-issuer.ts'
 import { type ServerIdentity, serverIdentity } from '../identity/support/server-identity.ts'

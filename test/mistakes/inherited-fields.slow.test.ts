@@ -15,7 +15,7 @@ import { mintJoinToken, redeemJoinToken, tokenRegistry } from '@leastwise/tokens
 import { expect, it } from 'vitest'
 import { acceptedCertificate, isSameCertificate } from '../../packages/identity/src/membership/accepted-certificates.ts'
 import { operatorValidity } from '../../packages/identity/src/operator/issue-operator.ts'
-import { checkPlace } from '../../packages/secrets/src/reach.ts'
+import { checkPlace } from '../../packages/secrets/src/catalogue/reach.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 import {

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { wipeAbandonedRoots, wipeOtherRoots } from '../../packages/secrets/src/node/abandoned-roots.ts'
+import { wipeAbandonedRoots, wipeOtherRoots } from '../../packages/secrets/src/node/tmpfs/abandoned-roots.ts'
 import { requires } from '../support/probes.ts'
 import { hideOtherRoots, mockFs } from './mock-fs.ts'
 import { freshRoot } from './tmpfs-root.ts'

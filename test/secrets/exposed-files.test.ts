@@ -1,8 +1,8 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { locateRequest, readRequest } from '../../packages/secrets/src/node/blocks/program-request.ts'
-import { isOpenToOthers } from '../../packages/secrets/src/node/exposed-files.ts'
+import { isOpenToOthers } from '../../packages/secrets/src/node/isolation/exposed-files.ts'
+import { locateRequest, readRequest } from '../../packages/secrets/src/node/worker/program-request.ts'
 import { requires } from '../support/probes.ts'
 import { tempDir } from '../support/temp-dir.ts'
 

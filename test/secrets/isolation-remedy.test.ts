@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { describeIsolationRemedy } from '../../packages/secrets/src/node/isolation-remedy.ts'
+import { describeIsolationRemedy } from '../../packages/secrets/src/node/isolation/isolation-remedy.ts'
 import { requires } from '../support/probes.ts'
 import { failWith, mockFs } from './mock-fs.ts'
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
+import { drawTaskUser } from '../../packages/secrets/src/node/isolation/task-user.ts'
 import {
   endProcessesOf,
   type Processes,
   sendSignal,
   watchChildren,
 } from '../../packages/secrets/src/node/processes/task-processes.ts'
-import { drawTaskUser } from '../../packages/secrets/src/node/processes/task-user.ts'
 
 interface Fake {
   readonly uid: number

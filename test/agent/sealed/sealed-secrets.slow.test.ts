@@ -12,7 +12,7 @@ import {
 import { decodeEvents, requiredGenerationOf } from '../../../packages/manager/src/state/event-kinds.ts'
 import { isSealedSecret } from '../../../packages/manager/src/state/parts/sealed-secrets.ts'
 import { findProgramObstacle } from '../../../packages/runner/src/programs/program-obstacle.ts'
-import { NO_ISOLATION_CAPABILITIES } from '../../../packages/secrets/src/node/isolation-capabilities.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
 import { copyData } from '../../support/copy-data.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -10,7 +10,7 @@ import type { HandledTask, TaskHandler } from '../../../packages/agent/src/tasks
 import { openTaskHistory } from '../../../packages/agent/src/tasks/task-history.ts'
 import { openTaskDirectoriesOnDisk } from '../../../packages/runner/src/mounts/disk-mount.ts'
 import { openDeliveryLocation } from '../../../packages/runner/src/mounts/mount.ts'
-import { NO_ISOLATION_CAPABILITIES } from '../../../packages/secrets/src/node/isolation-capabilities.ts'
+import { NO_ISOLATION_CAPABILITIES } from '../../../packages/secrets/src/node/isolation/isolation-capabilities.ts'
 import { secret, startExecutor, task } from '../../cluster/support/executor-support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { until } from '../../support/until.ts'

@@ -8,8 +8,8 @@ import {
 } from '@leastwise/base/node'
 import { createManualClock } from '@leastwise/secrets/node'
 import { onTestFinished, vi } from 'vitest'
-import { decodeAnswer } from '../../../packages/secrets/src/node/blocks/answer.ts'
-import { openSecrets } from '../../../packages/secrets/src/node/blocks/open-secrets.ts'
+import { decodeAnswer } from '../../../packages/secrets/src/node/protocol/answer.ts'
+import { openSecrets } from '../../../packages/secrets/src/node/server/open-secrets.ts'
 import { newKey } from '../../base/blocks/support.ts'
 import { readAnswer } from './support.ts'
 

@@ -1,6 +1,6 @@
 import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
 import { expect, it, vi } from 'vitest'
-import { openSecrets } from '../../../packages/secrets/src/node/blocks/open-secrets.ts'
+import { openSecrets } from '../../../packages/secrets/src/node/server/open-secrets.ts'
 import { newKey } from '../../base/blocks/support.ts'
 import { testStore } from '../../support/test-store.ts'
 import { until } from '../../support/until.ts'

@@ -14,7 +14,7 @@ import {
 } from '@leastwise/secrets/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { onTestFinished } from 'vitest'
-import { decodeAnswer } from '../../../packages/secrets/src/node/blocks/answer.ts'
+import { decodeAnswer } from '../../../packages/secrets/src/node/protocol/answer.ts'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { testStore } from '../../support/test-store.ts'
 import { until } from '../../support/until.ts'

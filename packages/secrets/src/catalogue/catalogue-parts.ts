@@ -1,8 +1,8 @@
-import type { AssignedSecret, AssignedTask } from '../assignments.ts'
-import type { PersistentMap } from '../persistent-map.ts'
-import type { Reach } from '../reach.ts'
+import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'
 import type { SecretName } from '../secret-name.ts'
 import type { GrantReference } from './catalogue-events.ts'
+import type { PersistentMap } from './persistent-map.ts'
+import type { Reach } from './reach.ts'
 import type { SecretValues } from './secret-values.ts'
 
 /** A secret in the state of the catalogue. Its value is a `Secret`, so printing the state does not reveal it. */

@@ -4,12 +4,12 @@ import { text } from 'node:stream/consumers'
 import { isError } from '@leastwise/base'
 import { SecretsError } from '../../errors.ts'
 import { Secret } from '../../secret.ts'
-import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from '../isolation-capabilities.ts'
+import type { IsolationCapabilities, IsolationLevel, IsolationProgram } from '../isolation/isolation-capabilities.ts'
+import { type IsolationRequest, planIsolation } from '../isolation/task-isolation.ts'
+import { drawTaskUser } from '../isolation/task-user.ts'
 import { findProgram, PROGRAM_DIRECTORIES } from '../system-programs.ts'
-import { type IsolationRequest, planIsolation } from '../task-isolation.ts'
-import type { TmpfsMount } from '../tmpfs-mount.ts'
+import type { TmpfsMount } from '../tmpfs/tmpfs-mount.ts'
 import { startTask } from './start-task.ts'
-import { drawTaskUser } from './task-user.ts'
 
 /** Options of {@link probeIsolation}. */
 export interface ProbeIsolationOptions {

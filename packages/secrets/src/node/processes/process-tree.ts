@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
-import { handlesSignal, ignoresSignal, parseProcessorTicks } from '../../proc-text.ts'
-import type { IsolationLevel } from '../isolation-capabilities.ts'
-import { RESET_SIGNALS } from '../isolation-script.ts'
+import { handlesSignal, ignoresSignal, parseProcessorTicks } from '../../linux/proc-text.ts'
+import type { IsolationLevel } from '../isolation/isolation-capabilities.ts'
+import { RESET_SIGNALS } from '../isolation/isolation-script.ts'
 import { childrenOf, type Processes } from './task-processes.ts'
 
 /** Identifies a running task by the process that the worker has started for it, and by its isolation level. */

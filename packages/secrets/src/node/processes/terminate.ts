@@ -1,5 +1,5 @@
 import { constants, lstatSync, readlinkSync } from 'node:fs'
-import { parseExitCode, parseProcessStat, showsExitCode } from '../../proc-text.ts'
+import { parseExitCode, parseProcessStat, showsExitCode } from '../../linux/proc-text.ts'
 import { flatten, programsOf, type TaskProcess, type TaskRoot } from './process-tree.ts'
 import { childrenOf, type Processes, sendSignal, startOf, until } from './task-processes.ts'
 

@@ -1,0 +1,122 @@
+import {
+  checkArray,
+  checkAwaited,
+  checkNoInheritedZone,
+  checkNotPolluted,
+  checkString,
+  isBytes,
+  readField,
+} from '@leastwise/base'
+import { SecretsError } from '../errors.ts'
+import { MAX_REACH } from '../limits.ts'
+import { unshared } from './unshared.ts'
+
+/** Restricts which tasks can get a secret. A field that is absent allows all tasks. */
+export interface Reach {
+  /** Only tasks on nodes in one of these zones can get the secret. */
+  readonly zones?: readonly string[] | undefined
+  /** Only tasks that belong to one of these services can get the secret. */
+  readonly services?: readonly string[] | undefined
+}
+
+/** The zone in which a task runs, and the service to which it belongs, according to the application's own records. */
+export interface TaskPlace {
+  readonly zone?: string
+  readonly service?: string
+}
+
+// The name of a zone or a service has the form of a DNS label.
+const NAME = /^[a-z](?:[0-9a-z-]{0,38}[0-9a-z])?$/
+
+/**
+ * Validates the name of a service, and returns it.
+ *
+ * @throws {@link SecretsError} `SECRET_REACH_INVALID` if it is invalid.
+ */
+export function parseService(text: string): string {
+  checkString('the name of a service', text)
+  if (NAME.test(text)) return text
+  throw new SecretsError(
+    'SECRET_REACH_INVALID',
+    'the name of a service must have 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the name',
+  )
+}
+
+function checkNames(names: readonly string[] | undefined): readonly string[] | undefined {
+  if (names === undefined) return undefined
+  checkArray('zones and services', names)
+  for (const name of names) checkString('the name of a zone or service', name)
+  if (names.length < 1 || names.length > MAX_REACH || !names.every((name) => NAME.test(name)))
+    throw new SecretsError(
+      'SECRET_REACH_INVALID',
+      `there must be 1 to ${MAX_REACH} zones or services, each with a name of 1 to 40 characters of a-z, 0-9 and hyphen, a letter first; correct the names, or leave them out`,
+    )
+  return Object.freeze([...new Set(names)].sort())
+}
+
+/**
+ * Validates the zones and services to which a secret is restricted. Returns them sorted and without duplicates.
+ *
+ * @throws {@link SecretsError} `SECRET_REACH_INVALID` if a name is invalid, or a list is empty or too long.
+ */
+export function checkReach(reach: Reach): Reach {
+  checkAwaited('the reach', reach)
+  const [zones, services] = [checkNames(reach.zones), checkNames(reach.services)]
+  return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
+}
+
+/** Most fields fail this quick test. */
+const MAY_SPELL = { zones: /^[zones]{4,5}$/i, services: /^[services]{7,8}$/i } as const
+
+const lettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '').split('').sort().join('')
+
+/**
+ * Refuses a field that is meant as a limit and would be ignored, such as `zone` or `Services`. Other fields pass.
+ *
+ * @throws TypeError
+ */
+export function checkReachSpelling(command: Reach): void {
+  for (const [field, value] of Object.entries<unknown>({ ...command })) {
+    if (value === undefined || value === null) continue
+    for (const limit of ['zones', 'services'] as const)
+      if (command[limit] === undefined && MAY_SPELL[limit].test(field) && lettersOf(field) === lettersOf(limit))
+        throw new TypeError(
+          `a secret has no field ${JSON.stringify(field)}; give ${limit} with a list of names, or leave it out`,
+        )
+  }
+}
+
+/** Copies only the fields `zones` and `services` of an object. The result is empty for an unrestricted secret. */
+export const reachOf = (reach: Reach): Reach => {
+  const [zones, services] = [readField(reach, 'zones'), readField(reach, 'services')]
+  return {
+    ...(zones === undefined ? {} : { zones: unshared(zones) }),
+    ...(services === undefined ? {} : { services: unshared(services) }),
+  }
+}
+
+/** A host's database may return a list as text or as a `Buffer`, in which `includes` would find a part of a name. */
+const namesOf = (names: Reach['zones'] | string | Uint8Array): Reach['zones'] =>
+  typeof names === 'string' || isBytes(names) ? (String(names).match(/[\w-]+/g) ?? []) : names
+
+/**
+ * Checks that the zone and service of a task are among those to which a secret is restricted.
+ *
+ * @throws {@link SecretsError} `SECRET_WRONG_ZONE` or `SECRET_WRONG_SERVICE` otherwise.
+ */
+export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
+  checkAwaited('the reach', reach)
+  checkNoInheritedZone()
+  const [zones, services] = [namesOf(reach.zones), namesOf(reach.services)]
+  if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
+    throw new SecretsError(
+      'SECRET_WRONG_ZONE',
+      `a secret of the task is only for nodes of zone ${zones.join(' or ')}, and this node is not one; run the task there`,
+    )
+  if (services !== undefined) checkNotPolluted('service')
+  if (services !== undefined && (service === undefined || !services.includes(service)))
+    throw new SecretsError(
+      'SECRET_WRONG_SERVICE',
+      `a secret of the task is only for the service ${services.join(' or ')}, and this task belongs to ${service ?? 'none'}; give it that service if it is one of its tasks`,
+    )
+}

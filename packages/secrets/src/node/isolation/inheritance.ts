@@ -1,0 +1,153 @@
+import type { StdioOptions } from 'node:child_process'
+import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { unavailable } from '../system-error.ts'
+import { findProgram, lacksOption } from '../system-programs.ts'
+import { carried, launchScript } from './isolation-script.ts'
+import type { IsolationPlan } from './task-isolation.ts'
+
+/** `O_CLOEXEC` as proc_pid_fdinfo(5) shows it. */
+const CLOSED_ON_EXEC = 0o2000000
+const STANDARD_STREAMS = 3
+
+/**
+ * Returns the file descriptors that a child would inherit unintentionally. The worker's parent or an addon has opened
+ * them. Only Linux can list them.
+ */
+function openToChildren(): readonly number[] {
+  if (!existsSync('/proc/self')) return []
+  return readdirSync('/proc/self/fd')
+    .map(Number)
+    .filter((descriptor) => {
+      if (descriptor < STANDARD_STREAMS) return false
+      try {
+        const [, flags = '0'] =
+          /^flags:\s*([0-7]+)$/m.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'utf8')) ?? []
+        return (Number.parseInt(flags, 8) & CLOSED_ON_EXEC) === 0
+      } catch {
+        // The descriptor is already closed. `readdirSync` used it to list the directory.
+        return false
+      }
+    })
+}
+
+/**
+ * Calls `start` with `stdio` options that put `/dev/null` in place of each file descriptor that the child would
+ * otherwise inherit. Node cannot close a descriptor in a child. Closing it in the worker could release a lock that the
+ * worker's supervisor holds through it.
+ *
+ * @param start - Called once, with the changed options.
+ */
+export function withoutInheritedFiles<Result>(given: StdioOptions, start: (stdio: StdioOptions) => Result): Result {
+  const inherited = openToChildren()
+  if (inherited.length === 0) return start(given)
+  const streams = typeof given === 'string' ? [given, given, given] : [...given]
+  // Deno cannot pass one descriptor in two places.
+  const opened: number[] = []
+  try {
+    for (const descriptor of inherited) {
+      while (streams.length <= descriptor) streams.push('ignore')
+      const wanted = streams[descriptor]
+      if (wanted !== 'ignore' && wanted !== null && wanted !== undefined) continue
+      const nothing = openSync('/dev/null', 'r+')
+      opened.push(nothing)
+      streams[descriptor] = nothing
+    }
+    return start(streams)
+  } finally {
+    for (const nothing of opened) closeSync(nothing)
+  }
+}
+
+/** The system call number of keyctl(2), for each value of `process.arch`. */
+const KEYCTL: Readonly<Partial<Record<string, number>>> = {
+  arm: 311,
+  arm64: 219,
+  ia32: 288,
+  loong64: 219,
+  ppc64: 271,
+  riscv64: 219,
+  s390x: 280,
+  x64: 250,
+}
+/**
+ * A Perl script that joins a new, empty session keyring, and then executes the task. It ignores EPERM and ENOSYS: they
+ * mean that keyrings are forbidden, and then the task cannot use them either. No program that is on every machine can
+ * do this, and Perl is more common than keyctl(1).
+ */
+const FRESH_KEYRING =
+  'my $call = shift; syscall($call, 1, 0) < 0 && $! != 1 && $! != 38 && die "no keyring for the task: $!\\n"; exec { $ARGV[0] } @ARGV; exit 127'
+
+function freshKeyring(): readonly string[] {
+  const [perl, call] = [findProgram('perl'), KEYCTL[process.arch]]
+  return perl === null || call === undefined ? [] : [perl, '-e', FRESH_KEYRING, '--', String(call)]
+}
+
+/** Searches for the command as execvp(3) does, so that a missing command fails before any process is started. */
+export function checkCommand({ command, cwd, env }: Pick<IsolationPlan, 'command' | 'cwd' | 'env'>): void {
+  const directories = command.includes('/') ? [cwd] : (env['PATH'] ?? '/bin:/usr/bin').split(':')
+  let fault: unknown
+  for (const directory of directories) {
+    try {
+      accessSync(resolve(cwd, directory, command), constants.X_OK)
+      return
+    } catch (error) {
+      fault = error
+    }
+  }
+  throw fault
+}
+
+/** The command line and environment of a task, as {@link withoutInheritedRights} returns them for `spawn`. */
+export interface Launch {
+  readonly command: string
+  readonly args: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+}
+
+/**
+ * A line of a script that follows `setpriv --pdeathsig`. If this process was killed before `setpriv` ran, the kernel
+ * sends no signal, and the task would outlive its worker.
+ */
+const exitIfOrphaned = (): string => `[ "$PPID" = ${process.pid} ] || exit 1`
+
+let isLimited: boolean | undefined
+
+/** The `setpriv` of BusyBox, and of util-linux before 2.33, lacks `--pdeathsig`. Only level `directory` does without. */
+function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] {
+  const deathSignal = ['--pdeathsig', 'KILL']
+  if (level === 'directory' && (isLimited ??= lacksOption(setpriv, deathSignal))) return ['--no-new-privs']
+  return [...deathSignal, '--inh-caps=-all', '--no-new-privs']
+}
+
+/**
+ * Returns the command line that starts a task with a new session keyring. The task also cannot gain privileges or
+ * outlive its worker. At level `namespace`, the plan already ensures those two.
+ *
+ * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` if a program that level `uid` needs is missing.
+ * @throws Error of `node:fs` if the command cannot be executed, except at level `namespace`.
+ */
+export function withoutInheritedRights(plan: IsolationPlan): Launch {
+  const keyring = freshKeyring()
+  const [setpriv, sh] = [findProgram('setpriv'), findProgram('sh')]
+  if (plan.level === 'namespace') {
+    const words = [...plan.args]
+    // A host may have changed the plan. Its own program could fork, and further options belong to `setpriv`.
+    const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
+    if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')
+    const [command, ...args] = [...keyring, plan.command, ...words]
+    return { command: command ?? plan.command, args, env: plan.env }
+  }
+  checkCommand(plan)
+  if (setpriv === null || sh === null) {
+    if (plan.level === 'directory') return plan
+    throw unavailable(
+      'setpriv is missing, which keeps a task from gaining root through setuid programs; install util-linux',
+    )
+  }
+  const env = carried(plan.env)
+  const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]
+  const script = `${exitIfOrphaned()}\n${launchScript(Object.keys(env).length)}`
+  const launch = [sh, '-c', script, 'sh', plan.command, ...plan.args]
+  return { command: command ?? setpriv, args: [...args, ...launch], env }
+}

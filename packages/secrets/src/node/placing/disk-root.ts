@@ -1,0 +1,83 @@
+// The directory for secret files on a system without a tmpfs. It does not stop an attacker who steals the disk.
+
+import { randomBytes } from 'node:crypto'
+import { accessSync, constants, realpathSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { emitWarning } from '@leastwise/base/node'
+import { SecretsError } from '../../errors.ts'
+import { listDirectoryOrEmpty, SOCKET_SUFFIX, wipeDeliveryRootIfWorkerDead } from '../tmpfs/abandoned-roots.ts'
+import { provePrivate } from '../tmpfs/prove-tmpfs.ts'
+import { openDiskMount } from '../tmpfs/tmpfs-mount.ts'
+import { isOwnDirectory } from './placed-files.ts'
+import { createRootPool, type FileMount, type FileRoot, type ProcessRootOptions, tieToProcess } from './process-root.ts'
+
+/** The temporary directory also has the user's own files, so no other name is ever wiped. */
+const ROOT_NAME_PATTERN = /^leastwise-disk-[0-9a-f]{12}$/
+/** The limit of macOS for the path of a socket, without the final zero byte. */
+const MAX_SOCKET_PATH_BYTES = 103
+
+let hasWarned = false
+
+function realWritablePath(directory: string | undefined): string | undefined {
+  if (directory === undefined) return undefined
+  try {
+    accessSync(directory, constants.W_OK)
+    return realpathSync(directory)
+  } catch {
+    return undefined
+  }
+}
+
+function newRootPath(tmpfs: string | undefined): string {
+  // A program may name a directory that only its servers have.
+  const parent = realWritablePath(tmpfs) ?? realWritablePath(tmpdir())
+  if (parent === undefined)
+    throw new SecretsError(
+      'MOUNT_FAILED',
+      `${tmpdir()} is missing or not writable; set TMPDIR to a directory of your own`,
+    )
+  const root = join(parent, `leastwise-disk-${randomBytes(6).toString('hex')}`)
+  const excess = Buffer.byteLength(root + SOCKET_SUFFIX) - MAX_SOCKET_PATH_BYTES
+  if (excess <= 0) return root
+  throw new SecretsError(
+    'MOUNT_FAILED',
+    `the path ${parent} is ${excess} bytes too long for a socket; give a shorter one in the option tmpfs`,
+  )
+}
+
+async function openRoot({ tmpfs, reach }: ProcessRootOptions): Promise<FileRoot> {
+  const path = newRootPath(tmpfs)
+  const prove = (): void => provePrivate(path, reach === 'tasks' ? 0o711 : 0o700)
+  prove()
+  const root = await tieToProcess({ ...openDiskMount(path), swappable: true }, prove)
+  if (!hasWarned)
+    emitWarning(
+      `secrets are written to the disk in ${dirname(path)}, and tasks are not isolated; use dangerouslyWriteSecretsToDisk only for development`,
+      { code: 'LEASTWISE_SECRETS_ON_DISK' },
+    )
+  hasWarned = true
+  const restore = async (): Promise<void> => {
+    await root.restore()
+    // Another user can create the path again after a clean-up job has removed it.
+    prove()
+  }
+  return { ...root, restore }
+}
+
+/** Wipes the roots of this user's dead processes. A root without a socket belongs to a process that is starting. */
+async function wipeRootsBeside(own: string): Promise<void> {
+  const names = new Set(listDirectoryOrEmpty(dirname(own)))
+  for (const name of names) {
+    if (!ROOT_NAME_PATTERN.test(name) || !names.has(name + SOCKET_SUFFIX)) continue
+    const root = join(dirname(own), name)
+    // The files of another process must not keep this one from starting.
+    if (root !== own && isOwnDirectory(root)) await wipeDeliveryRootIfWorkerDead(root, openDiskMount).catch(() => false)
+  }
+}
+
+const holdOnDisk = /* @__PURE__ */ createRootPool<FileMount>(wipeRootsBeside)
+
+/** As `holdProcessRoot`, but on any file system. The default place is the user's temporary directory. */
+export const holdDiskRoot = async (options: ProcessRootOptions): Promise<FileRoot> =>
+  await holdOnDisk([options.reach, options.tmpfs], async () => await openRoot(options))

@@ -1,0 +1,178 @@
+import { randomBytes } from 'node:crypto'
+import { existsSync, realpathSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { createSerialQueue } from '@leastwise/base'
+import { hasProcFile } from '@leastwise/base/node'
+import { SecretsError } from '../../errors.ts'
+import type { ExchangeableMount } from '../../ports.ts'
+import { checkTarget } from '../../reference.ts'
+import { startKeeper } from '../processes/process-watch.ts'
+import { placingFault } from '../system-error.ts'
+import { findProgram } from '../system-programs.ts'
+import { SOCKET_SUFFIX, wipeAbandonedRoots, wipeOtherRoots } from '../tmpfs/abandoned-roots.ts'
+import { chooseTmpfs } from '../tmpfs/choose-tmpfs.ts'
+import { openTmpfsMount, type TmpfsMount } from '../tmpfs/tmpfs-mount.ts'
+
+/** A directory for secret files (a delivery root) that is wiped when this process ends. */
+export interface ProcessRoot {
+  readonly mount: ExchangeableMount & TmpfsMount
+  /** Creates the directory again if it was removed, as systemd does at a logout. Call it before placing files. */
+  readonly restore: () => Promise<void>
+  /** Gives up this caller's use of the directory. Call it once. The last call removes the directory. */
+  readonly release: () => Promise<void>
+}
+
+/** A mount in memory, or on a disk for development. */
+export type FileMount = ExchangeableMount & Omit<TmpfsMount, 'kind'>
+
+/** A {@link ProcessRoot} with any kind of mount. */
+export interface FileRoot<Mount extends FileMount = FileMount> extends Omit<ProcessRoot, 'mount'> {
+  readonly mount: Mount
+}
+
+/** Options of {@link holdProcessRoot}: the parent directory, and which users may traverse the new directory. */
+export interface ProcessRootOptions {
+  readonly tmpfs: string | undefined
+  readonly reach: 'owner' | 'tasks'
+  /** A fixed name for the directory in `tmpfs`. Its content is wiped, so no other process may use that name. */
+  readonly name?: string
+}
+
+/** The kernel's limit for the path of a socket, without the final zero byte. */
+const MAX_SOCKET_PATH_BYTES = 107
+
+/**
+ * This script exits when it reads a line. If its input closes instead, this process has ended. The script then empties
+ * and removes the files in its working directory, which is the root.
+ *
+ * It uses the root's path only for `rmdir` and for the socket, because another user can create that path again after
+ * the root is removed. The socket stays while a file is left, so that the next process finds the root.
+ */
+const WIPE_SCRIPT = `trap '' HUP INT TERM
+read -r over && exit 0
+chmod -R u+rwX .
+find . -xdev -type f -exec sh -c 'for file; do : >"$file"; done' sh {} +
+find . -xdev -mindepth 1 -delete
+rmdir "$1" && rm -f "$1${SOCKET_SUFFIX}"`
+
+/** Returns the path of a new root in the caller's directory, without symbolic links. */
+function rootIn(tmpfs: string, name: string): string {
+  let parent = resolve(tmpfs)
+  try {
+    parent = realpathSync(parent)
+  } catch {
+    // `chooseTmpfs` reports the problem with the path later.
+  }
+  const root = join(parent, name)
+  const excess = Buffer.byteLength(root + SOCKET_SUFFIX) - MAX_SOCKET_PATH_BYTES
+  if (excess <= 0) return root
+  throw new SecretsError(
+    'MOUNT_FAILED',
+    `the path of the tmpfs is ${excess} bytes too long for a socket; choose a shorter path`,
+  )
+}
+
+/** Starts a shell that wipes a root when this process ends. Returns a function that cancels the wiping. */
+export function startWiper(root: string): () => void {
+  // Without a shell, the files stay until the next process wipes the abandoned roots.
+  const sh = findProgram('sh')
+  const keeper = sh === null ? null : startKeeper(sh, ['-c', WIPE_SCRIPT, 'sh', root], root)
+  return () => void keeper?.stdin?.end('\n')
+}
+
+/** Arranges that a shell or a later process wipes a root. Returns a function that cancels both. */
+async function wipeAfterExit(root: string): Promise<() => void> {
+  const unmark = await wipeAbandonedRoots(root, () => undefined)
+  const cancel = startWiper(root)
+  return () => {
+    unmark()
+    cancel()
+  }
+}
+
+async function openRoot(
+  tmpfs: string | undefined,
+  reach: ProcessRootOptions['reach'],
+  fixed?: string,
+): Promise<ProcessRoot> {
+  if (!hasProcFile('/proc/self/mountinfo'))
+    throw new SecretsError(
+      'NOT_TMPFS',
+      'secrets must stay in memory, and this system has no in-memory file system; run this on Linux',
+    )
+  const name = randomBytes(8).toString('hex')
+  if (fixed !== undefined) checkTarget(fixed)
+  const where = tmpfs === undefined ? {} : { directory: rootIn(tmpfs, fixed ?? `leastwise-${name}`) }
+  const mount = chooseTmpfs({ name, reach, ...where })
+  return await tieToProcess(mount, () => openTmpfsMount(mount.root, { reach })[Symbol.dispose]())
+}
+
+/**
+ * Takes over a new mount, so that it is wiped when this process ends.
+ *
+ * @param recreate - Creates and verifies the directory after it was removed.
+ */
+export async function tieToProcess<Mount extends FileMount>(
+  mount: Mount,
+  recreate: () => void,
+): Promise<FileRoot<Mount>> {
+  try {
+    let cancelWiping: (() => void) | null = await wipeAfterExit(mount.root)
+    const restore = async (): Promise<void> => {
+      if (cancelWiping !== null && existsSync(mount.root)) return
+      // Start a new shell. The working directory of the old shell was removed, so it would not find the new files.
+      cancelWiping?.()
+      cancelWiping = null
+      recreate()
+      cancelWiping = await wipeAfterExit(mount.root)
+    }
+    const release = async (): Promise<void> => {
+      // If this fails, the socket and the shell stay. So the shell wipes the files when this process ends.
+      await mount.remove()
+      cancelWiping?.()
+    }
+    return { mount, restore, release }
+  } catch (error) {
+    await mount.remove()
+    throw placingFault(error)
+  }
+}
+
+/** Returns a function that gives the callers with the same key one root, until the last of them releases it. */
+export function createRootPool<Mount extends FileMount>(
+  wipeOthers: (own: string) => Promise<void>,
+): (key: readonly unknown[], open: () => Promise<FileRoot<Mount>>) => Promise<FileRoot<Mount>> {
+  const openRoots = new Map<string, { readonly root: FileRoot<Mount>; users: number }>()
+  const inTurn = createSerialQueue()
+  const hold = async (key: string, open: () => Promise<FileRoot<Mount>>): Promise<FileRoot<Mount>> => {
+    const shared = openRoots.get(key) ?? { root: await open(), users: 0 }
+    openRoots.set(key, shared)
+    shared.users += 1
+    const { mount } = shared.root
+    await wipeOthers(mount.root)
+    const release = async (): Promise<void> => {
+      await inTurn(async () => {
+        shared.users -= 1
+        if (shared.users > 0) return
+        openRoots.delete(key)
+        await shared.root.release()
+      })
+    }
+    return { mount, restore: async () => await inTurn(shared.root.restore), release }
+  }
+  return async (key, open) => await inTurn(async () => await hold(JSON.stringify(key), open))
+}
+
+const holdInMemory = /* @__PURE__ */ createRootPool<ProcessRoot['mount']>(
+  async (own) => await wipeOtherRoots(own, () => undefined, [dirname(own)]),
+)
+
+/**
+ * Opens a directory for secret files that is wiped when this process ends, even if it is killed. Callers with the same
+ * options share one directory, so a thousand callers need only one socket and one shell. Each call also wipes the
+ * directories of dead processes.
+ */
+export const holdProcessRoot = async (options: ProcessRootOptions): Promise<ProcessRoot> => {
+  const { reach, tmpfs, name } = options
+  return await holdInMemory([reach, tmpfs, name], async () => await openRoot(tmpfs, reach, name))
+}

@@ -1,0 +1,51 @@
+import { closeSync, constants, fstatSync, openSync, readlinkSync, type Stats, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { hasProcFile } from '@leastwise/base/node'
+import { SecretsError } from '../../errors.ts'
+
+/** The path `/proc/PID/fd` of this process. It is resolved at the first use, so that an import reads no file. */
+let descriptors: string | null | undefined
+
+/**
+ * Returns a path below `/proc` that refers to an open directory, even if the directory is renamed or replaced. On
+ * systems other than Linux, it returns `path`.
+ */
+export function anchorOf(descriptor: number, path: string): string {
+  // The kernel resolves a path with the pid faster than a path with the link `self`.
+  descriptors ??= hasProcFile('/proc/self/fd') ? `/proc/${readlinkSync('/proc/self')}/fd` : null
+  return descriptors === null ? path : `${descriptors}/${descriptor}`
+}
+
+/**
+ * Checks that a file is on the expected device. Another file system that is mounted there may be a disk, and must not
+ * be wiped.
+ *
+ * @param device - The device of the file system that was verified to be in memory.
+ * @throws {@link SecretsError} `MOUNT_FAILED`
+ */
+export function checkDevice({ dev }: Pick<Stats, 'dev'>, device: number): void {
+  if (dev === device) return
+  throw new SecretsError(
+    'MOUNT_FAILED',
+    'another file system is mounted in the directory for secrets; unmount it, so that they stay in memory',
+  )
+}
+
+/** Returns the device number of the parent directory of `path`. */
+export const deviceAbove = (path: string): number => statSync(dirname(path)).dev
+
+/**
+ * Opens a subdirectory of a verified directory, without following a symbolic link. Returns the file descriptor.
+ *
+ * @throws {@link SecretsError} `MOUNT_FAILED` when another file system is mounted there.
+ */
+export function openInside(path: string): number {
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
+  try {
+    checkDevice(fstatSync(descriptor), deviceAbove(path))
+    return descriptor
+  } catch (error) {
+    closeSync(descriptor)
+    throw error
+  }
+}

@@ -1,0 +1,69 @@
+import { dirname } from 'node:path'
+import { checkShape } from '@leastwise/base'
+import { SecretsError } from '../../errors.ts'
+import { checkId } from '../../limits.ts'
+import type { ExchangeableMount } from '../../ports.ts'
+import { openTmpfsMount, type TmpfsMount, type TmpfsMountOptions } from './tmpfs-mount.ts'
+
+/** Options of {@link chooseTmpfs}. */
+export interface ChooseTmpfsOptions extends TmpfsMountOptions {
+  /** A name that is unique among the workers of this machine, such as the node's id. It becomes part of a file name. */
+  readonly name: string
+  /** The directory to use. If it is given, the default locations are not tried. */
+  readonly directory?: string
+}
+
+/**
+ * Returns the paths that {@link chooseTmpfs} tries for a worker's secret files, in order. That is only `directory` if
+ * it is given. Otherwise it is a path in `/dev/shm`, and then one in `/run/user/UID`.
+ *
+ * @throws {@link SecretsError} `ID_INVALID` if `name` is not safe in a file name.
+ */
+export function tmpfsCandidates({ name, directory }: ChooseTmpfsOptions, uid: number): readonly string[] {
+  checkId(name, 'node')
+  if (directory !== undefined) return [directory]
+  return [`/dev/shm/leastwise-${uid}-${name}`, `/run/user/${uid}/leastwise-${name}`]
+}
+
+/**
+ * Opens a directory in memory for the secret files of a worker. It takes the first path of {@link tmpfsCandidates} that
+ * is on tmpfs or ramfs, and that no other user can replace.
+ *
+ * @throws {@link SecretsError} if no path is usable. It has the code of the last failure, which is `MOUNT_FAILED`
+ *   on a machine without `/run/user/UID`. If several paths were tried, `cause` has all errors.
+ * @see {@link openTmpfsMount}
+ *
+ * @example
+ * ```ts
+ * import { readFileSync } from 'node:fs'
+ * import { deliver, planDelivery } from 'leastwise/secrets'
+ * import { chooseTmpfs } from 'leastwise/secrets/node'
+ *
+ * const mount = chooseTmpfs({ name: 'worker-1' })
+ * const plan = planDelivery('web', [{ secretId: 'db', target: 'password' }], null)
+ * const directory = await deliver(mount, plan, { read: async () => '1234' })
+ * assert.equal(readFileSync(`${directory}/password`, 'utf8'), '1234')
+ * await mount.remove()
+ * ```
+ */
+export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & TmpfsMount {
+  checkShape('options', options, 'name', "{ name }, such as the node's id")
+  const failures: SecretsError[] = []
+  const candidates = tmpfsCandidates(options, process.geteuid?.() ?? 0)
+  for (const candidate of candidates) {
+    try {
+      return openTmpfsMount(candidate, options)
+    } catch (error) {
+      if (!(error instanceof SecretsError)) throw error
+      failures.push(error)
+    }
+  }
+  const last = failures.at(-1)
+  if (last === undefined || failures.length === 1)
+    throw last ?? new TypeError('expected at least one candidate directory')
+  throw new SecretsError(
+    last.code,
+    `no memory-only directory was found: ${failures.map(({ message }, at) => `${dirname(candidates[at] ?? '')}: ${message}`).join('; ')}`,
+    { cause: new AggregateError(failures) },
+  )
+}

@@ -1,0 +1,136 @@
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  ftruncateSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  rmdirSync,
+  unlinkSync,
+  writeSync,
+} from 'node:fs'
+import { MAX_SECRET_BYTES } from '../../limits.ts'
+import { systemCode } from '../system-error.ts'
+import { anchorOf, checkDevice, deviceAbove } from './anchor.ts'
+
+const ZEROS = new Uint8Array(65_536)
+/** The unit of the field `blocks` of stat(2). */
+const BLOCK_BYTES = 512
+
+// If the file was replaced by a link or a pipe, `open` must neither follow the link nor block.
+const OPEN_FOR_WIPING = constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+
+const OPEN_DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW
+
+/**
+ * Opens a path even if its mode denies access to its owner, by changing the mode first. Examples are a file of mode
+ * 0400, and a directory whose permissions a task has removed. Root needs no change of the mode.
+ */
+function openAnyway(path: string, flags: number, mode: 0o600 | 0o700): number {
+  try {
+    return openSync(path, flags)
+  } catch (error) {
+    if (systemCode(error) !== 'EACCES' || lstatSync(path).isSymbolicLink()) throw error
+    chmodSync(path, mode)
+    return openSync(path, flags)
+  }
+}
+
+/**
+ * Overwrites a file with zeros in place, so that a process that has it open or mapped reads zeros from then on.
+ *
+ * The file's owner may have made it a huge sparse file, and writing zeros there would use up memory. So a file is first
+ * truncated to the maximum size of a secret, and a file with holes is truncated to nothing.
+ *
+ * @param options - `device` is the device on which the file must be. `away` unlinks or replaces the file's name. It is
+ *   called after the file is opened, and before it is overwritten.
+ */
+export function overwrite(
+  path: string,
+  { device, away }: { readonly device?: number; readonly away?: () => void },
+): void {
+  const descriptor = openAnyway(path, OPEN_FOR_WIPING, 0o600)
+  try {
+    const found = fstatSync(descriptor)
+    if (device !== undefined) checkDevice(found, device)
+    away?.()
+    let { size, blocks } = found
+    if (size > MAX_SECRET_BYTES) {
+      ftruncateSync(descriptor, MAX_SECRET_BYTES)
+      ;({ size, blocks } = fstatSync(descriptor))
+    }
+    if (blocks * BLOCK_BYTES < size) ftruncateSync(descriptor, 0)
+    else for (let at = 0; at < size; ) at += writeSync(descriptor, ZEROS, 0, Math.min(ZEROS.length, size - at), at)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+/** Takes ownership of a directory back, so that no other user can add anything to it. */
+function reclaim(descriptor: number): void {
+  const uid = process.geteuid?.() ?? -1
+  if (fstatSync(descriptor).uid !== uid) fchownSync(descriptor, uid, -1)
+  fchmodSync(descriptor, 0o700)
+}
+
+/**
+ * Wipes and removes a directory recursively. The generator handles one file in each step. It removes symbolic links,
+ * and never follows them.
+ *
+ * @throws The first error, after all other files were wiped. Another call continues with the remaining files.
+ */
+export function* wiping(path: string): Generator<void, void, void> {
+  const faults: unknown[] = []
+  const descriptor = openAnyway(path, OPEN_DIRECTORY, 0o700)
+  try {
+    const device = deviceAbove(path)
+    checkDevice(fstatSync(descriptor), device)
+    reclaim(descriptor)
+    const anchor = anchorOf(descriptor, path)
+    for (const entry of readdirSync(anchor, { withFileTypes: true })) {
+      const inner = `${anchor}/${entry.name}`
+      try {
+        if (entry.isDirectory()) {
+          yield* wiping(inner)
+          continue
+        }
+        if (entry.isFile()) overwrite(inner, { device })
+        unlinkSync(inner)
+      } catch (error) {
+        faults.push(error)
+      }
+      yield
+    }
+  } finally {
+    closeSync(descriptor)
+  }
+  if (faults.length > 0) throw faults[0]
+  rmdirSync(path)
+}
+
+/** Runs {@link wiping} to its end, without pauses. */
+function wipeDirectory(path: string): void {
+  for (const _ of wiping(path)) continue
+}
+
+/**
+ * Wipes every entry of a directory, and continues after errors. Returns the number of wiped entries, and the errors.
+ */
+export function sweep(anchor: string): { readonly swept: number; readonly faults: readonly unknown[] } {
+  const leftovers = readdirSync(anchor, { withFileTypes: true })
+  const faults = leftovers.flatMap((entry) => {
+    try {
+      const path = `${anchor}/${entry.name}`
+      if (entry.isDirectory()) wipeDirectory(path)
+      else unlinkSync(path)
+      return []
+    } catch (error) {
+      return [error]
+    }
+  })
+  return { swept: leftovers.length - faults.length, faults }
+}
