@@ -6,7 +6,7 @@ import * as secrets from '@leastwise/secrets'
 import { chooseTmpfs } from '@leastwise/secrets/node'
 import * as tokens from '@leastwise/tokens'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { warned } from '../../packages/base/src/unchecked.ts'
+import { warned } from '../../packages/base/src/arguments/unchecked.ts'
 
 // Test files share a process, which gives each of these warnings only once.
 beforeEach(() => warned.clear())

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { mongoStore, redisStore } from '../../packages/base/src/node/storage-engines/stores/ready-stores.ts'
+import { mongoStore, redisStore } from '../../packages/base/src/node/stores/ready-stores.ts'
 
 const record = Uint8Array.of(1)
 type Level = 'linearizable' | 'local' | 'majority'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
-import { openBox, sealBox } from '../../packages/base/src/node/storage-engines/blocks/aes-box.ts'
-import { storeInParts } from '../../packages/base/src/node/storage-engines/blocks/record-parts.ts'
+import { openBox, sealBox } from '../../packages/base/src/node/block/aes-box.ts'
+import { storeInParts } from '../../packages/base/src/node/block-state/record-parts.ts'
 
 describe('the encrypted state of a block', () => {
   const key = randomBytes(32)

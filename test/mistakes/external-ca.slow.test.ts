@@ -2,7 +2,7 @@ import { createServer } from 'node:https'
 import { httpsPost, secureContextOptions } from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { warned } from '../../packages/base/src/unchecked.ts'
+import { warned } from '../../packages/base/src/arguments/unchecked.ts'
 import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
 import { collectWarnings } from '../support/warnings.ts'
 import {

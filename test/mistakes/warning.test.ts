@@ -1,7 +1,7 @@
 import { createNodeKey } from '@leastwise/identity/node'
 import { allOf, createCsr, verifyCsr } from '@leastwise/identity/parts'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { warnUnchecked } from '../../packages/base/src/unchecked.ts'
+import { warnUnchecked } from '../../packages/base/src/arguments/unchecked.ts'
 import { collectWarnings } from '../support/warnings.ts'
 import { worker } from './support/cluster.ts'
 

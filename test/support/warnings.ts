@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest'
-import { warned } from '../../packages/base/src/unchecked.ts'
+import { warned } from '../../packages/base/src/arguments/unchecked.ts'
 
 /** Collects the messages of the process's warnings until the end of the test. With `code`, it returns only those. */
 export function collectWarnings(code = 'LEASTWISE_'): () => string[] {

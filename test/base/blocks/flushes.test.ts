@@ -2,11 +2,7 @@ import { appendFileSync, statSync, writeFile } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as platform from '../../../packages/base/src/node/platform.ts'
-import {
-  mongoStore,
-  postgresStore,
-  sqliteStore,
-} from '../../../packages/base/src/node/storage-engines/stores/ready-stores.ts'
+import { mongoStore, postgresStore, sqliteStore } from '../../../packages/base/src/node/stores/ready-stores.ts'
 import { fakeFs } from '../../support/fake-fs.ts'
 import { requires } from '../../support/probes.ts'
 import { recordFlushes } from '../../support/recorded-flushes.ts'

@@ -1,7 +1,7 @@
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { openBox, sealBox, sealList } from '../../../packages/base/src/node/storage-engines/blocks/aes-box.ts'
+import { openBox, sealBox, sealList } from '../../../packages/base/src/node/block/aes-box.ts'
 import { sealKeyFile } from '../../../packages/identity/src/node/keys/key-file-codec.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 

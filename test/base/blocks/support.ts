@@ -1,12 +1,8 @@
 import { onTestFinished, vi } from 'vitest'
-import { openBlockState } from '../../../packages/base/src/node/storage-engines/blocks/block-state.ts'
-import {
-  type BlockOptions,
-  openBlock,
-  type WithStorage,
-} from '../../../packages/base/src/node/storage-engines/blocks/open-block.ts'
-import type { StateRules } from '../../../packages/base/src/node/storage-engines/blocks/state-types.ts'
-import type { Store } from '../../../packages/base/src/node/storage-engines/blocks/store.ts'
+import { type BlockOptions, openBlock, type WithStorage } from '../../../packages/base/src/node/block/open-block.ts'
+import { openBlockState } from '../../../packages/base/src/node/block-state/block-state.ts'
+import type { StateRules } from '../../../packages/base/src/node/block-state/state-types.ts'
+import type { Store } from '../../../packages/base/src/node/stores/store.ts'
 import { testStore } from '../../support/test-store.ts'
 
 class Refusal extends Error {

@@ -1,5 +1,5 @@
 import { expect, it, type TestOptions } from 'vitest'
-import { warned } from '../../../packages/base/src/unchecked.ts'
+import { warned } from '../../../packages/base/src/arguments/unchecked.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import { type Lines, leaksIn, print } from '../sweeps/logged-secrets.ts'
 import { mistakesIn } from './mistakes.ts'

@@ -6,7 +6,7 @@ import * as nodeParts from '@leastwise/raftlog/node/parts'
 import * as parts from '@leastwise/raftlog/parts'
 import * as web from '@leastwise/raftlog/web'
 import { afterAll, describe, expect, it } from 'vitest'
-import { createBlockWrapper, openBox } from '../../../packages/base/src/node/storage-engines/blocks/aes-box.ts'
+import { createBlockWrapper, openBox } from '../../../packages/base/src/node/block/aes-box.ts'
 import { startPlugIn } from '../support/keepers-plug-in.ts'
 
 const stored = JSON.parse(

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { copySettings } from '../copy-argument.ts'
+import { copySettings } from '../copies/copy-argument.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

@@ -1,4 +1,4 @@
-import { encodeUnlockKey } from '../unlock-key-text.ts'
+import { encodeUnlockKey } from '../text/unlock-key-text.ts'
 import { systemRandom } from './crypto.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { checkWholeNumber } from '../argument-checks.ts'
+import { checkWholeNumber } from '../arguments/argument-checks.ts'
 import type { RandomSource } from '../ports.ts'
 
 /** `getRandomValues` refuses a longer array. */

@@ -19,7 +19,7 @@ import {
   verifyBackup,
 } from '@leastwise/raftlog/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeUnlockKey } from '../../../../packages/base/src/unlock-key-text.ts'
+import { encodeUnlockKey } from '../../../../packages/base/src/text/unlock-key-text.ts'
 import { labelledHash } from '../../../../packages/raftlog/src/extras/key-wrappers/labelled-hash.ts'
 import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
 import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/salted-box.ts'

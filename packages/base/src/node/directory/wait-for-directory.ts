@@ -1,4 +1,4 @@
-import { errorCodeOf } from '../../coded-errors.ts'
+import { errorCodeOf } from '../../errors/coded-errors.ts'
 import type { Clock } from '../../ports.ts'
 import { systemClock } from '../clock.ts'
 

@@ -1,6 +1,6 @@
 import { createDeadline } from '../../async/deadline.ts'
 import { awaitUnlessAborted, joinSignals } from '../../async/signals.ts'
-import { asError, errorCodeOf } from '../../coded-errors.ts'
+import { asError, errorCodeOf } from '../../errors/coded-errors.ts'
 import { systemClock } from '../clock.ts'
 import { ProxyRefusal } from './proxy-tunnel.ts'
 

@@ -1,2 +1,2 @@
 // An entry point of its own, so that only a program that moves its blocks loads this code.
-export { runMove } from '../storage-engines/moving/run-move.ts'
+export { runMove } from './run-move.ts'

@@ -1,0 +1,32 @@
+// A host's database may return the fields of an event with other types than it was given.
+
+import { tagOf } from '../realms.ts'
+import { parseStoredTime } from './stored-time.ts'
+
+const DECIMAL = /^(?:0|[1-9]\d*)(?:\.\d+)?$/
+const ISO_DATE = /^\d{4}-\d\d-\d\d/
+
+function numberOf(value: unknown): number {
+  if (tagOf(value) === 'Date') return Number(value)
+  const text = String(value)
+  if (DECIMAL.test(text)) return Number(text)
+  return ISO_DATE.test(text) ? parseStoredTime(text) : Number.NaN
+}
+
+/**
+ * Converts these fields from text, a `bigint` or a `Date` to numbers. An absent or unreadable field stays as it is. The
+ * row is copied only if a field changes.
+ */
+export function withStoredNumbers<Row extends object>(row: Row, names: readonly string[]): Row {
+  let read = row
+  for (const name of names) {
+    const value = (row as Readonly<Record<string, unknown>>)[name] ?? 0
+    if (typeof value === 'number') continue
+    const number = numberOf(value)
+    if (!Number.isNaN(number)) read = { ...read, [name]: number }
+  }
+  return read
+}
+
+/** Reads a boolean. SQLite and MySQL return 1 for `true`, and Redis returns text. */
+export const isStoredTrue = (flag: unknown): boolean => flag === 'true' || Number(flag) === 1

@@ -1,0 +1,174 @@
+import { isMap, isSet } from 'node:util/types'
+import type { ErrorClass } from '../../errors/coded-errors.ts'
+import { isOpaqueState } from '../../opaque-state.ts'
+import type { StateHistory } from './history.ts'
+import type { VersionedDecider, VersionedDeciders } from './rules.ts'
+import { copyOfState, decodeState, type EncodedState, tryEncodeState } from './state-text.ts'
+
+/** The data that all {@link StateReplica} objects of one application state share. */
+export interface StateReplicaContext {
+  readonly rules: VersionedDeciders
+  /** The name of the state, for error messages. */
+  readonly name: string
+  readonly Refusal: ErrorClass<'STATE_TOO_LARGE' | 'STATE_TOO_NEW' | 'STATE_UNREADABLE'>
+  /**
+   * Recently encoded states, oldest first. These states are not used as checkpoints, because they either cannot be
+   * stored or are the result of a migration.
+   */
+  readonly encoded: Map<StateHistory, EncodedState>
+  /** Stored events on which `evolve` has failed, with the error. */
+  readonly failed: WeakMap<StateHistory, unknown>
+}
+
+const RESTART_REPLAY = Symbol('again')
+
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+
+function membersOf(value: unknown): readonly unknown[] {
+  if (isMap(value) || isSet(value)) return [...value.values()]
+  return isObject(value) ? Object.values(value) : []
+}
+
+/**
+ * Whether `after` is the object `before`, or has one of its objects as a member. An opaque state is immutable, and
+ * always counts.
+ */
+export function continuesState(before: unknown, after: unknown): boolean {
+  if (before === after || isOpaqueState(after)) return true
+  const kept = new Set(membersOf(before).filter(isObject))
+  return membersOf(after).some((member) => isOpaqueState(member) || (isObject(member) && kept.has(member)))
+}
+
+/**
+ * One in-memory copy of an application's state. `evolve` may mutate the copy, so applied events cannot be undone. To
+ * get an earlier state, the copy is rebuilt.
+ */
+export class StateReplica {
+  readonly #origin: StateReplicaContext
+  #held: { readonly at: StateHistory; readonly value: unknown } | null = null
+
+  constructor(origin: StateReplicaContext) {
+    this.#origin = origin
+  }
+
+  /** The event history that the current value was computed from; null if this replica holds no value. */
+  get at(): StateHistory | null {
+    return this.#held?.at ?? null
+  }
+
+  forget(): void {
+    this.#held = null
+  }
+
+  /**
+   * Returns the state after all events of a stored history, migrated to the current version of the decider.
+   *
+   * @throws `STATE_TOO_NEW`, `STATE_UNREADABLE`.
+   */
+  valueAt(history: StateHistory): unknown {
+    if (this.#held?.at === history) return this.#held.value
+    const { name, rules, Refusal } = this.#origin
+    if (history.version > rules.current.version)
+      throw new Refusal(
+        'STATE_TOO_NEW',
+        `${name} has version ${history.version}, and this program knows version ${rules.current.version}; update the program`,
+      )
+    try {
+      let value = this.#replay(history)
+      while (value === RESTART_REPLAY) value = this.#replay(history)
+      this.#held = { at: history, value }
+      return value
+    } catch (error) {
+      throw new Refusal(
+        'STATE_UNREADABLE',
+        `${name} cannot be computed from what is stored; correct evolve or migrate, or give recover`,
+        { cause: error },
+      )
+    }
+  }
+
+  /** Applies a new event. Errors of `evolve` are passed on. */
+  tryEvent(before: StateHistory, after: StateHistory): void {
+    const value = this.valueAt(before)
+    this.#held = null
+    this.#held = { at: after, value: this.#origin.rules.current.evolve(value, after.copyOfEvent()) }
+  }
+
+  /**
+   * Returns to the state at `history` after a refused event. `former` is the value that `evolve` got for that event.
+   * That value stays in use if `evolve` has not changed it, because the application may hold references to it.
+   */
+  rewind(history: StateHistory, former: unknown): void {
+    this.#held = null
+    const text = tryEncodeState(this.valueAt(history))
+    if (text !== null && text === tryEncodeState(former)) this.#held = { at: history, value: former }
+  }
+
+  #ruleFor(version: number): VersionedDecider {
+    const { all, current } = this.#origin.rules
+    return all.find((rule) => rule.version >= version) ?? current
+  }
+
+  #migrate(state: unknown, from: number, to: VersionedDecider): unknown {
+    let [value, version] = [state, from]
+    for (const rule of this.#origin.rules.all) {
+      if (rule.version <= version || rule.version > to.version) continue
+      if (rule.migrate !== null) value = rule.migrate(value, version)
+      version = rule.version
+    }
+    return value
+  }
+
+  /** Returns the state and its version at a checkpoint, or before the first event. */
+  #stored(start: StateHistory, first: StateHistory | undefined): readonly [unknown, number] {
+    const { current } = this.#origin.rules
+    const rule = first === undefined ? current : this.#ruleFor(first.version)
+    if (start.checkpoint === null) return [decodeState(rule.initial.text), rule.version]
+    const value = copyOfState(start.checkpoint)
+    if (value !== undefined) return [value, start.version]
+    // A snapshot of release 0.2 may hold no state, because that release stored any result of `evolve`, even
+    // `undefined`.
+    const error = new TypeError('a snapshot holds no state, because evolve once returned nothing')
+    const recover = rule.recover ?? current.recover
+    if (recover === null) throw error
+    return [recover(decodeState(rule.initial.text), undefined, error), rule.version]
+  }
+
+  #replay(history: StateHistory): unknown {
+    const { rules, encoded, failed } = this.#origin
+    const held = this.#held
+    this.#held = null
+    // Whether the replay can continue from a cached state. A cached state is already migrated to the current decider
+    // version, so the next event must not belong to an earlier version.
+    const isUsable = (next: StateHistory | undefined): boolean =>
+      next === undefined || this.#ruleFor(next.version) === rules.current
+    const { start, steps } = history.since((at, next) => (at.equals(held?.at) || encoded.has(at)) && isUsable(next))
+    const begin = (): readonly [unknown, number] => {
+      const text = encoded.get(start)?.text
+      if (!isUsable(steps[0])) return this.#stored(start, steps[0])
+      if (held !== null && start.equals(held.at)) return [held.value, rules.current.version]
+      return text === undefined ? this.#stored(start, steps[0]) : [decodeState(text), rules.current.version]
+    }
+    let [value, version] = begin()
+    for (const step of steps) {
+      const rule = this.#ruleFor(step.version)
+      const recover = rule.recover ?? rules.current.recover
+      value = this.#migrate(value, version, rule)
+      version = rule.version
+      if (recover !== null && failed.has(step)) {
+        value = recover(value, step.copyOfEvent(), failed.get(step))
+        continue
+      }
+      try {
+        value = rule.evolve(value, step.copyOfEvent())
+      } catch (error) {
+        if (recover === null) throw error
+        // The replay starts again, because `recover` needs the state before the event. The failed `evolve` may have
+        // changed a part of that state.
+        failed.set(step, error)
+        return RESTART_REPLAY
+      }
+    }
+    return this.#migrate(value, version, rules.current)
+  }
+}

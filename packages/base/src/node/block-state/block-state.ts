@@ -1,0 +1,12 @@
+import type { Block } from '../block/open-block.ts'
+import { openStateFile } from './state-file.ts'
+import { openStateInStore } from './state-in-store.ts'
+import type { BlockState, StateRules } from './state-types.ts'
+
+/** Opens the state of a block in its directory or its store, and creates the state if it is missing. */
+export async function openBlockState<State, Event>(
+  block: Block,
+  rules: StateRules<State, Event>,
+): Promise<BlockState<State, Event>> {
+  return block.store === null ? await openStateFile(block, rules) : await openStateInStore(block, block.store, rules)
+}

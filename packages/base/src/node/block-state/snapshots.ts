@@ -1,0 +1,60 @@
+import { asError } from '../../errors/coded-errors.ts'
+import { inSlices } from '../block/in-slices.ts'
+import type { Block } from '../block/open-block.ts'
+import { emitWarning } from '../warning.ts'
+import type { StateRules } from './state-types.ts'
+
+/** The whole state is written again when the later records have its size, and this many bytes more. */
+export const MIN_GROWTH_BYTES: number = 64 * 1024
+
+/** Returns how many bytes are appended after a failed snapshot, before the next attempt. */
+export const bytesUntilRetry = (snapshotBytes: number): number => (snapshotBytes + MIN_GROWTH_BYTES) / 4
+
+/** Returns the events of a snapshot. */
+export async function listSnapshot<State, Event>(rules: StateRules<State, Event>, state: State): Promise<unknown[]> {
+  const events: unknown[] = []
+  await inSlices(rules.snapshot(state), (event) => void events.push(event))
+  return events
+}
+
+/** Returns the state after any number of stored events. */
+export async function replay<State, Event>(
+  rules: StateRules<State, Event>,
+  before: State,
+  events: Iterable<unknown>,
+): Promise<State> {
+  let state = before
+  await inSlices(events, (event) => {
+    state = rules.evolve(state, event as Event)
+  })
+  return state
+}
+
+/** Returns the state that a reader of this snapshot gets. So its writer also forgets what the snapshot leaves out. */
+export async function stateOfSnapshot<State, Event>(
+  rules: StateRules<State, Event>,
+  state: State,
+  snapshot: readonly unknown[],
+): Promise<State> {
+  return rules.afterSnapshot?.(state) ?? (await replay(rules, rules.initial, snapshot))
+}
+
+// Limit (The log): snapshot of `openCa` or `openSecrets` | $ | a warning. Above 1 GiB, or without enough heap, the next start may fail
+const LARGE_BYTES = 128 * 1024 * 1024
+const warned = new WeakSet<Block>()
+
+export function warnIfLarge(block: Block, bytes: number): void {
+  if (bytes <= LARGE_BYTES || warned.has(block)) return
+  warned.add(block)
+  emitWarning(
+    `"${block.name}" in ${block.place} has grown to ${Math.round(bytes / 2 ** 20)} MiB, and each start must hold it in memory; look for a machine that joins again and again, or for grants that never end`,
+  )
+}
+
+/** A routine snapshot only saves room. So its failure fails no call. */
+export function warnOfSnapshot({ name, place }: Block, error: unknown): void {
+  emitWarning(
+    `a snapshot of "${name}" in ${place} has failed, and is repeated later; no change is lost: ${asError(error).message}`,
+    { code: 'LEASTWISE_SNAPSHOT_FAILED' },
+  )
+}

@@ -1,0 +1,157 @@
+import { randomBytes } from 'node:crypto'
+import { errorCodeOf } from '../../errors/coded-errors.ts'
+import type { KeyWrapper } from '../../ports.ts'
+import { describeConversion } from '../../text/text-conversion.ts'
+import { BOX_KEY_BYTES, openBox, sealBox, sealList } from '../block/aes-box.ts'
+import { inSlices } from '../block/in-slices.ts'
+import type { Block } from '../block/open-block.ts'
+import { MARKER_PROBLEMS, markerIn } from './move-marker.ts'
+import { parseRecord } from './parse-record.ts'
+
+// Table (state file of a block):
+// - first line | `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
+//   separated by spaces
+// - version | `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA,
+//   and for renewals after a long outage.
+//   A routine snapshot has `1` again if it holds none of these
+// - file key | 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
+//   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
+//   `leastwise block NAME v1`, with `ca`, `secrets` or `tokens` as `NAME`
+// - each further line | a JSON list of events in a box under the file key, in base64. The associated data is the first
+//   line, a space, and the number of the record from 0. Record 0 holds the whole state
+// - box | a nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
+// - line end | LF. An incomplete last line is an interrupted write, and is ignored
+
+export const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, secrets: 1, tokens: 1 } as const
+const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
+const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
+/** A multiple of 3 and of 4, so that only the last piece of a line has padding. */
+const BASE64_STEP = 3 * 256 * 1024
+
+/** The first line of a state file, and the key that it holds. */
+export interface FileHeader {
+  readonly line: string
+  readonly key: Uint8Array
+  readonly version: number
+  /** The wrapper that locks the file key, or null. */
+  readonly wrapper: KeyWrapper | null
+}
+
+/** A state file that was read. */
+export interface DecodedStateFile {
+  readonly header: FileHeader
+  /** The events of each record. */
+  readonly records: readonly (readonly unknown[])[]
+  /** Whether the file ends with a complete record, so that another record can follow. */
+  readonly isComplete: boolean
+}
+
+/** Creates the header of a state file, with a new random file key. */
+export async function createHeader(block: Block, wrapper: KeyWrapper | null, version: number): Promise<FileHeader> {
+  const key = randomBytes(BOX_KEY_BYTES)
+  const stored = Buffer.from((await wrapper?.wrap(key)) ?? key).toString('base64')
+  const line = `leastwise-${block.name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${stored}`
+  return { line, key, version, wrapper }
+}
+
+/** Encrypts the JSON of events as one line of a state file, including the line end. */
+export const encodeRecord = ({ line, key }: FileHeader, number: number, json: string): string =>
+  `${sealBox(key, Buffer.from(json), `${line} ${number}`).toString('base64')}\n`
+
+/** Returns the pieces of a state file whose only record has these events. */
+export async function encodeStateFile({ line, key }: FileHeader, events: readonly unknown[]): Promise<Buffer[]> {
+  const box = Buffer.concat(await sealList(key, ['', events, ''], `${line} 0`))
+  const starts = Array.from({ length: Math.ceil(box.length / BASE64_STEP) }, (_, at) => at * BASE64_STEP)
+  const pieces: Buffer[] = []
+  await inSlices(starts, (start) => {
+    const [head, end] = [start === 0 ? `${line}\n` : '', start + BASE64_STEP]
+    pieces.push(Buffer.from(`${head}${box.toString('base64', start, end)}${end < box.length ? '' : '\n'}`, 'latin1'))
+  })
+  return pieces
+}
+
+/** Decodes in pieces, because a snapshot may be longer than the longest string. */
+function decodeRecord({ line, key }: FileHeader, number: number, bytes: Buffer): readonly unknown[] | null {
+  const box = Buffer.allocUnsafe(Math.ceil(bytes.length / 4) * 3)
+  let length = 0
+  for (let at = 0; at < bytes.length; at += BASE64_STEP) {
+    const [text, start] = [bytes.toString('latin1', at, at + BASE64_STEP), length]
+    length += box.write(text, start, 'base64')
+    // Node's decoder ignores all text after the padding. That text could be the next record.
+    if (start % 3 !== 0 || box.toString('base64', start, length) !== text) return null
+  }
+  const plain = openBox(key, box.subarray(0, length), `${line} ${number}`)
+  return plain === null ? null : (parseRecord(plain) as readonly unknown[])
+}
+
+const labelOf = ({ name, store }: Block): string =>
+  store === null ? `${name}.state` : `the state "${name}" in the store`
+
+export const damaged = (block: Block): Error =>
+  new block.Refusal(
+    'STATE_FILE_DAMAGED',
+    `${block.store === null ? 'the file ' : ''}${labelOf(block)} is damaged or was changed; restore it from a backup`,
+  )
+
+/**
+ * Reads the first line of a state file, and decrypts its file key.
+ *
+ * @param offered - The key of a call of `lock`. Another process may have set it already.
+ */
+export async function decodeHeader(block: Block, line: string, offered: KeyWrapper | null = null): Promise<FileHeader> {
+  const { Refusal } = block
+  const marker = markerIn(block.name, Buffer.from(`${line}\n`))
+  if (marker !== null) throw new Refusal('STATE_MOVED', `${labelOf(block)} ${MARKER_PROBLEMS[marker.kind]}`)
+  const [, name, versionText, keyFields = ''] = HEADER.exec(line) ?? []
+  if (name !== block.name) throw damaged(block)
+  const version = Number(versionText)
+  if (version > NEWEST_VERSIONS[block.name])
+    throw new Refusal('STATE_FILE_UNSUPPORTED_VERSION', `a later release wrote ${labelOf(block)}; use that release`)
+  const [, lock, storedKey] = KEY_FIELDS.exec(keyFields) ?? []
+  if (storedKey === undefined) throw damaged(block)
+  if (lock === 'clear' || offered === null) block.checkLocked(lock === 'locked')
+  const stored = Buffer.from(storedKey, 'base64')
+  if (lock === 'clear') return { line, key: stored, version, wrapper: null }
+  for (const wrapper of [block.wrapper(), block.formerWrapper(), offered]) {
+    const key = (await wrapper?.unwrap(stored)) ?? null
+    if (key !== null) return { line, key, version, wrapper }
+  }
+  throw new Refusal(
+    'KEY_FILE_WRONG_KEY',
+    `this unlock key does not open ${labelOf(block)}; use the key that was set last`,
+  )
+}
+
+/** Splits bytes at each LF. A whole file may be longer than the longest string. */
+function* linesOf(bytes: Buffer): Generator<Buffer, void, void> {
+  for (let start = 0, end = 0; end >= 0; start = end + 1) {
+    end = bytes.indexOf('\n', start)
+    yield bytes.subarray(start, end < 0 ? bytes.length : end)
+  }
+}
+
+async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFile> {
+  const [first, ...lines] = linesOf(bytes)
+  const header = await decodeHeader(block, first?.toString('latin1') ?? '')
+  const tail = lines.pop()?.toString('latin1') ?? ''
+  const records = lines.map((line, number) => {
+    const events = decodeRecord(header, number, line)
+    if (events === null) throw damaged(block)
+    return events
+  })
+  // A record that is complete except for its line end may have been confirmed, so it is kept.
+  const decodeLast = (text: string): readonly unknown[] | null =>
+    decodeRecord(header, records.length, Buffer.from(text, 'latin1'))
+  const last = decodeLast(tail.trim()) ?? decodeLast(tail.slice(0, -1))
+  if (last !== null) records.push(last)
+  if (records.length === 0) throw damaged(block)
+  return { header, records, isComplete: tail === '' }
+}
+
+/** Reads and authenticates a state file. */
+export const decodeStateFile = async (block: Block, bytes: Buffer): Promise<DecodedStateFile> =>
+  await decodeLines(block, bytes).catch((error: unknown) => {
+    const found = bytes.length === 0 ? 'is empty; restore it from a backup' : describeConversion(bytes)
+    const problem = errorCodeOf(error) === 'STATE_FILE_DAMAGED' ? found : null
+    throw problem === null ? error : new block.Refusal('STATE_FILE_DAMAGED', `the file ${labelOf(block)} ${problem}`)
+  })

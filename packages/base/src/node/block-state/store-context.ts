@@ -1,0 +1,96 @@
+import { hash } from 'node:crypto'
+import { keepAsyncContext, keepLoadingContext } from '../../async/keep-context.ts'
+import { isBytes } from '../../realms.ts'
+import type { Store, StoredRecord } from '../stores/store.ts'
+
+/** An ORM refuses a query in an ended transaction at once. A slower failure is one of the database. */
+const MAX_REFUSAL_MS = 1000
+
+const inLoadingContext = keepLoadingContext()
+
+/** The result of a host's `read` is not checked yet. */
+const recordsIn = (result: unknown): readonly StoredRecord[] =>
+  Array.isArray(result)
+    ? (result as StoredRecord[]).filter((each) => isBytes((Object(each) as StoredRecord).record))
+    : []
+
+const digestOf = ({ record }: StoredRecord): string => hash('sha256', record, 'base64')
+
+/**
+ * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in the
+ * present context, which may name a tenant. If that was a transaction and has ended, they go on outside any request.
+ */
+export function outsideCallersContext(store: Store): Required<Omit<Store, 'pollMs'>> {
+  let inContext = keepAsyncContext()
+  let last: { readonly index: number; readonly digest: string } | null = null
+  const note = (stored: StoredRecord | undefined): void => {
+    if (stored !== undefined) last = { index: stored.index, digest: digestOf(stored) }
+  }
+
+  /** Leaves the opening's context if only that context fails. Returns the newest records then, and otherwise none. */
+  const leaveEndedContext = async (name: string): Promise<readonly StoredRecord[]> => {
+    const [known, failing] = [last, inContext]
+    if (known === null || failing === inLoadingContext) return []
+    const read = async (): Promise<unknown> => await store.read(name, known.index)
+    const records = recordsIn(await inLoadingContext(read).catch(() => null))
+    // Without its tenant, the store may have read another database.
+    if (records[0] === undefined || digestOf(records[0]) !== known.digest) return []
+    const [again] = await Promise.allSettled([failing(read)])
+    if (again.status === 'fulfilled') return []
+    inContext = inLoadingContext
+    return records
+  }
+
+  /** @param written - The index of an append. It is not repeated if the store has a record there. */
+  const call = async <Result>(name: string, run: () => Promise<Result>, written = Infinity): Promise<Result> => {
+    const beganAt = performance.now()
+    try {
+      return await inContext(run)
+    } catch (error) {
+      const newest = performance.now() - beganAt < MAX_REFUSAL_MS ? (await leaveEndedContext(name)).at(-1) : undefined
+      if (newest === undefined || newest.index >= written) throw error
+      return await inContext(run)
+    }
+  }
+
+  /** The digests of the own records that are longer than any which the store has given back unchanged. */
+  const unproven = new Map<number, string>()
+  let provenBytes = 0
+  /** A driver may change bytes, and a column may cut a record. The older records are then the only whole state. */
+  const proveRecords = async (name: string, from: number): Promise<void> => {
+    for (const index of unproven.keys()) if (index < from) unproven.delete(index)
+    if (unproven.size === 0) return
+    const expected = new Map(unproven)
+    const own = recordsIn(await call(name, async () => await store.read(name, from))).filter(({ index }) =>
+      expected.has(index),
+    )
+    const changed = own.find((stored) => digestOf(stored) !== expected.get(stored.index))
+    if (changed !== undefined)
+      throw new Error(
+        `the store has changed record ${changed.index} of "${name}", so the older ones stay; run checkStore`,
+      )
+    for (const { index, record } of own) {
+      unproven.delete(index)
+      provenBytes = Math.max(provenBytes, record.length)
+    }
+  }
+
+  return {
+    read: async (name, from) => {
+      const records = await call(name, async () => await store.read(name, from))
+      note(recordsIn(records).at(-1))
+      return records
+    },
+    append: async (name, index, record) => {
+      const isStored = await call(name, async () => await store.append(name, index, record), index)
+      if (isStored) note({ index, record })
+      if (isStored && last !== null && store.trim !== undefined && record.length > provenBytes)
+        unproven.set(index, last.digest)
+      return isStored
+    },
+    trim: async (name, before) => {
+      await proveRecords(name, before)
+      await call(name, async () => await store.trim?.(name, before))
+    },
+  }
+}

@@ -1,0 +1,124 @@
+import { randomUUID } from 'node:crypto'
+import type { KeyWrapper } from '../../ports.ts'
+import { openBox, sealBox, sealList } from '../block/aes-box.ts'
+import type { Block } from '../block/open-block.ts'
+import type { StoredRecord } from '../stores/store.ts'
+import { parseRecord } from './parse-record.ts'
+import { MIN_GROWTH_BYTES, warnIfLarge } from './snapshots.ts'
+import { createHeader, damaged, decodeHeader, type FileHeader } from './state-file-codec.ts'
+
+// Table (records of a store):
+// - name | `ca`, `tokens` or `identity`
+// - snapshot | the first line of a state file, LF, and a box under that line's file key. The box has the JSON
+//   `{ id, events }` with the whole state. The associated data is the line, a space, and the index
+// - any other record | LF, and a box of the same form with further events. The associated data also has a space and
+//   the tag of the previous record in hex
+// - `id` | a random id of the state, which only `moveBlocks` changes
+// - claim | a record with the further field `claimMs`. While it is the last record, other writers wait for this time at
+//   most. Release 0.7 ignores the field
+// - part | Once the store has refused a record for its size, each record is stored in parts, as for a journal. The line
+//   of each part then begins with `leastwise-NAME 3 part `, so release 0.7 reports a later version
+
+const LF = 0x0a
+const LINE_END = /* @__PURE__ */ Uint8Array.of(LF)
+const TAG_BYTES = 16
+
+/** The last record that a block has read or written. The next record is encrypted for this position. */
+export interface Position {
+  readonly index: number
+  /** The authentication tag of the record, in hex. */
+  readonly tag: string
+  readonly header: FileHeader
+  readonly id: string
+  /** The bytes that may be appended before the next snapshot. */
+  readonly roomBytes: number
+  readonly snapshotBytes: number
+  readonly snapshotIndex: number
+}
+
+/** A record, and the position after it. */
+export interface SealedRecord extends StoredRecord {
+  readonly position: Position
+  /** How long other writers should wait for the next record of this one's writer. */
+  readonly claimMs?: number | undefined
+}
+
+export interface OpenRecord extends SealedRecord {
+  readonly events: readonly unknown[]
+}
+
+export const isSnapshot = ({ record }: StoredRecord): boolean => record[0] !== LF
+
+export const tagOf = ({ record }: StoredRecord): string => Buffer.from(record.subarray(-TAG_BYTES)).toString('hex')
+
+function positionAtSnapshot({ name }: Block, stored: StoredRecord, header: FileHeader, id: string): Position {
+  const snapshotBytes = stored.record.length
+  // An identity keeps few records, because they hold its former private keys.
+  const roomBytes = snapshotBytes + (name === 'identity' ? 0 : MIN_GROWTH_BYTES)
+  return { index: stored.index, tag: tagOf(stored), header, id, roomBytes, snapshotBytes, snapshotIndex: stored.index }
+}
+
+const positionAfter = (before: Position, stored: StoredRecord): Position => ({
+  ...before,
+  index: stored.index,
+  tag: tagOf(stored),
+  roomBytes: before.roomBytes - stored.record.length,
+})
+
+/** Encrypts the whole state with a new key. `before` is null for the first record. */
+export async function sealSnapshot(
+  block: Block,
+  before: Pick<Position, 'id' | 'index'> | null,
+  events: readonly unknown[],
+  wrapper: KeyWrapper | null,
+): Promise<SealedRecord> {
+  const header = await createHeader(block, wrapper, 1)
+  const [index, id] = before === null ? [0, randomUUID()] : [before.index + 1, before.id]
+  const box = await sealList(
+    header.key,
+    [`{"id":${JSON.stringify(id)},"events":`, events, '}'],
+    `${header.line} ${index}`,
+  )
+  const stored = { index, record: Buffer.concat([Buffer.from(`${header.line}\n`), ...box]) }
+  warnIfLarge(block, stored.record.length)
+  return { ...stored, position: positionAtSnapshot(block, stored, header, id) }
+}
+
+/** Encrypts the JSON of events as the record after `before`. */
+export function sealEvents(before: Position, json: string, claimMs?: number): SealedRecord {
+  const { header, id, tag } = before
+  const index = before.index + 1
+  const text = `{"id":${JSON.stringify(id)},"events":${json}${claimMs === undefined ? '' : `,"claimMs":${claimMs}`}}`
+  const box = sealBox(header.key, Buffer.from(text), `${header.line} ${index} ${tag}`)
+  const stored = { index, record: Buffer.concat([LINE_END, box]) }
+  return { index, record: stored.record, claimMs, position: positionAfter(before, stored) }
+}
+
+/**
+ * Authenticates and decrypts a snapshot, or the record that follows `before`.
+ *
+ * @param offered - A further key that may open a snapshot.
+ */
+export async function openRecord(
+  block: Block,
+  before: Position | null,
+  stored: StoredRecord,
+  offered: KeyWrapper | null = null,
+): Promise<OpenRecord> {
+  const { index, record } = stored
+  const lineEnd = record.indexOf(LF)
+  type Content = Pick<OpenRecord, 'claimMs' | 'events'> & Pick<Position, 'id'>
+  const decrypt = ({ key, line }: FileHeader, place: string): Content => {
+    const plain = openBox(key, record.subarray(lineEnd + 1), `${line} ${place}`)
+    if (plain === null) throw damaged(block)
+    return parseRecord(plain) as Content
+  }
+  if (lineEnd > 0) {
+    const header = await decodeHeader(block, Buffer.from(record.subarray(0, lineEnd)).toString('latin1'), offered)
+    const { id, events } = decrypt(header, String(index))
+    return { index, record, events, position: positionAtSnapshot(block, stored, header, id) }
+  }
+  if (lineEnd < 0 || before === null) throw damaged(block)
+  const { events, claimMs } = decrypt(before.header, `${index} ${before.tag}`)
+  return { index, record, events, claimMs, position: positionAfter(before, stored) }
+}

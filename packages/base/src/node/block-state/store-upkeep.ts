@@ -1,0 +1,86 @@
+import { onAbort } from '../../async/signals.ts'
+import type { Block } from '../block/open-block.ts'
+import { pause } from '../pauses.ts'
+import type { BlockStore } from './call-store.ts'
+
+interface PolledState {
+  readonly read: () => Promise<unknown>
+  readonly isFailing: () => boolean
+  readonly isOver: () => boolean
+}
+
+/** Reads the changes of other processes until the block closes. Only the first failure of a series gives a warning. */
+export function poll(block: Block, pauseMs: number, polled: PolledState): void {
+  let timer: NodeJS.Timeout | undefined
+  const readLater = (): void => {
+    if (block.isOpen() && !polled.isOver()) timer = setTimeout(() => void read(), pauseMs).unref()
+  }
+  const read = async (): Promise<void> => {
+    const wasFailing = polled.isFailing()
+    await polled.read().catch((error: unknown) => {
+      if (!wasFailing && block.isOpen()) process.emitWarning(error as Error)
+    })
+    readLater()
+  }
+  onAbort(block.closing, () => clearTimeout(timer))
+  readLater()
+}
+
+interface Trim {
+  readonly trim: (before: number) => Promise<void>
+  readonly repeatTrim: () => Promise<void>
+}
+
+const TRIM_PAUSE_MS = 60_000
+
+/** Old records may hold a removed secret, or have a former unlock key. So a failed `trim` warns, and is repeated. */
+export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
+  let failed: { readonly before: number; readonly at: number } | null = null
+  let trimmedBefore = 0
+  const attempt = async (before: number): Promise<void> => {
+    if (before <= trimmedBefore) return
+    failed = { before, at: clock.now() }
+    await store.trim(before)
+    failed = null
+    trimmedBefore = before
+  }
+  return {
+    trim: async (before: number): Promise<void> =>
+      await attempt(before).catch((error: unknown) => process.emitWarning(error as Error)),
+    repeatTrim: async (): Promise<void> => {
+      if (failed !== null && Math.abs(clock.now() - failed.at) >= TRIM_PAUSE_MS)
+        await attempt(failed.before).catch(() => undefined)
+    },
+  }
+}
+
+const MAX_STREAK_MS = 1000
+const WRITES_PER_REST = 8
+const MAX_REST_MS = 250
+
+interface Pacer {
+  /** Notes a write that began at this value of `performance.now()`, and has just ended. */
+  readonly wrote: (began: number) => void
+  readonly restIfDue: () => Promise<void>
+}
+
+/**
+ * After a second of writes without a gap, a process rests for the time of a few writes. Otherwise the winner of a race
+ * would win each further one, and an eviction of another process would never be stored.
+ */
+export function createPacer(): Pacer {
+  let [streakBegan, endedAt, restMs] = [0, -Infinity, 0]
+  return {
+    wrote: (began) => {
+      if (began - endedAt >= restMs) streakBegan = began
+      endedAt = performance.now()
+      restMs = Math.min(WRITES_PER_REST * (endedAt - began), MAX_REST_MS)
+    },
+    restIfDue: async () => {
+      const leftMs = endedAt - streakBegan > MAX_STREAK_MS ? endedAt + restMs - performance.now() : 0
+      if (leftMs <= 0) return
+      endedAt = -Infinity
+      await pause(leftMs)
+    },
+  }
+}

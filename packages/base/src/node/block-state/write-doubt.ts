@@ -1,0 +1,44 @@
+import { isRefusedWrite } from '../../errors/failure-reason.ts'
+import { bindContext } from '../bind-context.ts'
+import type { Emit } from '../block/block-events.ts'
+import type { StoreReader } from './store-reader.ts'
+
+/** Tracks a failed change that the database may still store, such as one that has timed out. */
+export interface WriteDoubt {
+  /** Whether the index of such a change is still free. */
+  readonly isOpen: () => boolean
+  /** Notes that the append of a change has thrown. */
+  readonly appendFailed: (index: number, error: unknown) => void
+  /** Notes that the callers get an error, so that they emit no events for this record. */
+  readonly callFailed: (index: number) => void
+  /** Notes that the store has acknowledged a record. Call it before the reader takes that record. */
+  readonly acknowledged: () => void
+}
+
+/** Emits `missed` when the index of a failed change gets a record that the store has not acknowledged to this process. */
+export function createWriteDoubt(reader: Pick<StoreReader<unknown>, 'last' | 'listen'>, emit?: Emit): WriteDoubt {
+  let doubtfulIndex = -1
+  let lacksEvents = false
+  const isOpen = (): boolean => doubtfulIndex > (reader.last()?.position.index ?? -1)
+  // The event belongs to no caller, and any caller's read may find the record.
+  const send = emit && bindContext(emit)
+  const report = (): void => {
+    if (!lacksEvents || isOpen()) return
+    lacksEvents = false
+    send?.({ event: 'missed', count: 1 })
+  }
+  reader.listen(report)
+  return {
+    isOpen,
+    appendFailed: (index, error) => {
+      if (!isRefusedWrite(error)) doubtfulIndex = index
+    },
+    callFailed: (index) => {
+      lacksEvents ||= index === doubtfulIndex
+      report()
+    },
+    acknowledged: () => {
+      lacksEvents = false
+    },
+  }
+}

@@ -1,0 +1,104 @@
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createSecretKey,
+  type Hash,
+  hkdfSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto'
+import type { KeyWrapper } from '../../ports.ts'
+import { inSlices } from './in-slices.ts'
+
+const CIPHER = 'aes-256-gcm'
+const NONCE_BYTES = 12
+const TAG_BYTES = 16
+const PIECE_LENGTH = 64 * 1024
+export const BOX_KEY_BYTES = 32
+
+const keyObjects = new WeakMap<Uint8Array, KeyObject>()
+
+/** Node starts a cipher faster with a key object than with bytes. No caller changes the bytes of its key. */
+function keyObjectOf(key: Uint8Array): KeyObject {
+  const known = keyObjects.get(key) ?? createSecretKey(key)
+  keyObjects.set(key, known)
+  return known
+}
+
+/** A restored virtual machine repeats its random bytes. So a nonce is a hash of secret random bytes and the content. */
+const beginNonce = (context: string): Hash => createHash('sha256').update(randomBytes(32)).update(`${context}\n`)
+
+/** Encrypts and authenticates data. The result is the nonce, the ciphertext and the tag. */
+export function sealBox(key: Uint8Array, data: Uint8Array, context: string): Buffer {
+  const nonce = beginNonce(context).update(data).digest().subarray(0, NONCE_BYTES)
+  const cipher = createCipheriv(CIPHER, keyObjectOf(key), nonce).setAAD(Buffer.from(context))
+  return Buffer.concat([nonce, cipher.update(data), cipher.final(), cipher.getAuthTag()])
+}
+
+/**
+ * Like {@link sealBox} for the JSON of a long list between two texts. Returns the box in pieces. An item of bytes is
+ * the JSON of one or more items already, and becomes a piece of the box.
+ */
+export async function sealList(
+  key: Uint8Array,
+  [before, items, after]: readonly [string, readonly unknown[], string],
+  context: string,
+): Promise<Buffer[]> {
+  const hash = beginNonce(context)
+  const pieces: Buffer[] = []
+  const add = (piece: Buffer): void => {
+    hash.update(piece)
+    pieces.push(piece)
+  }
+  let [text, comma] = [`${before}[`, '']
+  await inSlices(items, (item) => {
+    const isEncoded = Buffer.isBuffer(item)
+    ;[text, comma] = [text + comma + (isEncoded ? '' : JSON.stringify(item)), ',']
+    if (!isEncoded && text.length < PIECE_LENGTH) return
+    add(Buffer.from(text))
+    if (isEncoded) add(item)
+    text = ''
+  })
+  add(Buffer.from(`${text}]${after}`))
+  const nonce = hash.digest().subarray(0, NONCE_BYTES)
+  const cipher = createCipheriv(CIPHER, keyObjectOf(key), nonce).setAAD(Buffer.from(context))
+  await inSlices(pieces, (piece) => piece.set(cipher.update(piece)))
+  return [nonce, ...pieces, cipher.final(), cipher.getAuthTag()]
+}
+
+/** Decrypts a result of {@link sealBox}. Returns null if it was modified, or if the key or the context is wrong. */
+export function openBox(key: Uint8Array, box: Uint8Array, context: string): Buffer | null {
+  if (box.length < NONCE_BYTES + TAG_BYTES || key.length !== BOX_KEY_BYTES) return null
+  const decipher = createDecipheriv(CIPHER, keyObjectOf(key), box.subarray(0, NONCE_BYTES), {
+    authTagLength: TAG_BYTES,
+  })
+  decipher.setAAD(Buffer.from(context)).setAuthTag(box.subarray(-TAG_BYTES))
+  try {
+    const plain = decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES))
+    decipher.final()
+    return plain
+  } catch {
+    return null
+  }
+}
+
+/**
+ * Returns the key wrapper that encrypts the state of a block (`openCa`, `openJoinTokens` or `openIdentity`). The
+ * wrapper keeps only a key that is derived from the unlock key. So an attacker who reads the process's memory cannot
+ * decrypt a journal, a manager or another kind of block that has the same unlock key.
+ */
+export function createBlockWrapper(unlockKey: Uint8Array, blockName: string): KeyWrapper {
+  const key = new Uint8Array(hkdfSync('sha256', unlockKey, '', `leastwise block ${blockName} v1`, BOX_KEY_BYTES))
+  return {
+    id: 'unlock-aes-gcm',
+    wrap: (plain) => new Uint8Array(sealBox(key, plain, '')),
+    unwrap: (wrapped) => {
+      const plain = openBox(key, wrapped, '')
+      if (plain === null) return null
+      const copy = new Uint8Array(plain)
+      plain.fill(0)
+      return copy
+    },
+  }
+}

@@ -1,0 +1,66 @@
+import { AsyncResource } from 'node:async_hooks'
+import { asError } from '../../errors/coded-errors.ts'
+import type { Clock } from '../../ports.ts'
+import { emitWarning } from '../warning.ts'
+import type { BlockEvent, Emit, EventFacts } from './block-events.ts'
+
+type Listener = (event: BlockEvent) => unknown
+
+const INTERVAL_MS = 10_000
+const MAX_EQUAL_EVENTS = 16
+/** Each of these follows a stored change, so no client can repeat it. */
+const UNLIMITED: ReadonlySet<EventFacts['event']> = new Set(['changed', 'node-removed', 'root-rotation', 'task-ended'])
+
+/** Calls the listener at once, and does not await it. Its failures give one warning in each interval. */
+function callListener(onEvent: Listener, clock: Pick<Clock, 'now'>): Emit {
+  let warnedAt = -Infinity
+  const warn = (error: unknown): void => {
+    if (Math.abs(clock.now() - warnedAt) < INTERVAL_MS) return
+    warnedAt = clock.now()
+    emitWarning(`onEvent has failed, so events are lost: ${asError(error).message}`)
+  }
+  return (facts) => {
+    const event: Record<string, unknown> = { at: Math.floor(clock.now()) }
+    for (const [name, value] of Object.entries<unknown>(facts)) if (value !== undefined) event[name] = value
+    try {
+      const result = onEvent(event as BlockEvent)
+      if (typeof result === 'object') Promise.resolve(result).catch(warn)
+    } catch (error) {
+      warn(error)
+    }
+  }
+}
+
+/** Creates the `emit` of a block. It limits equal events, and reports the number of the others as `missed`. */
+export function createEmit(onEvent: Listener, clock: Pick<Clock, 'now'>, closing: AbortSignal): Emit {
+  const send = callListener(onEvent, clock)
+  const counts = new Map<string, number>()
+  let [startedAt, missed] = [0, 0]
+  let timer: NodeJS.Timeout | undefined
+  // `missed` belongs to no caller, so it does not run in a caller's async context.
+  const endInterval = AsyncResource.bind((): void => {
+    const count = missed
+    clearTimeout(timer)
+    counts.clear()
+    missed = 0
+    if (count > 0) send({ event: 'missed', count })
+  })
+  const countEqual = (facts: EventFacts): number => {
+    if (clock.now() - startedAt >= INTERVAL_MS) endInterval()
+    if (counts.size === 0) {
+      startedAt = clock.now()
+      // `clock.sleep` would keep the process alive.
+      timer = setTimeout(endInterval, INTERVAL_MS).unref()
+    }
+    // A flood hides no other node, token, secret or version. A client can vary its address, so that does not count.
+    const key = JSON.stringify({ ...facts, from: undefined })
+    const count = (counts.get(key) ?? 0) + 1
+    counts.set(key, count)
+    return count
+  }
+  closing.addEventListener('abort', endInterval)
+  return (facts) => {
+    if (UNLIMITED.has(facts.event) || countEqual(facts) <= MAX_EQUAL_EVENTS) send(facts)
+    else missed += 1
+  }
+}

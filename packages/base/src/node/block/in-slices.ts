@@ -1,0 +1,16 @@
+import { nextTurn } from '../pauses.ts'
+
+const SLICE_MS = 8
+
+/** Calls `use` for each item, and lets the host's event loop run in between. */
+export async function inSlices<Item>(items: Iterable<Item>, use: (item: Item) => Promise<void> | void): Promise<void> {
+  let began = performance.now()
+  for (const item of items) {
+    if (performance.now() - began > SLICE_MS) {
+      await nextTurn()
+      began = performance.now()
+    }
+    const pending = use(item)
+    if (pending !== undefined) await pending
+  }
+}

@@ -1,0 +1,296 @@
+import { join, resolve } from 'node:path'
+import { checkOption, checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
+import { createSerialQueue, type SerialQueue } from '../../async/serial-queue.ts'
+import type { ErrorClass } from '../../errors/coded-errors.ts'
+import type { Clock, KeyWrapper } from '../../ports.ts'
+import { findCredential } from '../../text/typed-text.ts'
+import { decodeUnlockKey } from '../../text/unlock-key-text.ts'
+import { withCallerStack } from '../caller-stack.ts'
+import { systemClock } from '../clock.ts'
+import { type DirectoryErrorClass, resolveDataDirectory } from '../directory/adopt-directory.ts'
+import { prepareDataDirectory, translateFileSystemError } from '../directory/data-directory.ts'
+import { holdDirectory } from '../directory/hold-directory.ts'
+import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
+import type { Store } from '../stores/store.ts'
+import { emitWarning } from '../warning.ts'
+import { createBlockWrapper } from './aes-box.ts'
+import type { BlockEvent, Emit } from './block-events.ts'
+import { createEmit } from './emit-events.ts'
+
+/** The options that `openCa`, `openJoinTokens` and `openIdentity` share. */
+export interface BlockOptions {
+  /** The directory for the state. It is created if it is missing. */
+  readonly directory: string
+  /** The key encryption key (KEK). The state is encrypted from its first write, and does not open without it. */
+  readonly unlockKey?: string | Uint8Array
+  /** How long to wait while another process has the directory open. The default is 0. */
+  readonly waitForDirectoryMs?: number
+  /** A clock for tests. The default is the system's clock. */
+  readonly clock?: Clock
+  /** Gets each event of this block, for your audit log. It is not awaited, and its failure is only a warning. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- with `unknown`, a listener could not name its own block
+  readonly onEvent?: ((event: BlockEvent) => any) | undefined
+}
+
+type UnlockKey = string | Uint8Array
+
+/** The options of a block, with `directory` or `store`, and with one unlock key or a pair. */
+export type WithStorage<Options extends BlockOptions> = Omit<Options, 'directory' | 'unlockKey'> & {
+  /** The key encryption key (KEK). To rotate it, pass `[next, former]`: either opens the state, and `next` locks it. */
+  readonly unlockKey?: UnlockKey | readonly UnlockKey[]
+} & (
+    | {
+        /** The directory of the state. It is created if it is missing. */
+        readonly directory: string
+        readonly store?: never
+      }
+    | {
+        /** Your own database, in place of `directory`. */
+        readonly store: Store
+        readonly directory?: never
+      }
+  )
+
+/** The types of {@link BlockOptions}, for `checkOptions`. */
+export const BLOCK_OPTION_TYPES = {
+  directory: 'the path of a directory?',
+  store: 'an object?',
+  unlockKey: 'an unlock key or a pair of keys?',
+  waitForDirectoryMs: 'a whole number?',
+  clock: 'an object?',
+  onEvent: 'a function?',
+} as const
+
+/** The methods that the results of `openCa`, `openJoinTokens` and `openIdentity` share. */
+export interface BlockMethods extends AsyncDisposable {
+  /** Encrypts the state with this unlock key, which replaces any earlier key. Store the key safely first. */
+  readonly lock: (options: { readonly unlockKey: string | Uint8Array }) => Promise<void>
+  /** Waits for the writes that have begun, and releases the directory. It may be called more than once. */
+  readonly close: () => Promise<void>
+}
+
+/** The constructor of the errors that {@link openBlock} throws. Each package passes its own error class. */
+export type BlockErrorClass = DirectoryErrorClass &
+  ErrorClass<
+    | 'ALREADY_RUNNING'
+    | 'ALREADY_CLOSED'
+    | 'DATA_DIRECTORY_UNWRITABLE'
+    | 'KEY_FILE_LOCKED'
+    | 'KEY_FILE_UNSAFE'
+    | 'KEY_FILE_WRONG_KEY'
+    | 'NOT_LOCKED'
+    | 'STATE_FILE_DAMAGED'
+    | 'STATE_FILE_UNSUPPORTED_VERSION'
+    | 'STATE_MOVED'
+    | 'STORE_FAILED'
+    | 'STORE_ROLLED_BACK'
+    | 'UNLOCK_KEY_MALFORMED'
+    | 'UNLOCK_KEY_UNSUPPORTED_VERSION'
+  >
+
+export type BlockName = 'ca' | 'identity' | 'journal' | 'secrets' | 'tokens'
+
+/**
+ * The open directory or store of a block (`openCa`, `openJoinTokens` or `openIdentity`). No other process can open the
+ * directory at the same time.
+ */
+export interface Block {
+  readonly name: BlockName
+  readonly clock: Clock
+  readonly Refusal: BlockErrorClass
+  /** Absent without `onEvent`, so that `emit?.(…)` builds no event. */
+  readonly emit?: Emit | undefined
+  /** The host's store, or null if the block has a directory. */
+  readonly store: Store | null
+  /** The directory, or `the store`, for messages. */
+  readonly place: string
+  /** Returns the path of the file `NAME.ENDING` in the directory, such as `ca.state`. */
+  readonly pathOf: (ending: string, name?: BlockName) => string
+  /**
+   * Returns the key wrapper for the second key of a pair, or null. A block with a store keeps it until `lock`, because
+   * another process may lock the state with that key.
+   */
+  readonly formerWrapper: () => KeyWrapper | null
+  /** Reports that the state has got another unlock key. */
+  readonly keyChanged: () => void
+  readonly isOpen: () => boolean
+  /** Aborts when the block begins to close. */
+  readonly closing: AbortSignal
+  /** Returns the key wrapper for the current unlock key, or null if no unlock key is set. */
+  readonly wrapper: () => KeyWrapper | null
+  /**
+   * Throws `KEY_FILE_LOCKED` if the file is locked and no unlock key was given. Throws `NOT_LOCKED` if the file is not
+   * locked and an unlock key was given.
+   */
+  readonly checkLocked: (isFileLocked: boolean) => void
+  /** Throws `ALREADY_CLOSED` after `close` was called. */
+  readonly checkOpen: () => void
+  /** Runs a write after all earlier writes have ended. Errors of the file system are converted to coded errors. */
+  readonly inTurn: SerialQueue
+  /** Makes `close` wait for work that takes several turns. */
+  readonly holdOpen: (work: Promise<unknown>) => void
+  /** Resolves when all such work has ended. */
+  readonly settled: () => Promise<void>
+  /**
+   * Returns the methods `lock` and `close` for the public object.
+   *
+   * @param rewrap - Saves the state with a new key wrapper. `lock` calls it, in a turn if the block has a directory.
+   * @param stop - Stops background work, and may still write. `close` calls it.
+   */
+  readonly methods: (rewrap: (next: KeyWrapper) => Promise<void>, stop?: () => Promise<void>) => BlockMethods
+}
+
+function wrapperFor(unlockKey: string | Uint8Array, name: BlockName, Refusal: BlockErrorClass): KeyWrapper {
+  const text = findCredential('unlock key', unlockKey, (message) => new Refusal('UNLOCK_KEY_MALFORMED', message))
+  const bytes = decodeUnlockKey(text, Refusal)
+  const wrapper = createBlockWrapper(bytes, name)
+  bytes.fill(0)
+  return wrapper
+}
+
+const CALLS = {
+  ca: 'openCa',
+  identity: 'openIdentity',
+  journal: 'openJournal',
+  secrets: 'openSecrets',
+  tokens: 'openJoinTokens',
+} as const
+
+/** Creates the directory if it is missing, and locks it. A store needs neither. */
+async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, Refusal: BlockErrorClass) {
+  const { store, waitForDirectoryMs } = options
+  if (store !== undefined) {
+    for (const method of ['read', 'append'] as const)
+      checkOption(CALLS[name], `store.${method}`, store[method], 'a function', OPTION_TYPES)
+    const nothing = (): void => undefined
+    return { directory: 'the store', path: '', release: nothing, removeIfNew: nothing }
+  }
+  const directory = resolve(resolveDataDirectory(options.directory))
+  const removeIfNew = prepareDataDirectory(directory, 'block', Refusal)
+  const held = await retryUntilDirectoryFree(
+    { waitForDirectoryMs },
+    async () => await holdDirectory(directory, name, Refusal),
+  )
+  return { ...held, directory, removeIfNew }
+}
+
+function trackWork(): Pick<Block, 'holdOpen' | 'settled'> {
+  const running = new Set<Promise<unknown>>()
+  return {
+    holdOpen: (work) => {
+      const end = (): boolean => running.delete(ended)
+      const ended = work.then(end, end)
+      running.add(ended)
+    },
+    settled: async () => {
+      for (const ended of running) await ended
+    },
+  }
+}
+
+function reportKeyChange({ name, emit, store }: Pick<Block, 'emit' | 'name' | 'store'>): void {
+  emit?.({ event: 'changed', operation: 'autolock/rotate', targets: [{ kind: 'block', name }] })
+  if (store !== null && store.trim === undefined)
+    emitWarning(`the store has no method trim, so the older records of "${name}" still open as before; add trim`)
+}
+
+/** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
+export async function openBlock<Opened>(
+  name: BlockName,
+  options: WithStorage<BlockOptions>,
+  Refusal: BlockErrorClass,
+  open: (block: Block) => Promise<Opened>,
+): Promise<Opened> {
+  const { unlockKey, onEvent, store = null, clock = systemClock } = options
+  if (store === null) checkOption(CALLS[name], 'directory', options.directory, 'the path of a directory', OPTION_TYPES)
+  else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
+  if (unlockKey === undefined && 'unlockKey' in options)
+    emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
+  let [wrapper = null, formerWrapper = null] = [unlockKey ?? []].flat().map((key) => wrapperFor(key, name, Refusal))
+  const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
+
+  const [queue, locks] = [createSerialQueue(), createSerialQueue()]
+  const { holdOpen, settled } = trackWork()
+  const ending = new AbortController()
+  const emit = onEvent && createEmit(onEvent, clock, ending.signal)
+  let isReleased = false
+  const closed = (): Error => new Refusal('ALREADY_CLOSED', `${directory} was closed; open it again`)
+  const checkOpen = (): void => {
+    if (ending.signal.aborted) throw closed()
+  }
+  const inTurn: SerialQueue = async (job) =>
+    await queue(async () => {
+      if (isReleased) throw closed()
+      return await job()
+    }).catch((error: unknown) => {
+      throw translateFileSystemError(error, join(directory, name), Refusal)
+    })
+  const release = async (): Promise<void> => {
+    await settled()
+    await queue(() => {
+      isReleased = true
+      held.release()
+    })
+  }
+
+  const keyChanged = (): void => reportKeyChange({ name, emit, store })
+  const methods: Block['methods'] = (rewrap, stop) => {
+    let closing: Promise<void> | null = null
+    const close = async (): Promise<void> => {
+      ending.abort()
+      await (closing ??= Promise.resolve(stop?.()).finally(release))
+    }
+    const lock: BlockMethods['lock'] = async (given) => {
+      checkOpen()
+      checkOptions('lock', given, { unlockKey: 'a string or bytes' }, OPTION_TYPES)
+      const next = wrapperFor(given.unlockKey, name, Refusal)
+      const change = async (): Promise<void> => {
+        await rewrap(next)
+        wrapper = next
+        formerWrapper = null
+      }
+      // A state in a store takes a turn for each attempt, so that other calls pass in between.
+      const changed = store === null ? inTurn(change) : locks(change)
+      holdOpen(changed)
+      await changed
+      keyChanged()
+    }
+    return { lock, close, [Symbol.asyncDispose]: close }
+  }
+  const checkLocked = (isFileLocked: boolean): void => {
+    const what = `the block "${name}" in ${directory}`
+    if (isFileLocked && wrapper === null) throw new Refusal('KEY_FILE_LOCKED', `${what} is locked; give unlockKey`)
+    // Accepting the file would let an attacker with write access replace a locked state with an own state.
+    if (!isFileLocked && wrapper !== null)
+      throw new Refusal('NOT_LOCKED', `${what} is not locked; open it without an unlock key, then call lock`)
+  }
+  try {
+    const opened = await open({
+      name,
+      clock,
+      Refusal,
+      emit,
+      store,
+      place: directory,
+      pathOf: (ending, other = name) => join(held.path, `${other}.${ending}`),
+      wrapper: () => wrapper,
+      formerWrapper: () => formerWrapper,
+      isOpen: () => !ending.signal.aborted,
+      closing: ending.signal,
+      keyChanged,
+      checkLocked,
+      checkOpen,
+      inTurn,
+      holdOpen,
+      settled,
+      methods,
+    })
+    if (store === null) formerWrapper = null
+    return opened
+  } catch (error) {
+    ending.abort()
+    await release()
+    removeIfNew()
+    throw withCallerStack(error, Refusal)
+  }
+}

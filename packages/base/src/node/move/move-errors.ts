@@ -1,0 +1,55 @@
+import { type ErrorClass, errorCodeOf } from '../../errors/coded-errors.ts'
+import type { BlockErrorClass } from '../block/open-block.ts'
+
+const PROBLEMS = {
+  CLUSTER_EXISTS: 'exists in the target, or has moved from there; give an empty directory or store',
+  CLUSTER_MISSING: 'is missing in the source; check the option from, or list your blocks in the option blocks',
+  STATE_MOVED: 'has moved already; open the target of that move with clusterId, or see the option targetIsLost',
+  STATE_TOO_LARGE: 'has too many events for one snapshot; open it, call lock to compact it, and repeat the move',
+} as const
+
+export type MoveErrorClass = BlockErrorClass & ErrorClass<keyof typeof PROBLEMS>
+
+export const moveError = (Refusal: MoveErrorClass, code: keyof typeof PROBLEMS, name: string): Error =>
+  new Refusal(code, `moveBlocks: "${name}" ${PROBLEMS[code]}`)
+
+/** The source may have the only copy of its root, so this error must not sound like a finished move. */
+export const notArrivedError = (Refusal: MoveErrorClass, name: string): Error =>
+  new Refusal(
+    'STATE_MOVED',
+    `moveBlocks: "${name}" is closed in the source, and the target has a state that may be another one; keep the source until a target opens with your clusterId, or see the option targetIsLost`,
+  )
+
+export const reopenedError = (Refusal: MoveErrorClass, name: string): Error =>
+  new Refusal(
+    'CLUSTER_EXISTS',
+    `moveBlocks: another call has reopened "${name}" in the source, so the target is a second copy; run your servers on only one copy, and delete the other`,
+  )
+
+const KEEP_BOTH = 'the target is written, so open it with your clusterId, and keep the source until that works'
+const FINISH_OR_UNDO =
+  'the move is unfinished, so correct this and repeat the call, or undo it with the option targetIsLost'
+
+/**
+ * Names the side in an error of a storage. Both sides may be stores, whose errors look the same.
+ *
+ * @param stage - At `halfway`, the source is closed, and the target is not open yet. From then on, the usual remedy,
+ * such as a restore, is the wrong one.
+ */
+export function withSideName(
+  Refusal: MoveErrorClass,
+  error: unknown,
+  side: 'source' | 'target',
+  stage: 'begun' | 'halfway' | 'written',
+): unknown {
+  if (!(error instanceof Refusal)) return error
+  const code = String(errorCodeOf(error))
+  // Undoing the move needs the key too.
+  const keepsRemedy = stage === 'begun' || code.startsWith('KEY_FILE_')
+  // An undo beside a target that opens would give two CAs. So it is only for a target that reads back damaged.
+  const mayOpen = stage === 'written' && (side === 'source' || code === 'STORE_FAILED')
+  const remedy = mayOpen ? KEEP_BOTH : FINISH_OR_UNDO
+  const text = keepsRemedy ? error.message : `${error.message.replace(/; [^;]*$/, '')}; ${remedy}`
+  const cause = 'cause' in error ? { cause: error.cause } : {}
+  return new (Refusal as ErrorClass<string>)(code, `moveBlocks: in the ${side}, ${text}`, cause)
+}

@@ -1,0 +1,133 @@
+// The order of the writes of a move. Each step covers all blocks before the next one begins:
+//
+// 1. Check that the source opens, and that the target is empty or reserved.
+// 2. Reserve the target, so that no server creates a state there.
+// 3. Retire the source. In a store, this also fences the servers that still run.
+// 4. Fill the target with one snapshot, and read it back.
+
+import { randomUUID } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { inSlices } from '../block/in-slices.ts'
+import { emitWarning } from '../warning.ts'
+import { type MoveErrorClass, moveError, notArrivedError, reopenedError } from './move-errors.ts'
+import type { Side } from './side.ts'
+
+/** The move of one block. With `targetIsLost`, the source is its own target. */
+export interface Move {
+  readonly name: string
+  readonly source: Side
+  readonly target: Side
+  readonly Refusal: MoveErrorClass
+}
+
+interface NextStep {
+  readonly step: 'done' | 'fill' | 'reserve' | 'retire'
+  readonly id: string
+}
+
+/** The stored markers alone decide the next step, so a repeated call goes on where the last one has ended. */
+function nextStep({ name, source, target, Refusal }: Move): NextStep {
+  const [from, to] = [source.status(), target.status()]
+  if (from.kind === 'moved') {
+    if (to.kind === 'live') return { step: 'done', id: from.id }
+    // Any other target would get a second CA, which lacks the later evictions.
+    if (to.kind !== 'reserved' || !from.id.startsWith(to.id)) throw moveError(Refusal, 'STATE_MOVED', name)
+    return { step: 'fill', id: from.id }
+  }
+  if (to.kind === 'empty') return { step: 'reserve', id: randomUUID() }
+  // A retired source is not empty. It may have the only copy of its root.
+  if (to.kind !== 'reserved') throw moveError(Refusal, 'CLUSTER_EXISTS', name)
+  return { step: 'retire', id: `${to.id}.${randomUUID()}` }
+}
+
+/** The same move may run in another process. If one side shows its progress, the status of the other may be too old. */
+async function catchUp({ source, target }: Move): Promise<void> {
+  if (source.status().kind === 'live' && target.status().kind === 'live') await source.refresh?.()
+  if (source.status().kind === 'moved' && target.status().kind === 'empty') await target.refresh?.()
+}
+
+const eventsOf = async (side: Side): Promise<readonly unknown[]> => (await side.read()).records.flat()
+
+/** The snapshot must also fit the source, because `targetIsLost` writes it there. */
+async function checkSource({ name, source, target, Refusal }: Move): Promise<void> {
+  const maxBytes = Math.min(source.maxSnapshotBytes, target.maxSnapshotBytes)
+  let bytes = 0
+  await inSlices(await eventsOf(source), (event) => {
+    bytes += Buffer.byteLength(JSON.stringify(event)) + 1
+  })
+  if (bytes > maxBytes) throw moveError(Refusal, 'STATE_TOO_LARGE', name)
+}
+
+/**
+ * Proves that the target has the state of this source, because the operator will delete the source. Two sources can
+ * share a reservation. A file has no id, so its snapshot must have the source's events. Servers replace that snapshot
+ * at any time, so it counts only until the move has ended.
+ */
+async function checkArrival(move: Move, hasEnded: boolean): Promise<void> {
+  const { id, records } = await move.target.read()
+  const hasArrived =
+    id === null ? !hasEnded && isDeepStrictEqual(records[0], await eventsOf(move.source)) : id === nextStep(move).id
+  if (!hasArrived) throw notArrivedError(move.Refusal, move.name)
+}
+
+async function fillTarget(move: Move): Promise<void> {
+  const events = await eventsOf(move.source)
+  // That read also shows if another call has let the source open again.
+  const { step, id } = nextStep(move)
+  if (step === 'fill') await move.target.fill(events, id)
+}
+
+/** `targetIsLost` may have reopened the source during the move. It may even have moved again, under another id. */
+async function checkStillRetired({ name, source, Refusal }: Move): Promise<void> {
+  const marker = source.status()
+  await source.refresh?.()
+  if (marker.kind !== 'moved' || !isDeepStrictEqual(source.status(), marker)) throw reopenedError(Refusal, name)
+}
+
+/** Moves the blocks. The first one closes first, and opens last. */
+export async function moveAll(moves: readonly Move[]): Promise<void> {
+  for (const move of moves) await catchUp(move)
+  const arrived = moves.filter((move) => nextStep(move).step === 'done')
+  for (const move of moves)
+    if (arrived.includes(move)) await checkArrival(move, arrived.length === moves.length)
+    else await checkSource(move)
+  for (const move of moves) {
+    await catchUp(move)
+    const { step, id } = nextStep(move)
+    if (step === 'reserve') await move.target.mark({ kind: 'reserved', id })
+    await catchUp(move)
+    if (!arrived.includes(move) && nextStep(move).step === 'done') await checkArrival(move, false)
+  }
+  // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA.
+  for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
+  // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is closed.
+  for (const move of moves.filter((each) => nextStep(each).step === 'retire'))
+    for (let next = nextStep(move); next.step === 'retire'; next = nextStep(move))
+      await move.source.mark({ kind: 'moved', id: next.id })
+  for (const move of moves.toReversed()) {
+    if (!arrived.includes(move)) {
+      await fillTarget(move)
+      await checkArrival(move, false)
+    }
+    await move.target.finish?.()
+  }
+  for (const move of moves) await checkStillRetired(move)
+}
+
+/** Fills each retired source with its own events. The new id keeps the servers fenced that have run on it before. */
+export async function reopenAll(moves: readonly Move[]): Promise<void> {
+  for (const move of moves) await checkSource(move)
+  for (const { source } of moves) if (source.status().kind === 'live') await source.fence?.()
+  for (const { name, source } of moves.toReversed()) {
+    let events = await eventsOf(source)
+    if (source.status().kind !== 'moved') continue
+    // A delayed copy of the marker can take the snapshot's index.
+    while (source.status().kind === 'moved') {
+      await source.fill(events, randomUUID())
+      if (source.status().kind === 'moved') events = await eventsOf(source)
+    }
+    emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`)
+    await source.read()
+    await source.finish?.()
+  }
+}

@@ -1,0 +1,45 @@
+import { rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import type { Block } from '../block/open-block.ts'
+import { encodeMarker, markerIn } from '../block-state/move-marker.ts'
+import { readIfPresent } from '../block-state/state-file.ts'
+import { createHeader, decodeStateFile, encodeStateFile, NEWEST_VERSIONS } from '../block-state/state-file-codec.ts'
+import { replaceAtomically, syncDirectory } from '../directory/replace-atomically.ts'
+import type { Side } from './side.ts'
+
+/** A record is read as one string in base64, and a string has less than 512 MiB. */
+// Limit (Formats): events of one block that `moveBlocks` takes from or to a directory | $ | `STATE_TOO_LARGE`
+const MAX_SNAPSHOT_BYTES = 383 * 1024 * 1024
+
+/** The block holds the lock of the directory, so no other process changes the file. */
+export async function sideInDirectory(block: Block): Promise<Side> {
+  const [path, temporary] = [block.pathOf('state'), block.pathOf('state.tmp')]
+  let bytes = await block.inTurn(async () => {
+    // An earlier call may have died between a rename and its flush. A power failure must not undo that step later.
+    await syncDirectory(dirname(path))
+    return await readIfPresent(block, path)
+  })
+  const write = async (pieces: readonly Buffer[]): Promise<void> =>
+    await block.inTurn(async () => {
+      await rm(temporary, { force: true })
+      await replaceAtomically(path, temporary, pieces)
+      bytes = await readIfPresent(block, path)
+    })
+  const status: Side['status'] = () =>
+    bytes === null ? { kind: 'empty' } : (markerIn(block.name, bytes) ?? { kind: 'live' })
+  return {
+    maxSnapshotBytes: MAX_SNAPSHOT_BYTES,
+    status,
+    read: async () => {
+      const file = bytes ?? Buffer.of()
+      const start = status().kind === 'moved' ? file.indexOf('\n') + 1 : 0
+      return { records: (await decodeStateFile(block, file.subarray(start))).records, id: null }
+    },
+    mark: async (marker) => await write([encodeMarker(block.name, marker), bytes ?? Buffer.of()]),
+    fill: async (events) => {
+      // A move does not interpret the events, so it cannot tell whether an older version would do.
+      const header = await createHeader(block, block.wrapper(), NEWEST_VERSIONS[block.name])
+      await write(await encodeStateFile(header, events))
+    },
+  }
+}

@@ -1,0 +1,83 @@
+import { isDeepStrictEqual } from 'node:util'
+import { inSlices } from '../block/in-slices.ts'
+import type { Block } from '../block/open-block.ts'
+import { callStore } from '../block-state/call-store.ts'
+import { encodeMarker, markerIn } from '../block-state/move-marker.ts'
+import { type PartedStore, partMarkOf, storeInParts } from '../block-state/record-parts.ts'
+import { damaged } from '../block-state/state-file-codec.ts'
+import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from '../block-state/store-records.ts'
+import type { Store, StoredRecord } from '../stores/store.ts'
+import type { Side } from './side.ts'
+
+/** A record is read as one string, and a string has less than 512 MiB. */
+// Limit (Formats): events of one block that `moveBlocks` takes from a store to a store | $ | `STATE_TOO_LARGE`
+const MAX_SNAPSHOT_BYTES = 511 * 1024 * 1024
+
+function statusOf({ name }: Block, records: readonly StoredRecord[]): ReturnType<Side['status']> {
+  const last = records.at(-1)
+  if (last === undefined) return { kind: 'empty' }
+  const marker = markerIn(name, last.record)
+  // Anyone can forge a marker. A fill behind a state would roll back the running servers unnoticed.
+  const isOnlyRecord = last.index === 0 && records.length === 1
+  return marker !== null && (marker.kind === 'moved' || isOnlyRecord) ? marker : { kind: 'live' }
+}
+
+/** Servers may write the store at the same time. Each write is a conditional append, and nothing is trimmed. */
+export async function sideInStore(block: Block, given: Store): Promise<Side> {
+  const partMark = block.name === 'secrets' ? '' : partMarkOf(block.name)
+  const connect = (): PartedStore => storeInParts(callStore(block, given), () => damaged(block), partMark)
+  let store = connect()
+  /** The last records of the store. */
+  let known = await store.read(0)
+  /** The end of the state at the last `read`. */
+  let end: Position | null = null
+  const lastIndex = (): number => known.at(-1)?.index ?? -1
+  const append = async (next: StoredRecord): Promise<void> => {
+    if (store.isOversized(next.record)) store.useParts()
+    // A delayed first part can take the index without adding a record. The second attempt is then in parts.
+    if (!(await store.append(next)) && (await store.read(next.index)).length === 0) await store.append(next)
+    const added = await store.read(next.index)
+    if (added.length === 0)
+      throw new block.Refusal('STORE_FAILED', 'the store has refused or changed a record; test it with checkStore')
+    known = added
+  }
+  const mark: Side['mark'] = async (marker) =>
+    await append({ index: lastIndex() + 1, record: encodeMarker(block.name, marker) })
+  const refresh = async (): Promise<void> => {
+    // A store in parts remembers its own writes, so it would not show a record that the database has cut.
+    store = connect()
+    known = await store.read(0)
+  }
+  return {
+    maxSnapshotBytes: MAX_SNAPSHOT_BYTES,
+    status: () => statusOf(block, known),
+    refresh,
+    read: async () => {
+      await refresh()
+      const status = statusOf(block, known)
+      const isOwn = ({ record }: StoredRecord): boolean => !isDeepStrictEqual(markerIn(block.name, record), status)
+      const own = status.kind === 'moved' ? known.slice(0, known.findLastIndex(isOwn) + 1) : known
+      const start = own.findLastIndex(isSnapshot)
+      if (start === -1) throw damaged(block)
+      const records: (readonly unknown[])[] = []
+      await inSlices(own.slice(start), async (stored) => {
+        const { events, position } = await openRecord(block, end, stored)
+        records.push(events)
+        end = position
+      })
+      return { records, id: end?.id ?? null }
+    },
+    mark,
+    fill: async (events, id) =>
+      await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
+    fence: async () => {
+      const status = statusOf(block, known)
+      if (status.kind === 'moved') await mark(status)
+      else if (end?.index === lastIndex()) await append(sealEvents(end, '[]'))
+    },
+    finish: async () => {
+      // Each poll of a server repeats the last record, so that one must be small.
+      if (end?.snapshotIndex === lastIndex()) await store.append(sealEvents(end, '[]'))
+    },
+  }
+}

@@ -1,0 +1,28 @@
+import type { MoveMarker } from '../block-state/move-marker.ts'
+
+/** The decrypted state of a block. */
+export interface Content {
+  /** The events of the last snapshot, and of each record after it. */
+  readonly records: readonly (readonly unknown[])[]
+  /** The authenticated id of a state in a store. A file has none. */
+  readonly id: string | null
+}
+
+/** The source or the target of one block in a move. A write that loses a race only updates `status`. */
+export interface Side {
+  /** The JSON of a larger snapshot could be written, but never read again. */
+  readonly maxSnapshotBytes: number
+  /** What the storage had at the last read or write. */
+  readonly status: () => MoveMarker | { readonly kind: 'empty' | 'live' }
+  /** Updates `status`, if other processes can write the storage. */
+  readonly refresh?: () => Promise<void>
+  /** Decrypts what the storage really has, also beside the marker `moved`. */
+  readonly read: () => Promise<Content>
+  readonly mark: (marker: MoveMarker) => Promise<void>
+  /** Puts a state in the place of the marker, in one atomic step. */
+  readonly fill: (events: readonly unknown[], id: string) => Promise<void>
+  /** Takes the next index, so that a delayed write cannot change `status`. In a live state, it must follow `read`. */
+  readonly fence?: () => Promise<void>
+  /** Completes a fill, also that of an earlier call. It must follow `read`. */
+  readonly finish?: () => Promise<void>
+}

@@ -1,0 +1,185 @@
+import { reasonOf } from './database-errors.ts'
+import type { MongoHandle } from './database-handles.ts'
+import { type Findings, IS_REPLICA, withServerChecks } from './server-checks.ts'
+import type { StoredRecord } from './store.ts'
+import type { ReadyStore } from './store-options.ts'
+
+// Table (records in MongoDB):
+// - MongoDB, the newest record | `{ _id: NAME, first, index, record }` in the collection `block_records`. The records
+//   before `first` are trimmed
+// - MongoDB, an older record | `{ _id: NAME/INDEX, index, record }`, with 16 digits in `INDEX`
+
+interface RecordDocument {
+  readonly index: number
+  /** The driver gives a `Binary`, or with the option `promoteBuffers` a `Buffer`. */
+  readonly record: Uint8Array | { readonly buffer: Uint8Array }
+}
+
+interface Head extends RecordDocument {
+  readonly first: number
+}
+
+interface Collection {
+  readonly findOne: (filter: object, options?: object) => Promise<Head | null>
+  readonly find: (filter: object, options: object) => { readonly toArray: () => Promise<readonly RecordDocument[]> }
+  readonly insertOne: (document: object) => Promise<unknown>
+  readonly replaceOne: (filter: object, document: object, options: object) => Promise<unknown>
+  readonly updateOne: (filter: object, change: object, options?: object) => Promise<{ readonly matchedCount: number }>
+  readonly deleteMany: (filter: object) => Promise<unknown>
+}
+
+interface Database extends MongoHandle {
+  readonly command?: (
+    command: object,
+    options: object,
+  ) => Promise<Partial<Record<'msg' | 'secondary' | 'setName', unknown>>>
+  /** A connection of Mongoose has `getClient`. It has `db` after it has connected. */
+  readonly getClient?: unknown
+  readonly db?: Database
+}
+
+const DURABLE = {
+  readPreference: 'primary',
+  readConcern: { level: 'majority' },
+  writeConcern: { w: 'majority', journal: true },
+}
+const JOURNALED = { writeConcern: { w: 1, journal: true } }
+/** The host's client may have other settings for the form of documents. */
+const PLAIN_VALUES = { raw: false, promoteValues: true }
+/** A new primary has each acknowledged write, but `majority` can hide it for a moment. */
+const LOCAL = { readConcern: { level: 'local' } }
+const IN_ORDER = { ...LOCAL, sort: { _id: 1 } }
+/** This writes to the oplog, and waits for a majority. A single server refuses it. */
+const LINEARIZABLE = { readConcern: { level: 'linearizable' }, maxTimeMS: 30_000 }
+const DUPLICATE_KEY = '11000'
+const UNAUTHORIZED = '13'
+
+const idOf = (name: string, index: number): string => `${name}/${String(index).padStart(16, '0')}`
+
+const between = (name: string, from: number, end: number): object => ({
+  _id: { $gte: idOf(name, from), $lt: idOf(name, end) },
+})
+
+const toStoredRecord = ({ index, record }: RecordDocument): StoredRecord => ({
+  index,
+  record: ArrayBuffer.isView(record) ? record : record.buffer,
+})
+
+/** Resolves with false if another write has taken the id. */
+const unlessDuplicate = async (write: Promise<unknown>): Promise<boolean> =>
+  await write.then(
+    () => true,
+    (error: unknown) => {
+      if (reasonOf(error).code === DUPLICATE_KEY) return false
+      throw error
+    },
+  )
+
+/** A user with the role `read` cannot flush. */
+function unlessUnauthorized(error: unknown): void {
+  if (reasonOf(error).code !== UNAUTHORIZED) throw error
+}
+
+/** Returns a head that is at least as new as `newest`, unless a failover undoes that one. */
+async function findCommitted(documents: Collection, filter: object, newest: Head): Promise<Head | null> {
+  const head = await documents.findOne(filter)
+  return head !== null && head.index >= newest.index ? head : await documents.findOne(filter, LINEARIZABLE)
+}
+
+/**
+ * An append copies the newest record from the head into a document of its own. It then replaces that record in the head,
+ * if the head is unchanged. So one atomic update decides, and a late append cannot take a trimmed index.
+ */
+function storeIn(documents: Collection, findHead: (name: string, from: number) => Promise<Head | null>): ReadyStore {
+  return {
+    read: async (name, from) => {
+      for (let tried = -1; ; ) {
+        const head = await findHead(name, from)
+        if (head === null) return []
+        const [start, end] = [Math.max(from, head.first), head.index]
+        const older = start < end ? await documents.find(between(name, start, end), IN_ORDER).toArray() : []
+        // If a record is missing, a `trim` may have come between the two queries.
+        if (older.length >= end - start || start === tried) return [...older, head].map(toStoredRecord)
+        tried = start
+      }
+    },
+    append: async (name, index, { buffer, byteOffset, length }) => {
+      const record = Buffer.from(buffer, byteOffset, length)
+      if (index === 0) return await unlessDuplicate(documents.insertOne({ _id: name, first: 0, index, record }))
+      const last = { _id: name, index: index - 1 }
+      const head = await documents.findOne(last, LOCAL)
+      if (head === null) return false
+      // A dump of a running database can have a copy that is newer than its head. So a copy is replaced.
+      const copy = { index: last.index, record: head.record }
+      await unlessDuplicate(documents.replaceOne({ _id: idOf(name, last.index) }, copy, { upsert: true }))
+      if ((await documents.updateOne(last, { $set: { index, record } })).matchedCount === 1) return true
+      // A slow loser may have copied a record that is trimmed.
+      await documents.deleteMany(between(name, 0, (await documents.findOne({ _id: name }))?.first ?? 0))
+      return false
+    },
+    trim: async (name, before) => {
+      await documents.updateOne({ _id: name }, { $max: { first: before } })
+      await documents.deleteMany(between(name, 0, before))
+    },
+  }
+}
+
+function openInDatabase(db: Database, name: string): ReadyStore {
+  const documents = db.collection(name as never, { ...DURABLE, ...PLAIN_VALUES } as never) as Collection
+  let isReplicated = false
+  const inspect = async (): Promise<Findings> => {
+    const { setName, msg, secondary } = (await db.command?.({ hello: 1 }, { readPreference: 'primary' })) ?? {}
+    isReplicated = setName !== undefined || msg === 'isdbgrid'
+    return { unsafe: [], hiding: secondary === true ? IS_REPLICA : undefined }
+  }
+  // A single server of MongoDB 8 acknowledges `w: 'majority'` before it has flushed its journal. With `w: 1` it flushes
+  // all earlier writes, also for this update, which changes nothing. That is safe on a server of any kind.
+  const flush = async (_id: string): Promise<void> => {
+    if (!isReplicated) await documents.updateOne({ _id }, { $max: { first: 0 } }, JOURNALED)
+  }
+  /** For each name that was read or written, the index of the last head that needs no further check. */
+  const confirmed = new Map<string, number>()
+  const store = storeIn(documents, async (_id, from) => {
+    const [filter, known] = [{ _id, index: { $gte: from } }, confirmed.get(_id)]
+    const newest = await documents.findOne(filter, LOCAL)
+    if (newest === null && from === 0) confirmed.set(_id, -1)
+    if (newest === null || newest.index === known) return newest
+    const head = await findCommitted(documents, filter, newest)
+    // A single server shows a write before it is flushed. The first read must also work while a backup blocks writes.
+    if (known !== undefined) await flush(_id).catch(unlessUnauthorized)
+    if (head !== null) confirmed.set(_id, head.index)
+    return head
+  })
+  return withServerChecks('mongoStore', inspect, {
+    read: store.read,
+    append: async (head, index, record) => {
+      if (!(await store.append(head, index, record))) return false
+      await flush(head)
+      confirmed.set(head, index)
+      return true
+    },
+    trim: async (head, before) => {
+      await store.trim(head, before)
+      await flush(head)
+    },
+  })
+}
+
+export function openMongoStore(handle: MongoHandle, prefix: string): ReadyStore {
+  const [given, name] = [handle as Database, `${prefix}block_records`]
+  if (given.getClient === undefined) return openInDatabase(given, name)
+  // A collection of Mongoose drops the settings for reads and writes. Its `db` is a new one after each `openUri`.
+  let opened: { readonly db: Database; readonly store: ReadyStore } | null = null
+  const open = async (): Promise<ReadyStore> => {
+    // Mongoose holds this query back until it has connected, or fails it.
+    if (given.db === undefined) await (given.collection(name as never, {} as never) as Collection).findOne({ _id: '' })
+    const db = given.db ?? given
+    if (opened?.db !== db) opened = { db, store: openInDatabase(db, name) }
+    return opened.store
+  }
+  return {
+    read: async (...all) => await (await open()).read(...all),
+    append: async (...all) => await (await open()).append(...all),
+    trim: async (...all) => await (await open()).trim(...all),
+  }
+}

@@ -1,0 +1,166 @@
+// These functions only check their arguments. The code of the stores is loaded by the first call of a store.
+import { copyBytes } from '../../copies/copy-argument.ts'
+import {
+  hasMethod,
+  isSequelizeInMemory,
+  type MongoHandle,
+  type RedisHandle,
+  recognizeServer,
+  recognizeSqlite,
+  type SqlDatabase,
+  type SqlHandle,
+  type SqliteHandle,
+} from './database-handles.ts'
+import { describePollMs, isPollMs } from './poll-interval.ts'
+import { memoryStore } from './store.ts'
+import type * as Engines from './store-engines.ts'
+import { type ReadyStore, readPrefix, readSqlPrefix, type SqlStoreOptions, type StoreOptions } from './store-options.ts'
+import { type SqlDialect, storeTables } from './store-tables.ts'
+
+function checkPlace(name: string, index: number): void {
+  if (typeof name !== 'string' || !/^[\w.-]{1,100}$/.test(name))
+    throw new TypeError('store: the name is not valid; give 1 to 100 letters, digits, dots, hyphens or underscores')
+  if (!Number.isSafeInteger(index) || index < 0) throw new TypeError('store: the index is not valid; give 0 or more')
+}
+
+function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
+  if (pollMs !== undefined && !isPollMs(pollMs)) throw new RangeError(`pollMs must be ${describePollMs()}`)
+  let opened: ReadyStore | null = null
+  const load = async (name: string, index: number): Promise<ReadyStore> => {
+    checkPlace(name, index)
+    if (opened !== null) return opened
+    const engines = await import('./store-engines.ts')
+    return (opened ??= engines.withPlainErrors(open(engines)))
+  }
+  return {
+    read: async (name, from) => await (await load(name, from)).read(name, from),
+    append: async (name, index, record) => {
+      const own = copyBytes(record)
+      return await (await load(name, index)).append(name, index, own)
+    },
+    trim: async (name, before) => await (await load(name, before)).trim(name, before),
+    ...(pollMs === undefined ? {} : { pollMs }),
+  }
+}
+
+function sqlStore(dialect: SqlDialect, database: SqlDatabase, options: SqlStoreOptions): ReadyStore {
+  const prefix = readSqlPrefix(`${dialect}Store`, options)
+  const tables = options.createTables === false ? null : storeTables(dialect, { prefix })
+  return loadOnFirstCall(options, (engines) => engines.openSqlStore({ dialect, database, prefix, tables }))
+}
+
+/**
+ * Creates a `Store` in PostgreSQL. Give it a pool of `pg` or `postgres`, or your Knex, Sequelize, Drizzle or TypeORM.
+ *
+ * @throws TypeError for a single connection or a transaction.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { postgresStore } from 'leastwise/stores'
+ * import type { Pool } from 'pg'
+ *
+ * export async function start(pool: Pool, unlockKey: string) {
+ *   return await openCa({ store: postgresStore(pool), unlockKey })
+ * }
+ * ```
+ */
+export function postgresStore(database: SqlHandle, options: SqlStoreOptions = {}): ReadyStore {
+  return sqlStore('postgres', recognizeServer('postgresStore', database), options)
+}
+
+/**
+ * Creates a `Store` in MariaDB or MySQL. Give it a pool of `mysql2`, or your Knex, Sequelize, Drizzle or TypeORM.
+ *
+ * @throws TypeError for a single connection or a transaction.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { mysqlStore } from 'leastwise/stores'
+ * import type { Pool } from 'mysql2/promise'
+ *
+ * export async function start(pool: Pool, unlockKey: string) {
+ *   return await openCa({ store: mysqlStore(pool), unlockKey })
+ * }
+ * ```
+ */
+export function mysqlStore(database: SqlHandle, options: SqlStoreOptions = {}): ReadyStore {
+  return sqlStore('mysql', recognizeServer('mysqlStore', database), options)
+}
+
+let storesInMemory: WeakMap<object, Map<string, ReadyStore>> | null = null
+
+/** Returns the same store in memory for each call with this handle and prefix. */
+function storeInMemory(handle: object, prefix: string): ReadyStore {
+  const byPrefix = (storesInMemory ??= new WeakMap()).get(handle) ?? new Map<string, ReadyStore>()
+  const store = byPrefix.get(prefix) ?? (memoryStore() as ReadyStore)
+  storesInMemory.set(handle, byPrefix.set(prefix, store))
+  return store
+}
+
+/**
+ * Creates a `Store` in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize, Drizzle
+ * or TypeORM. It also takes the path of a file that no other SQLite library of this process opens, on Node 22.13 or newer.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { type SqliteHandle, sqliteStore } from 'leastwise/stores'
+ *
+ * export async function start(db: SqliteHandle, unlockKey: string) {
+ *   return await openCa({ store: sqliteStore(db), unlockKey })
+ * }
+ * ```
+ */
+export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {}): ReadyStore {
+  if (!isSequelizeInMemory(database)) return sqlStore('sqlite', recognizeSqlite(database), options)
+  const store = storeInMemory(database, readSqlPrefix('sqliteStore', options))
+  return loadOnFirstCall(options, () => store)
+}
+
+/**
+ * Creates a `Store` in MongoDB. Give it a `Db` of the package `mongodb`, or a connection of Mongoose. It needs no
+ * transaction and no index.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { type MongoHandle, mongoStore } from 'leastwise/stores'
+ *
+ * export async function start(db: MongoHandle, unlockKey: string) {
+ *   return await openCa({ store: mongoStore(db), unlockKey })
+ * }
+ * ```
+ */
+export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadyStore {
+  if (!hasMethod(db, 'collection'))
+    throw new TypeError('mongoStore: the database is of no known kind; give client.db(NAME) of the package mongodb')
+  const prefix = readPrefix('mongoStore', options)
+  return loadOnFirstCall(options, (engines) => engines.openMongoStore(db, prefix))
+}
+
+/**
+ * Creates a `Store` in Redis. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
+ * `appendfsync always`, and must not evict keys.
+ *
+ * @example
+ * ```ts
+ * import { openCa } from 'leastwise/identity/node'
+ * import { type RedisHandle, redisStore } from 'leastwise/stores'
+ *
+ * export async function start(client: RedisHandle, unlockKey: string) {
+ *   return await openCa({ store: redisStore(client), unlockKey })
+ * }
+ * ```
+ */
+export function redisStore(
+  // The second type is that of a cluster or a sentinel of `redis`.
+  client: RedisHandle | { readonly sendCommand: (key: never, isReadonly: never, command: never) => unknown },
+  options: StoreOptions = {},
+): ReadyStore {
+  if (!hasMethod(client, 'sendCommand'))
+    throw new TypeError('redisStore: the client is of no known kind; give a client of the package redis or ioredis')
+  const prefix = readPrefix('redisStore', options)
+  return loadOnFirstCall(options, (engines) => engines.openRedisStore(client as RedisHandle, prefix))
+}

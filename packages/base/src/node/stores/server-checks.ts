@@ -1,0 +1,71 @@
+import { emitWarning } from '../warning.ts'
+import type { ReadyStore } from './store-options.ts'
+
+/** What a server tells about itself. Each text ends with a remedy. */
+export interface Findings {
+  /** How to change each setting with which a crash loses an acknowledged write. */
+  readonly unsafe: readonly string[]
+  /** Why a read can lack records that the database has. */
+  readonly hiding: string | undefined
+}
+
+export const IS_REPLICA = 'the server is a read-only replica or standby, which can lag; connect to the primary'
+
+const NOTHING: Findings = { unsafe: [], hiding: undefined }
+/** A read that shows a loss waits this long for the server's explanation. */
+const EXPLANATION_MS = 2000
+
+export const warnNotDurable = (call: string, remedies: readonly string[]): void =>
+  emitWarning(`${call}: this database can lose records, and with them the eviction of a node; ${remedies.join('; ')}`, {
+    code: 'LEASTWISE_STORE_NOT_DURABLE',
+  })
+
+/**
+ * Warns of unsafe settings, after the first call that succeeds. No call waits for that. A read that lacks a known record
+ * looks like a rollback, which ends a manager or block. So that read fails instead, if the server only hides the record.
+ *
+ * @param inspect - May fail or never end, because a hosted server can refuse the question.
+ */
+export function withServerChecks(call: string, inspect: () => Promise<Findings>, store: ReadyStore): ReadyStore {
+  const find = async (): Promise<Findings> => await inspect().catch(() => NOTHING)
+  let isInspected = false
+  const warnOnce = async (): Promise<void> => {
+    if (isInspected) return
+    isInspected = true
+    const { unsafe, hiding } = await find()
+    if (unsafe.length > 0) warnNotDurable(call, unsafe)
+    if (hiding !== undefined) emitWarning(`${call}: ${hiding}`, { code: 'LEASTWISE_STORE_HIDES_RECORDS' })
+  }
+  const failIfHidden = async (): Promise<void> => {
+    let timer: NodeJS.Timeout | undefined
+    const late = new Promise<Findings>((resolve) => (timer = setTimeout(resolve, EXPLANATION_MS, NOTHING)))
+    const { hiding } = await Promise.race([find(), late])
+    clearTimeout(timer)
+    if (hiding !== undefined) throw new Error(hiding)
+  }
+  const lastIndexes = new Map<string, number>()
+  const note = (name: string, index: number): void => {
+    if (index > (lastIndexes.get(name) ?? -1)) lastIndexes.set(name, index)
+  }
+  return {
+    read: async (name, from) => {
+      const known = lastIndexes.get(name) ?? -1
+      const records = await store.read(name, from)
+      const last = records.at(-1)?.index ?? -1
+      if (from <= known && last < known) {
+        await failIfHidden()
+        lastIndexes.delete(name)
+      }
+      note(name, last)
+      void warnOnce()
+      return records
+    },
+    append: async (name, index, record) => {
+      const isStored = await store.append(name, index, record)
+      if (isStored) note(name, index)
+      void warnOnce()
+      return isStored
+    },
+    trim: store.trim,
+  }
+}

@@ -1,0 +1,182 @@
+import { statfs } from 'node:fs/promises'
+import { emitWarning } from '../warning.ts'
+import { hasReason, reasonOf } from './database-errors.ts'
+import { type Findings, IS_REPLICA, warnNotDurable } from './server-checks.ts'
+import { type RunStatement, rowsOf } from './sql-libraries.ts'
+import { query, type Statement, type Statements, splitPrefix, type Writes } from './sql-statements.ts'
+import { isLostConnection } from './sql-tables.ts'
+import { quotePrefix, type SqlDialect } from './store-tables.ts'
+
+/** For each text, the rest of a query that has a row if the text applies. */
+type Questions = Readonly<Record<keyof Findings, Readonly<Record<string, string>>>>
+
+function askPostgres(prefix: string): Questions {
+  const tables = `FROM pg_class c WHERE c.oid IN (to_regclass('${prefix}block_records'), to_regclass('${prefix}block_names'))`
+  const policies = `SELECT FROM pg_policy, unnest(polroles) AS r WHERE polrelid = c.oid AND polpermissive
+    AND CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END`
+  return {
+    unsafe: {
+      'set fsync to on': "WHERE current_setting('fsync') = 'off'",
+      'let commits wait for the synchronous standby, with synchronous_commit on':
+        "WHERE current_setting('synchronous_standby_names') <> '' AND current_setting('synchronous_commit') IN ('off', 'local')",
+      'a crash empties an UNLOGGED table, so run ALTER TABLE with SET LOGGED for both tables': `${tables} AND relpersistence = 'u'`,
+    },
+    hiding: {
+      [IS_REPLICA]: 'WHERE pg_is_in_recovery()',
+      'row-level security hides the records from this role; give the role a policy for all rows of both tables': `${tables} AND row_security_active(c.oid) AND NOT EXISTS (${policies})`,
+    },
+  }
+}
+
+function askMysql(prefix: string): Questions {
+  const { schema, start } = splitPrefix(prefix)
+  const table = `table_schema = ${schema === null ? 'DATABASE()' : `'${schema}'`} AND table_name = '${start}block_records'`
+  return {
+    unsafe: {
+      // With 3, MariaDB flushes each commit itself. With 1 and a binary log, it relies on that log.
+      'set innodb_flush_log_at_trx_commit to 1': 'FROM DUAL WHERE @@innodb_flush_log_at_trx_commit IN (0, 2)',
+      'set sync_binlog to 1':
+        'FROM DUAL WHERE @@log_bin AND @@sync_binlog <> 1 AND @@innodb_flush_log_at_trx_commit <> 3',
+      'give the table ENGINE = InnoDB': `FROM information_schema.tables WHERE ${table} AND engine IN ('MyISAM', 'MEMORY')`,
+    },
+    hiding: { [IS_REPLICA]: "FROM DUAL WHERE @@read_only NOT IN ('0', 'OFF')" },
+  }
+}
+
+/** On a connection of `node:sqlite` or `better-sqlite3`, the store sets `synchronous` for its own statements. */
+function askSqlite(): Questions {
+  const file = "FROM pragma_database_list, pragma_journal_mode, pragma_synchronous WHERE name = 'main' AND file <> ''"
+  return {
+    unsafe: {
+      'set PRAGMA journal_mode to WAL or DELETE': `${file} AND journal_mode IN ('off', 'memory')`,
+      'set PRAGMA synchronous to FULL': `${file} AND synchronous < 2`,
+    },
+    hiding: {},
+  }
+}
+
+/** Returns the first column of each row, because the host's library may rename it. */
+const valuesIn = (result: unknown): readonly unknown[] =>
+  rowsOf(result).map((row): unknown => Object.values(row as object)[0])
+
+/** Asks all questions in one query. */
+export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix: string): Promise<Findings> {
+  const { unsafe, hiding } = { postgres: askPostgres, mysql: askMysql, sqlite: askSqlite }[dialect](
+    quotePrefix(dialect, prefix),
+  )
+  const questions = Object.entries({ ...unsafe, ...hiding })
+  const union = questions.map(([, rest], at) => `SELECT 'finding ${at}' AS found ${rest}`).join(' UNION ALL ')
+  const found = valuesIn(await run(query(`${union} LIMIT 100`)))
+  const texts = questions.flatMap(([text], at) => (found.includes(`finding ${at}`) ? [text] : []))
+  return { unsafe: texts.filter((text) => text in unsafe), hiding: texts.find((text) => text in hiding) }
+}
+
+const READ_ONLY_CHECK_MS = 1000
+
+/** A user with all privileges may write there on purpose, so the returned check only warns, and only once. */
+export function createReadOnlyWarning(run: RunStatement, question: Statement | undefined): () => Promise<void> {
+  let nextCheckAt = 0
+  return async () => {
+    if (question === undefined || performance.now() < nextCheckAt) return
+    nextCheckAt = performance.now() + READ_ONLY_CHECK_MS
+    const ask = async (): Promise<boolean> => rowsOf(await run(question)).length > 0
+    if (!(await ask().catch(() => false))) return
+    nextCheckAt = Infinity
+    emitWarning(
+      'the database has read_only on; if this user can still write, a stale replica serves evicted nodes; connect to the primary, with a user that has privileges only on its own database',
+    )
+  }
+}
+
+/** XFS refuses a new file while it still reports some free blocks. */
+const MIN_FREE_BYTES = 1024 * 1024
+
+/** SQLite has the same words for a journal without room and for one in a read-only place. So the file system decides. */
+export async function explainSqliteFailure(run: RunStatement, prefix: string, error: unknown): Promise<unknown> {
+  if (!hasReason(error, /unable to open database file/)) return error
+  try {
+    const schema = splitPrefix(prefix).schema ?? 'main'
+    const [file] = valuesIn(await run(query('SELECT file FROM pragma_database_list WHERE lower(name) = ?', schema)))
+    const { bavail, blocks, bsize, ffree, files } = await statfs(String(file))
+    const isFull = (blocks > 0 && bavail * bsize < MIN_FREE_BYTES) || (files > 0 && ffree === 0)
+    return isFull ? new Error('database or disk is full, so SQLite cannot create its journal') : error
+  } catch {
+    return error
+  }
+}
+
+/**
+ * Returns a function that chooses the statements for a write. It asks the server beforehand, because the host's `query`
+ * may hide why a write has failed. Without an answer, as from an emulation of PostgreSQL, it asks again for the next write.
+ */
+export function createWriteChooser(run: RunStatement, statements: Statements): () => Promise<Writes> {
+  const { durable } = statements
+  if (durable === undefined) return async () => await Promise.resolve(statements)
+  let chosen: Writes | null = null
+  const deny = (): void => {
+    if (chosen === null)
+      warnNotDurable('postgresStore', ['let the role call set_config, or keep synchronous_commit on'])
+    chosen = statements
+  }
+  return async () => {
+    if (chosen !== null) return chosen
+    const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(durable.ask))
+    const [answer] = await ask()
+      .catch(ask)
+      .catch((error: unknown) => {
+        if (isLostConnection(error)) throw error
+        return []
+      })
+    if (answer === 'allowed') chosen = durable.writes
+    if (answer === 'denied') deny()
+    return chosen ?? statements
+  }
+}
+
+/**
+ * Warns if PostgreSQL has the table in another schema too, as after a change of `search_path`. If the prefix names a
+ * schema, only the table that the store would use without that schema counts. It never rejects.
+ */
+export async function warnOfOtherSchemas(run: RunStatement, prefix: string): Promise<void> {
+  const { schema, start } = splitPrefix(prefix)
+  // One snapshot has both tables, also while another process creates them.
+  const sql = `WITH tables AS (SELECT nspname, array_position(current_schemas(false), nspname) AS place
+      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relname = '${start}block_records')
+    SELECT 'the schema ' || nspname AS found FROM tables WHERE ${
+      schema === null
+        ? 'place IS NULL OR place > (SELECT min(place) FROM tables)'
+        : `place IS NOT NULL AND nspname <> '${schema}'`
+    } ORDER BY place, nspname LIMIT 3`
+  const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(query(sql)))
+  const others = (await ask().catch(() => [])).filter((each) => String(each).startsWith('the schema '))
+  if (others.length > 0)
+    emitWarning(
+      `postgresStore: this store begins empty, but the table ${start}block_records also exists in ${others.join(' and ')}; if your cluster is there, check search_path, or begin prefix with that schema and a dot`,
+      { code: 'LEASTWISE_SECOND_CLUSTER' },
+    )
+}
+
+/** Warns of the schema whose tables end with their connection. */
+export function warnOfTemporarySchema(dialect: SqlDialect, prefix: string): void {
+  if (dialect === 'sqlite' ? prefix.startsWith('temp.') : dialect === 'postgres' && /^pg_temp(_\d+)?\./.test(prefix))
+    warnNotDurable(`${dialect}Store`, [
+      `the prefix "${prefix}" names temporary tables, which end with their connection, so give another prefix`,
+    ])
+}
+
+/** In SQLite, the schema of a prefix is an attached database. Its errors do not say where that name comes from. */
+export function withPrefixInErrors(run: RunStatement, prefix: string): RunStatement {
+  const { schema, start } = splitPrefix(prefix)
+  if (schema === null) return run
+  return async (statement) => {
+    try {
+      return await run(statement)
+    } catch (error) {
+      if (!hasReason(error, /syntax error|unknown database/)) throw error
+      const { code, message } = reasonOf(error)
+      const cause = message.includes('syntax error') ? 'begins with an SQL keyword' : 'names no attached database'
+      const text = `${message}: the prefix "${prefix}" ${cause}; give another one, such as ${schema}_${start}`
+      throw Object.assign(new Error(text), { code })
+    }
+  }
+}
