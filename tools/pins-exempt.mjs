@@ -87,7 +87,7 @@ export const EXEMPT = {
   'raftlog-etcd/src/keys': 'Security code, not pinned yet: the keys of the shared log.',
   'raftlog-etcd/src/node': 'A client for etcd; the log above it authenticates its rows.',
   'raftlog-etcd/src/snapshots': 'Security code, not pinned yet: the snapshots of the shared log.',
-  'raftlog/src/memory-log.ts': "A log in memory, for the host's tests.",
+  'raftlog/src/log/memory-log.ts': "A log in memory, for the host's tests.",
   'raftlog/src/extras/anchors': 'Optional security code, not pinned yet: anchors.',
   'raftlog/src/extras/backup': 'Optional security code, not pinned yet: backups.',
   'raftlog/src/extras/key-wrappers': 'Optional security code, not pinned yet: key wrappers.',

@@ -10,7 +10,7 @@ import type { ReplicaKey } from '../../../packages/manager/src/stores/replicas/r
 import { type LocalReplica, readOtherReplicas } from '../../../packages/manager/src/stores/replicas/replica-presence.ts'
 import * as marker from '../../../packages/manager/src/stores/replicas/rollback-marker.ts'
 import { encryptRow } from '../../../packages/manager/src/stores/replicas/rows.ts'
-import { nodeCipherSuite as suite } from '../../../packages/raftlog/src/node/cipher-suite.ts'
+import { nodeCipherSuite as suite } from '../../../packages/raftlog/src/node/keys/cipher-suite.ts'
 import type { KeyValueStore } from '../../../packages/raftlog-etcd/src/index.ts'
 import { createMemberKey } from '../../../packages/raftlog-etcd/src/keys/member-key.ts'
 import { dataKey, encodeRoster, openRoster } from '../../../packages/raftlog-etcd/src/keys/roster.ts'

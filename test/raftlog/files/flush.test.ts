@@ -1,7 +1,7 @@
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { flusher } from '../../../packages/raftlog/src/node/flush.ts'
+import { flusher } from '../../../packages/raftlog/src/node/disk/flush.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 interface Rig {

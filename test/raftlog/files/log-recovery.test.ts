@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
-import { createLogRecovery } from '../../../packages/raftlog/src/node/log-recovery.ts'
-import { openReopenableLog } from '../../../packages/raftlog/src/node/reopenable-log.ts'
+import { createLogRecovery } from '../../../packages/raftlog/src/node/log/log-recovery.ts'
+import { openReopenableLog } from '../../../packages/raftlog/src/node/log/reopenable-log.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 
 describe('a log that has failed', () => {

@@ -5,7 +5,7 @@ import {
   type FillFrom,
   readAhead,
   type SpareBuffer,
-} from '../../../packages/raftlog/src/node/read-ahead.ts'
+} from '../../../packages/raftlog/src/node/disk/read-ahead.ts'
 
 const MANY = 5 * AHEAD_BYTES + 123
 const content = new Uint8Array(MANY)

@@ -15,6 +15,8 @@ import {
 } from '@leastwise/raftlog/parts'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { termRuns } from '../../../packages/raftlog/src/files/term-runs.ts'
+import { deriveFileKey } from '../../../packages/raftlog/src/format/data-key.ts'
 import { hasNewGeneration } from '../../../packages/raftlog/src/format/file-header.ts'
 import {
   parseFileName,
@@ -23,8 +25,6 @@ import {
   temporaryName,
 } from '../../../packages/raftlog/src/format/file-names.ts'
 import { decodeHardState, encodeHardState, MAX_STATE_BYTES } from '../../../packages/raftlog/src/format/hard-state.ts'
-import { deriveFileKey } from '../../../packages/raftlog/src/keys/data-key.ts'
-import { termRuns } from '../../../packages/raftlog/src/term-runs.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
 
 const dek = createDek(seededRandom(5))

@@ -1,7 +1,7 @@
 import { dataKeyCache } from '@leastwise/raftlog/node/parts'
 import { clearWrapper, type DataKeyCache, type KeyWrapper } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
-import { commitLoop } from '../../../packages/raftlog/src/commit-loop.ts'
+import { commitLoop } from '../../../packages/raftlog/src/files/commit-loop.ts'
 import { manualClock } from '../../support/manual-clock.ts'
 import { crashDisk } from '../support/crash-disk.ts'
 import { createOn, openOn, utf8 } from '../support/log-support.ts'

@@ -1,4 +1,5 @@
 import { RaftLogError } from '../errors.ts'
+import { SALT_BYTES } from '../format/data-key.ts'
 import {
   type DecodedHeader,
   encodeHeader,
@@ -9,7 +10,6 @@ import {
 } from '../format/file-header.ts'
 import { temporaryName } from '../format/file-names.ts'
 import { FRAME_HEAD_BYTES, type FrameContext, type FrameHead, nonceKeyOf, sealFrame } from '../format/frame.ts'
-import { SALT_BYTES } from '../keys/data-key.ts'
 import type { AppendHandle } from '../ports.ts'
 import type { LogWriter } from './log-context.ts'
 import type { SpareFile } from './spare-files.ts'

@@ -1,16 +1,16 @@
 import { formatHex } from '@leastwise/base'
-import type { Commit } from '../commit-loop.ts'
 import type { Position } from '../entry.ts'
 import { FILE_KIND } from '../format/file-header.ts'
 import { FRAME_TYPE } from '../format/frame.ts'
 import type { HardState } from '../format/hard-state.ts'
-import type { TermRuns } from '../term-runs.ts'
+import type { Commit } from './commit-loop.ts'
 import type { ScannedLog, Segment } from './directory-scan.ts'
 import type { LogContext } from './log-context.ts'
 import type { SealedFile } from './sealed-file.ts'
 import { described, type FirstFrames, publishSegment, writeCommit } from './segment-file.ts'
 import type { SnapshotBase } from './snapshot-file.ts'
 import type { SpareFiles } from './spare-files.ts'
+import type { TermRuns } from './term-runs.ts'
 
 /** The initial state of the segments, usually from the scan of the log's directory. */
 export type SegmentsStart = Pick<ScannedLog, 'segments' | 'terms' | 'state' | 'lastTag'>

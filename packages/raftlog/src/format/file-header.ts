@@ -1,7 +1,7 @@
 import { byteCursor, checkStringOrNumber, concatBytes, shortText, u8, u16, u32, u64 } from '@leastwise/base'
 import { RaftLogError, type RecordPlace } from '../errors.ts'
-import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from '../keys/data-key.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
+import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from './data-key.ts'
 
 // Table (rules of a file header):
 // - ids | Both ids have 1 to 64 visible ASCII characters.

@@ -7,7 +7,7 @@ import {
   hideCredentials,
   OPTION_TYPES,
 } from '@leastwise/base'
-import { checkEntries, checkState, checkTerm } from '../append-rules.ts'
+import { checkEntries, checkState, checkTerm } from '../contract/append-rules.ts'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
 import type { HardState } from '../format/hard-state.ts'
 import type { RaftEntry, RaftHardState, RaftSnapshot, RaftStorage, RaftUpdate } from './raft-storage-types.ts'

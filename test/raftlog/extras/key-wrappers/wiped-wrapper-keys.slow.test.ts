@@ -24,7 +24,7 @@ import { labelledHash } from '../../../../packages/raftlog/src/extras/key-wrappe
 import { parseShare } from '../../../../packages/raftlog/src/extras/key-wrappers/share-text.ts'
 import { keyOfSalt, SALTED_MARK, WRAPPER_SALT_BYTES } from '../../../../packages/raftlog/src/keys/salted-box.ts'
 import { hash512 } from '../../../../packages/raftlog/src/keys/secretbox.ts'
-import { createUnlockKeys } from '../../../../packages/raftlog/src/node/unlock-keys.ts'
+import { createUnlockKeys } from '../../../../packages/raftlog/src/node/keys/unlock-keys.ts'
 import { requires } from '../../../support/probes.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { cipherKeysOf, isWiped, watchBuffers } from '../../../support/watched-buffers.ts'

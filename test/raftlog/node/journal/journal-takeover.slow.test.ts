@@ -1,7 +1,7 @@
 import { readdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
 import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { nodeFiles } from '../../../../packages/raftlog/src/node/node-files.ts'
+import { nodeFiles } from '../../../../packages/raftlog/src/node/disk/node-files.ts'
 import { copyData } from '../../../support/copy-data.ts'
 import { fakeFs } from '../../../support/fake-fs.ts'
 import { requires } from '../../../support/probes.ts'

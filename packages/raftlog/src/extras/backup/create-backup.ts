@@ -8,13 +8,13 @@ import {
   u32,
   u64,
 } from '@leastwise/base'
+import type { SealedLog } from '../../contract/sealed-log.ts'
 import { type Entry, MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES, type Position, type Snapshot } from '../../entry.ts'
 import { isLogId } from '../../format/file-header.ts'
 import type { HardState } from '../../format/hard-state.ts'
 import { checkWrapper, isClear } from '../../keys/key-wrapper.ts'
 import { decodeKeyring } from '../../keys/keyring.ts'
 import type { CipherSuite, KeyStore, KeyWrapper, RandomSource } from '../../ports.ts'
-import type { SealedLog } from '../../sealed-log.ts'
 import {
   type BackupCompanion,
   encodeAbout,

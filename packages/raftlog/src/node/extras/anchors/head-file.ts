@@ -2,7 +2,7 @@ import { checkString } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import type { HeadFile } from '../../../extras/anchors/counter-anchor.ts'
-import { readSmallFile, replaceFile } from '../../small-file.ts'
+import { readSmallFile, replaceFile } from '../../disk/small-file.ts'
 
 const OTHERS_WRITE = 0o022
 // Large enough for the file of `counterAnchor`: the counter value, the head and the MAC.

@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { syncDirectory, syncFile } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import type { BackupReceipt } from '../../../extras/backup/create-backup.ts'
-import { guarded, ifThere, isPresent } from '../../system-error.ts'
+import { guarded, ifThere, isPresent } from '../../disk/system-error.ts'
 
 const PRIVATE_FILE = 0o600
 const READ_BYTES = 256 * 1024

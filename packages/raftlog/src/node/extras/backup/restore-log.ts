@@ -1,6 +1,6 @@
 import { type RestoredBackup, restoreBackup } from '../../../extras/backup/restore-backup.ts'
 import type { KeyWrapper } from '../../../ports.ts'
-import { type LogOptions, logParts } from '../../open-log.ts'
+import { type LogOptions, logParts } from '../../log/open-log.ts'
 
 /** Options of {@link restoreLog}: those of the log to create, and those that open the backup. */
 export interface RestoreLogOptions extends Omit<LogOptions, 'anchoring'> {

@@ -10,7 +10,7 @@ import {
   sealWithSeed,
 } from '../../../extras/key-wrappers/kms-form.ts'
 import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
-import { onKeyCopy } from '../../../own-copies.ts'
+import { onKeyCopy } from '../../../log/own-copies.ts'
 import type { Clock, KeyWrapper, RandomSource } from '../../../ports.ts'
 import type { KmsAnswer, KmsCall } from './kms-client.ts'
 

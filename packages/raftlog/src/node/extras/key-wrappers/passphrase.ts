@@ -14,9 +14,9 @@ import {
   sealStretched,
 } from '../../../extras/key-wrappers/passphrase-form.ts'
 import { BOX_NONCE_BYTES } from '../../../keys/secretbox.ts'
-import { onKeyCopy } from '../../../own-copies.ts'
+import { onKeyCopy } from '../../../log/own-copies.ts'
 import type { KeyWrapper, RandomSource } from '../../../ports.ts'
-import { nodeCipherSuite } from '../../cipher-suite.ts'
+import { nodeCipherSuite } from '../../keys/cipher-suite.ts'
 
 /**
  * The key of an option of {@link passphraseWrapper} that allows a scrypt cost below the minimum. It is meant for tests,

@@ -5,7 +5,7 @@ import { RaftLogError } from '../../../errors.ts'
 import { combineShares } from '../../../extras/key-wrappers/unlock-shares.ts'
 import { clearWrapper, UNLOCK_KEY_BYTES, unlockKeyWrapper } from '../../../keys/key-wrapper.ts'
 import type { KeyWrapper } from '../../../ports.ts'
-import { guarded, isAbsent } from '../../system-error.ts'
+import { guarded, isAbsent } from '../../disk/system-error.ts'
 import { passphraseWrapper } from '../key-wrappers/passphrase.ts'
 
 /** The kind of secret that unlocks a log, and the file that holds it. The path `-` means standard input. */

@@ -6,9 +6,9 @@ import { syncDirectory } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
 import { type RepairParts, type RepairReport, repairLog } from '../../../extras/repair/repair-log.ts'
 import type { LogFiles } from '../../../ports.ts'
-import { nodeCipherSuite } from '../../cipher-suite.ts'
-import { nodeFiles } from '../../node-files.ts'
-import { guarded } from '../../system-error.ts'
+import { nodeFiles } from '../../disk/node-files.ts'
+import { guarded } from '../../disk/system-error.ts'
+import { nodeCipherSuite } from '../../keys/cipher-suite.ts'
 
 /** Options of {@link repairDirectory}. */
 export interface RepairDirectoryOptions extends Omit<RepairParts, 'files' | 'target' | 'salvage' | 'suite'> {

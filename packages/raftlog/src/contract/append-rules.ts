@@ -1,0 +1,145 @@
+import { checkStringOrNumber, isBytes } from '@leastwise/base'
+import {
+  MAX_ENTRY_BYTES,
+  MAX_FRAME_ENTRIES,
+  MAX_INDEX,
+  MAX_SNAPSHOT_BYTES,
+  type Position,
+  type Snapshot,
+} from '../entry.ts'
+import { RaftLogError } from '../errors.ts'
+import { isLogId } from '../format/file-header.ts'
+import type { HardState } from '../format/hard-state.ts'
+
+/** Checks that the entries of one append fit into a frame. Every implementation of the log uses these limits. */
+export function checkEntries(entries: readonly Uint8Array[]): void {
+  if (!Array.isArray(entries) || !entries.every(isBytes)) {
+    throw new TypeError('entries must be an array of Uint8Array')
+  }
+  if (entries.length === 0 || entries.length > MAX_FRAME_ENTRIES) {
+    throw new RangeError(`an append takes 1 to ${MAX_FRAME_ENTRIES} entries, got ${entries.length}`)
+  }
+  let total = 0
+  for (const data of entries) total += data.length
+  if (total > MAX_ENTRY_BYTES) {
+    throw new RaftLogError('ENTRY_TOO_LARGE', `entries hold ${total} bytes together; keep them to ${MAX_ENTRY_BYTES}`)
+  }
+}
+
+/** Checks that a term is in range, and not lower than the term `last`. */
+export function checkTerm(term: bigint, last: bigint): void {
+  if (typeof term !== 'bigint') throw new TypeError('term must be a bigint')
+  if (term < 1n || term > MAX_INDEX || term < last) throw new RangeError('term must be at least 1 and never decrease')
+}
+
+/** Checks that a snapshot covers only durable entries, has at least the index `least`, and is not too large. */
+export function checkSnapshot(snapshot: Snapshot, least: bigint, lastIndex: bigint, lastTerm: bigint): void {
+  if (!isBytes(snapshot.data)) throw new TypeError('snapshot data must be a Uint8Array')
+  if (typeof snapshot.index !== 'bigint' || typeof snapshot.term !== 'bigint') {
+    throw new TypeError('snapshot index and term must be bigint')
+  }
+  if (snapshot.index < 1n || snapshot.index < least || snapshot.index > lastIndex) {
+    throw new RangeError(`snapshot index must be between ${String(least)} and ${String(lastIndex)}`)
+  }
+  if (snapshot.term < 1n || snapshot.term > lastTerm) throw new RangeError('snapshot term must match a term of the log')
+  if (snapshot.data.length > MAX_SNAPSHOT_BYTES) {
+    throw new RangeError(`snapshot must have at most ${MAX_SNAPSHOT_BYTES} bytes, got ${snapshot.data.length}`)
+  }
+}
+
+/**
+ * Gives a snapshot the term of its entry, where that is known. A host may pass the log's last term instead. Raft would
+ * then take a committed entry for a conflicting one.
+ */
+export const withTrueTerm = ({ index, term, data }: Snapshot, ofEntry: bigint | null | undefined): Snapshot => ({
+  index,
+  term: ofEntry ?? term,
+  data,
+})
+
+/** The indices that limit where an append may begin: after `snapshot` and `commit`, and at most at `last + 1`. */
+export interface AppendBounds {
+  /** The index of the newest snapshot, or 0 if there is none. */
+  readonly snapshot: bigint
+  /** The index of the last committed entry. */
+  readonly commit: bigint
+  readonly last: bigint
+}
+
+/**
+ * Returns the last index whose entry can never be replaced. With a Raft hard state, that is the last index that is
+ * committed or in a snapshot. Otherwise it is the last index of the log.
+ */
+export function settledIndex(last: Position, state: HardState | null, snapshot: Position | null): bigint {
+  if (state === null) return last.index
+  const covered = snapshot?.index ?? 0n
+  return state.commit > covered ? state.commit : covered
+}
+
+/** Checks that an append at index `at` leaves no gap, and replaces no entry that is committed or in a snapshot. */
+export function checkAt(at: bigint, { snapshot, commit, last }: AppendBounds): void {
+  if (typeof at !== 'bigint') throw new TypeError('at must be a bigint')
+  const final = snapshot > commit ? snapshot : commit
+  if (at <= final || at > last + 1n) {
+    throw new RangeError(`an append must begin between ${String(final + 1n)} and ${String(last + 1n)}`)
+  }
+}
+
+/** Checks that a truncation from the index `from` on drops no entry that is committed or in a snapshot. */
+export function checkTruncation(from: bigint, { snapshot, commit }: Omit<AppendBounds, 'last'>): void {
+  checkIndex(from)
+  const final = snapshot > commit ? snapshot : commit
+  if (from <= final)
+    throw new RangeError(`entries up to ${String(final)} are committed; truncate from ${String(final + 1n)} or later`)
+}
+
+/** Checks that a hard state lowers no term or commit index, changes no vote, and commits no index after `last`. */
+export function checkState(state: HardState, before: HardState | null, last: bigint): void {
+  const { term, vote, commit } = state
+  if (typeof term !== 'bigint' || typeof commit !== 'bigint') throw new TypeError('term and commit must be bigint')
+  if (vote !== null) checkStringOrNumber('vote', vote)
+  if (vote !== null && !isLogId(vote)) throw new RangeError('vote must be 1 to 64 visible ASCII characters, or null')
+  if (term < (before?.term ?? 0n) || term > MAX_INDEX)
+    throw new RangeError('term of the hard state must never decrease')
+  if (commit < (before?.commit ?? 0n) || commit > last) {
+    throw new RangeError('commit must never decrease, or exceed the last index of the log')
+  }
+  if (term === before?.term && before.vote !== null && vote !== before.vote) {
+    throw new RangeError('vote must not change within a term')
+  }
+}
+
+/** Checks that a snapshot from another node is newer than the local snapshot, and covers all committed entries. */
+export function checkInstalled(snapshot: Snapshot, newest: bigint, commit: bigint): void {
+  checkSnapshot(snapshot, newest + 1n, MAX_INDEX - 1n, MAX_INDEX)
+  if (snapshot.index < commit) throw new RangeError('an installed snapshot must include all committed entries')
+}
+
+/** Throws a `TypeError` if the index is not a bigint. */
+export function checkIndex(index: bigint): void {
+  if (typeof index !== 'bigint') throw new TypeError('index must be a bigint')
+}
+
+/** Returns the last index of a read as a bigint. It may be given as a number, such as `Infinity`. */
+export function toLastIndex(to: bigint | number): bigint {
+  if (to === Infinity) return MAX_INDEX
+  const index = Number.isSafeInteger(to) ? BigInt(to) : (to as bigint)
+  checkIndex(index)
+  return index
+}
+
+/** Throws `LOG_GAP` if a read would start at an entry that compaction has removed. */
+export function checkFrom(from: bigint, firstIndex: bigint): void {
+  if (typeof from !== 'bigint') throw new TypeError('from must be a bigint')
+  if (from < firstIndex)
+    throw new RaftLogError('LOG_GAP', 'entries from there on are compacted away; load the snapshot first')
+}
+
+/** Checks that a compaction removes only entries that the newest snapshot covers. */
+export function checkCompaction(upTo: bigint, snapshotIndex: bigint): void {
+  if (typeof upTo !== 'bigint') throw new TypeError('upTo must be a bigint')
+  if (upTo > snapshotIndex) throw new RangeError('only what the newest snapshot covers can be compacted')
+}
+
+/** Creates the `LOG_CLOSED` error for a call on a closed log. */
+export const closedLog = (): RaftLogError => new RaftLogError('LOG_CLOSED', 'the log is closed; open it again')

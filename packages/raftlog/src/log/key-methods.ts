@@ -1,0 +1,72 @@
+import { copyArgument, isThenable } from '@leastwise/base'
+import { checkSnapshot } from '../contract/append-rules.ts'
+import type { RotationOptions, SealedLog } from '../contract/sealed-log.ts'
+import type { Snapshot } from '../entry.ts'
+import { readNewest } from '../files/snapshot-file.ts'
+import { checkLock, isClear } from '../keys/key-wrapper.ts'
+import type { KeyWrapper } from '../ports.ts'
+import { keyChange } from './key-change.ts'
+import type { OpenLogParts } from './open-log-parts.ts'
+import { copySnapshot } from './own-copies.ts'
+
+/** Creates the methods that change the data key of an open log, or its key wrapper. */
+export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewrap' | 'rotateDek'> {
+  const { log, segments, snapshots, maintain, checkWritable } = parts
+  const changeKey = keyChange(parts)
+  let nextRotation: Promise<void> | null = null
+
+  const rotate = async ({ snapshot, signal }: RotationOptions, wrapper?: KeyWrapper): Promise<void> => {
+    let wipe = (): void => undefined
+    const fromHost = async (atLeast: bigint): Promise<Snapshot | null> => {
+      if (atLeast === 0n) return null
+      const given = snapshot(atLeast)
+      const made = copySnapshot(isThenable(given) ? await given : given)
+      wipe = made.wipe
+      const last = segments.last()
+      // Refuse a snapshot before `atLeast`. It would leave an unlimited number of entries to encrypt again.
+      checkSnapshot(made, atLeast, last.index, last.term)
+      return made
+    }
+    await changeKey(fromHost, { signal, ...(wrapper === undefined ? {} : { wrapper }) }).finally(() => wipe())
+  }
+
+  const encryptAllAgain = async (wrapper: KeyWrapper): Promise<void> => {
+    await changeKey(async () => await readNewest(log, snapshots.at), { wrapper, isWhole: true })
+  }
+
+  return {
+    rotateDek: async (given) => {
+      checkWritable()
+      const options = copyArgument(given)
+      // Share a rotation that has not started yet. A running rotation cannot be shared, because it may already have
+      // taken its snapshot.
+      nextRotation ??= maintain(async () => {
+        nextRotation = null
+        await rotate(options)
+      })
+      await nextRotation
+    },
+    rewrap: async (wrapper) => {
+      checkWritable()
+      checkLock(wrapper)
+      await maintain(async () => {
+        const wasOpen = isClear(log.keys.wrapper().id) && !isClear(wrapper.id)
+        if (wasOpen || log.keys.state().phase === 'rotating') {
+          await encryptAllAgain(wrapper)
+          return
+        }
+        const key = await log.keys.rewrapped(wrapper)
+        const refused = await key.save().finally(key.wipe)
+        if (refused !== null) throw refused.refusal
+      })
+    },
+    lock: async (wrapper, given?: RotationOptions) => {
+      checkWritable()
+      const options = copyArgument(given)
+      checkLock(wrapper)
+      await maintain(async () => {
+        await (options === undefined ? encryptAllAgain(wrapper) : rotate(options, wrapper))
+      })
+    },
+  }
+}

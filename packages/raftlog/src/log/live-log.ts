@@ -1,0 +1,106 @@
+import { createSerialQueue, lendFields } from '@leastwise/base'
+import { closedLog } from '../contract/append-rules.ts'
+import type { Repair, SealedLog } from '../contract/sealed-log.ts'
+import { RaftLogError } from '../errors.ts'
+import { commitLoop } from '../files/commit-loop.ts'
+import type { LogContext } from '../files/log-context.ts'
+import type { Segments } from '../files/segments.ts'
+import { readNewest } from '../files/snapshot-file.ts'
+import { keyMethods } from './key-methods.ts'
+import { logReads } from './log-reads.ts'
+import { type KeptSnapshot, logSnapshots } from './log-snapshots.ts'
+import { logWrites } from './log-writes.ts'
+import { copySnapshot } from './own-copies.ts'
+
+/** Options of {@link liveLog}. */
+export interface LiveLogParts {
+  readonly log: LogContext
+  readonly segments: Segments
+  readonly snapshot: KeptSnapshot | null
+  readonly repair: Repair | null
+  readonly turn: () => Promise<void>
+  readonly unlock: () => Promise<void>
+}
+
+/** Implements {@link SealedLog} on verified segments. It validates the arguments of calls, and orders the calls. */
+export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }: LiveLogParts): SealedLog {
+  const maintain = createSerialQueue()
+  const loop = commitLoop({ nextIndex: segments.last().index + 1n, turn, commit: segments.commit })
+  const snapshots = logSnapshots(log, segments, loop, found)
+  let closing: Promise<void> | null = null
+
+  const check = (): void => {
+    if (closing !== null) throw closedLog()
+  }
+  const checkWritable = (): void => {
+    check()
+    const failure = loop.failure()
+    if (failure !== null) throw failure
+  }
+  const parts = { log, segments, loop, snapshots, maintain, checkWritable }
+
+  const close = async (): Promise<void> => {
+    try {
+      await maintain(loop.drained)
+      if (loop.failure() === null)
+        await segments.end().catch((error: unknown) => {
+          // A program may remove the directory before it closes the log. `close` loses no entry then, so it succeeds.
+          if (!(error instanceof RaftLogError && error.code === 'LOG_MISSING')) throw error
+        })
+    } finally {
+      log.keys.close()
+      await segments.close().finally(unlock)
+    }
+  }
+
+  return {
+    get firstIndex() {
+      return segments.firstIndex()
+    },
+    get lastIndex() {
+      return segments.last().index
+    },
+    get lastTerm() {
+      return segments.last().term
+    },
+    get state() {
+      return lendFields(segments.state())
+    },
+    get snapshotAt() {
+      return lendFields(snapshots.at())
+    },
+    get rotating() {
+      return log.keys.state().phase === 'rotating'
+    },
+    get hasPublicLock() {
+      return log.keys.wrapper().isPublic === true
+    },
+    repair,
+    ...logWrites(parts),
+    ...logReads(segments, snapshots.at, check),
+    ...keyMethods(parts),
+    saveSnapshot: async (given) => {
+      checkWritable()
+      const snapshot = copySnapshot(given)
+      await maintain(async () => {
+        await snapshots.save(snapshot)
+      }).finally(snapshot.wipe)
+    },
+    loadSnapshot: async () => {
+      check()
+      // This call bypasses the `maintain` queue. A running rotation may wait for a snapshot from the application, and
+      // the application may call `loadSnapshot` to make that snapshot.
+      return await readNewest(log, snapshots.at)
+    },
+    compact: async (upTo) => {
+      checkWritable()
+      await maintain(() => snapshots.compact(upTo))
+    },
+    close: async () => {
+      await (closing ??= close())
+    },
+    [Symbol.asyncDispose]: async () => {
+      await (closing ??= close())
+    },
+  }
+}

@@ -1,0 +1,31 @@
+// A log writes later than it is called, and the host may change its objects meanwhile.
+
+import { copyBytes, isBytes, isHandedOver } from '@leastwise/base'
+import type { Snapshot } from '../entry.ts'
+import type { HardState } from '../format/hard-state.ts'
+
+/** Each append may bring a hard state, so this is faster than `copyArgument`. The three fields may be inherited. */
+export const copyState = <State extends HardState | null | undefined>(state: State): State =>
+  state && { ...state, term: state.term, vote: state.vote, commit: state.commit }
+
+/** Copies a snapshot, unless it is handed over. `wipe` overwrites only a copy. */
+export function copySnapshot(given: Snapshot): Snapshot & { readonly wipe: () => void } {
+  const { index, term, data } = given
+  const own = isHandedOver(given) ? data : copyBytes(data)
+  const wipe = (): void => {
+    if (own !== data && isBytes(own)) own.fill(0)
+  }
+  return { index, term, data: own, wipe }
+}
+
+/** Lets a function work on a copy of a key, and wipes that copy afterwards. */
+export const onKeyCopy =
+  <Result>(use: (key: Uint8Array) => Promise<Result>) =>
+  async (key: Uint8Array): Promise<Result> => {
+    const own = copyBytes(key)
+    try {
+      return await use(own)
+    } finally {
+      if (isBytes(own)) own.fill(0)
+    }
+  }

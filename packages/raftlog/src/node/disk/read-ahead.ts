@@ -1,0 +1,112 @@
+import type { ReadHandle } from '../../ports.ts'
+
+/** Reads from a file at `offset` into the buffer `into`. Resolves with the number of bytes that were read. */
+export type FillFrom = (into: Uint8Array, offset: number) => Promise<number>
+
+/** The number of bytes to read ahead. It equals the size of one read while a log is replayed. */
+export const AHEAD_BYTES: number = 1024 * 1024
+// Free space at the start of the buffer, for the unused rest of the previous read. A frame is rarely larger.
+const ROOM_BYTES = AHEAD_BYTES
+
+/** A range of the file in memory. It has `length` bytes, and starts at `offset` in the file and at `at` in `buffer`. */
+interface Stretch {
+  readonly buffer: Uint8Array<ArrayBuffer>
+  readonly at: number
+  readonly offset: number
+  readonly length: number
+}
+
+const end = ({ offset, length }: Stretch): number => offset + length
+
+/**
+ * Holds one unused buffer for the next file. A replay reads many files, and the buffers of closed files would otherwise
+ * stay until a garbage collection, which may come much later.
+ */
+export interface SpareBuffer {
+  buffer: Uint8Array<ArrayBuffer> | null
+}
+
+/**
+ * Creates the `read` function of a file. When reads are sequential, it prefetches the next bytes while the caller
+ * processes the current ones. All reads share two buffers, because allocating a buffer costs more than the read.
+ */
+export function readAhead(
+  sizeBytes: number,
+  fill: FillFrom,
+  left: SpareBuffer = { buffer: null },
+): {
+  readonly read: ReadHandle['read']
+  /** Resolves when no prefetch is running. Do not call `read` afterwards. */
+  readonly settled: () => Promise<void>
+} {
+  let held: Stretch = { buffer: new Uint8Array(0), at: 0, offset: 0, length: 0 }
+  let spare = new Uint8Array(0)
+  let lastLength = 0
+  // The running prefetch. It resolves with null if it fails. The next `read` of these bytes tries again, and reports
+  // the error.
+  let ahead: Promise<Stretch | null> | null = null
+
+  const sized = (buffer: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> => {
+    if (buffer.length >= length) return buffer
+    const { buffer: found } = left
+    if (found === null || found.length < length) return new Uint8Array(length)
+    left.buffer = null
+    return found
+  }
+
+  const begin = (): void => {
+    const offset = end(held)
+    const length = Math.min(AHEAD_BYTES, sizeBytes - offset)
+    if (length <= 0) return
+    const buffer = sized(spare, ROOM_BYTES + AHEAD_BYTES)
+    spare = buffer
+    ahead = fill(buffer.subarray(ROOM_BYTES, ROOM_BYTES + length), offset).then(
+      (filled) => ({ buffer, at: ROOM_BYTES, offset, length: filled }),
+      () => null,
+    )
+  }
+
+  /** Switches to the prefetched buffer. The held bytes from `offset` on are copied in front of the prefetched bytes. */
+  const join = (next: Stretch, offset: number): void => {
+    const rest = end(held) - offset
+    const from = held.at + offset - held.offset
+    const at = next.at - rest
+    next.buffer.set(held.buffer.subarray(from, from + rest), at)
+    spare = held.buffer
+    held = { buffer: next.buffer, at, offset, length: rest + next.length }
+  }
+
+  const load = async (offset: number, length: number): Promise<void> => {
+    const next = await ahead
+    ahead = null
+    const rest = end(held) - offset
+    if (next !== null && offset >= held.offset && rest >= 0 && rest <= ROOM_BYTES && length <= rest + AHEAD_BYTES) {
+      join(next, offset)
+      return
+    }
+    // Use the same layout as a prefetch, so that a later prefetch can reuse this buffer.
+    const at = length === AHEAD_BYTES ? ROOM_BYTES : 0
+    const buffer = sized(spare, at + length)
+    spare = new Uint8Array(0)
+    const filled = await fill(buffer.subarray(at, at + length), offset)
+    spare = held.buffer
+    held = { buffer, at, offset, length: filled }
+  }
+
+  return {
+    read: async (offset, length) => {
+      const goesOn = lastLength >= AHEAD_BYTES && offset > held.offset && offset <= end(held)
+      lastLength = length
+      if (offset < held.offset || offset + length > end(held)) await load(offset, length)
+      if (goesOn && ahead === null) begin()
+      const at = held.at + offset - held.offset
+      return held.buffer.subarray(at, at + Math.min(length, end(held) - offset))
+    },
+    settled: async () => {
+      await ahead
+      // The held buffer is not reused, because the caller may still use the result of the last read.
+      if (spare.length === ROOM_BYTES + AHEAD_BYTES) left.buffer = spare
+      spare = new Uint8Array(0)
+    },
+  }
+}

@@ -1,0 +1,53 @@
+import { checkBytes } from '@leastwise/base'
+import { LRUCache } from 'lru-cache'
+import type { Clock, DataKeyCache } from '../../ports.ts'
+
+/** Options of {@link dataKeyCache}. */
+export interface DataKeyCacheOptions {
+  /** The maximum number of keys in the cache, at least 1. A key rotation uses two. */
+  readonly maxKeys: number
+  /** How long a key stays valid in the cache after it was added, in milliseconds. At least 1. */
+  readonly maxAgeMs: number
+  readonly clock: Clock
+}
+
+const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 1
+
+/**
+ * Creates a cache of decrypted data keys. It overwrites each key with zeros when it removes the key.
+ *
+ * @throws RangeError if `maxKeys` or `maxAgeMs` is not a whole number of at least 1.
+ */
+export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions): DataKeyCache {
+  // `LRUCache` would treat 0 and NaN as "no limit".
+  if (!isCount(maxKeys)) throw new RangeError('maxKeys must be a whole number of at least 1')
+  if (!isCount(maxAgeMs)) throw new RangeError('maxAgeMs (keyMaxAgeMs of a log) must be a whole number of at least 1')
+  // `LRUCache` publishes its values on a diagnostics channel. A closure keeps the key out of a host's log.
+  const cache = new LRUCache<string, () => Uint8Array>({
+    max: maxKeys,
+    ttl: maxAgeMs,
+    // Read the injected clock at each access. Otherwise `LRUCache` would cache the time, with a real timer.
+    ttlResolution: 0,
+    // It treats the time 0 as unset, so add 1.
+    perf: { now: () => clock.now() + 1 },
+    dispose: (read) => {
+      read().fill(0)
+    },
+    noDisposeOnSet: false,
+  })
+  return {
+    get: (id) => cache.get(id)?.(),
+    set: (id, key) => {
+      checkBytes('key', key)
+      // A new closure for the same array would make the cache wipe it.
+      const known = cache.peek(id, { allowStale: true })
+      cache.set(id, known?.() === key ? known : () => key)
+    },
+    delete: (id) => {
+      cache.delete(id)
+    },
+    clear: () => {
+      cache.clear()
+    },
+  }
+}

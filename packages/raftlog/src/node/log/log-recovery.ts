@@ -1,0 +1,129 @@
+import { asError, createNotifier, errorCodeOf, isError, type Notifier } from '@leastwise/base'
+import { isDiskFullError } from '@leastwise/base/node'
+import type { SealedLog } from '../../contract/sealed-log.ts'
+import type { ReopenableLog } from './reopenable-log.ts'
+
+/** Each opening reads the whole log. So a failed opening is followed by a pause that is this many times as long. */
+const PAUSE_TO_OPENING_RATIO = 10
+/** With these codes, another copy of the log is in use, or has replaced the files. Only an operator can choose. */
+const FINAL_CODES: ReadonlySet<string | null> = new Set(['ANCHOR_CONFLICT', 'LOG_MISSING', 'ROLLED_BACK'])
+
+const isFinal = (error: unknown): boolean =>
+  isError(error) && (FINAL_CODES.has(errorCodeOf(error)) || isFinal(error.cause))
+
+/** Asks the log without writing to it. An append checks the log before it looks at its signal. */
+const hasLogStopped = async (log: SealedLog): Promise<boolean> =>
+  errorCodeOf(await log.append([], { signal: AbortSignal.abort() }).catch((error: unknown) => error)) === 'LOG_FAILED'
+
+/** Makes a log on disk writable again after a failed write. */
+export interface LogRecovery {
+  /** Returns the reason why the log takes no writes, or null. */
+  readonly current: () => Error | null
+  readonly changed: Notifier
+  /** Reports that the log takes no more writes. */
+  readonly fail: (error: unknown) => void
+  /** Tries to open a failed log again. Rejects with the failure if the log still takes no writes. */
+  readonly recover: () => Promise<void>
+  /** Runs a change of the log's keys, which can also make the log fail. */
+  readonly changeKeys: (change: () => Promise<void>) => Promise<void>
+  /**
+   * Drops the entries before the snapshot, which stay if a `close` or a crash has directly followed it. Call it only
+   * after the snapshot was read. It never rejects.
+   */
+  readonly finishCompaction: () => Promise<void>
+  /** Prevents further attempts, waits for the running one, and closes the log. */
+  readonly close: () => Promise<void>
+}
+
+/** Options of {@link createLogRecovery}. */
+export interface LogRecoveryOptions {
+  readonly log: SealedLog
+  /** Missing for a log that cannot be opened again. */
+  readonly disk: Pick<ReopenableLog, 'reopen' | 'testWrite'> | undefined
+  /** Called after the log was opened again, and before the next write. */
+  readonly resume: () => Promise<void>
+  /** Called when a log that took writes has failed. */
+  readonly onFailed?: (error: Error) => void
+  readonly diskFullError: (cause: unknown) => Error
+}
+
+/** Creates the {@link LogRecovery} of a manager or a journal. */
+export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }: LogRecoveryOptions): LogRecovery {
+  const changed = createNotifier()
+  let failure: Error | null = null
+  let attempt: Promise<void> | null = null
+  let pausedUntil = 0
+  let isStopped = false
+
+  const set = (next: Error | null): void => {
+    failure = next
+    changed.notify()
+  }
+  const toFailure = (error: unknown): Error => (isDiskFullError(error) ? diskFullError(error) : asError(error))
+  const tryToRecover = async ({ testWrite, reopen }: NonNullable<typeof disk>): Promise<void> => {
+    if (
+      !(await testWrite().then(
+        () => true,
+        () => false,
+      ))
+    )
+      return
+    const began = performance.now()
+    try {
+      await reopen()
+      await resume()
+      set(null)
+    } catch (error) {
+      pausedUntil = performance.now() + (performance.now() - began) * PAUSE_TO_OPENING_RATIO
+      set(toFailure(error))
+    }
+  }
+  const fail = (error: unknown): void => {
+    if (failure !== null) return
+    const first = toFailure(error)
+    set(first)
+    onFailed?.(first)
+  }
+  const recover = async (): Promise<void> => {
+    // A running attempt may have tested the disk before it had room.
+    if (attempt !== null) await attempt
+    if (failure === null) return
+    if (disk !== undefined && !isStopped && !isFinal(failure) && performance.now() >= pausedUntil)
+      attempt ??= tryToRecover(disk).finally(() => {
+        attempt = null
+      })
+    await attempt
+    const left = failure as Error | null
+    if (left !== null) throw left
+  }
+  const runChange = async (change: () => Promise<void>): Promise<void> => {
+    if (failure !== null) await recover()
+    try {
+      await change()
+    } catch (error) {
+      if (await hasLogStopped(log)) fail(error)
+      throw error
+    }
+  }
+  return {
+    current: () => failure,
+    changed,
+    fail,
+    recover,
+    changeKeys: runChange,
+    finishCompaction: async () => {
+      const { snapshotAt, firstIndex } = log
+      if (failure !== null || snapshotAt === null || firstIndex > snapshotAt.index) return
+      await runChange(async () => await log.compact(snapshotAt.index)).catch(() => undefined)
+    },
+    close: async () => {
+      isStopped = true
+      // The writes that wait for the attempt go first.
+      if (attempt !== null) await recover().catch(() => undefined)
+      // A full disk has no room for the mark at the end of the log. No entry depends on it.
+      await log.close().catch((error: unknown) => {
+        if (!isDiskFullError(error)) throw error
+      })
+    },
+  }
+}

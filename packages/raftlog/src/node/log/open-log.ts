@@ -1,0 +1,114 @@
+import { warnOfIgnored } from '@leastwise/base'
+import { systemClock, systemRandom } from '@leastwise/base/node'
+import type { SealedLog } from '../../contract/sealed-log.ts'
+import { createSealedLog, openSealedLog, type SealedLogParts } from '../../log/file-log.ts'
+import type { Clock, LogFiles, RandomSource } from '../../ports.ts'
+import { nodeFiles } from '../disk/node-files.ts'
+import { nodeCipherSuite } from '../keys/cipher-suite.ts'
+import { dataKeyCache } from '../keys/data-key-cache.ts'
+
+/** Options of {@link createLog} and {@link openLog}: the log's directory, ids and keys. */
+export interface LogOptions
+  extends Pick<SealedLogParts, 'clusterId' | 'logId' | 'keys' | 'wrapper' | 'segmentBytes' | 'anchoring'> {
+  /** A directory that holds only this log. Its parent must exist when the log is created. */
+  readonly directory: string
+  /** A source of random bytes for tests. The default is that of the system. */
+  readonly random?: RandomSource
+  /** A clock for tests. The default is the system's clock. */
+  readonly clock?: Clock
+  /** Storage to use instead of `directory`, for tests or other media. */
+  readonly files?: LogFiles
+  /**
+   * How long the decrypted data key is cached before it is unwrapped again, in milliseconds. The minimum is 1, and the
+   * default is 10 minutes.
+   */
+  readonly keyMaxAgeMs?: number
+}
+
+const KEY_MAX_AGE_MS = 10 * 60 * 1000
+// The cache needs room only for the current data key and the pending data key.
+const MAX_KEYS = 2
+
+/** Resolves in the next turn of the event loop, after the callbacks that are ready now have run. */
+const loopTurn = async (): Promise<void> => {
+  await new Promise<void>((resolve) => {
+    setImmediate(resolve)
+  })
+}
+
+/** Completes the options of a log with Node's file system, cryptography, clock and random source. */
+export function logParts(options: LogOptions): SealedLogParts {
+  warnOfIgnored('a log', options, ['anchor'], 'give it in the option anchoring')
+  return {
+    ...options,
+    files: options.files ?? nodeFiles(options.directory),
+    suite: nodeCipherSuite,
+    random: options.random ?? systemRandom,
+    cache: dataKeyCache({
+      maxKeys: MAX_KEYS,
+      maxAgeMs: options.keyMaxAgeMs ?? KEY_MAX_AGE_MS,
+      clock: options.clock ?? systemClock,
+    }),
+    turn: loopTurn,
+  }
+}
+
+/**
+ * Creates an empty encrypted log in a directory, and opens it. If an earlier call was interrupted, call it again: keys
+ * that are already stored are reused, and never replaced.
+ *
+ * @throws RaftLogError `LOG_EXISTS`, `LOG_BUSY`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, `DISK_FULL`,
+ *   `KEEPER_PUBLIC`, `KEYS_LOCKED`, `KEYS_WRONG`, `KEYS_MALFORMED`; with an anchor also `ROLLED_BACK` and the `ANCHOR_`
+ *   codes.
+ *
+ * @example
+ * ```ts
+ * import { unlockKeyWrapper } from 'leastwise/raftlog'
+ * import { createLog, fileKeyStore, openLog, systemRandom } from 'leastwise/raftlog/node'
+ *
+ * const unlockKey = systemRandom.bytes(32) // Store it safely: the log does not open without it.
+ * const options = {
+ *   directory: 'log',
+ *   clusterId: 'my-cluster',
+ *   logId: 'node-1',
+ *   keys: fileKeyStore('keys'),
+ *   wrapper: unlockKeyWrapper(unlockKey, systemRandom),
+ * }
+ * const log = await createLog(options)
+ * const { first } = await log.append([new TextEncoder().encode('hello')])
+ * await log.close()
+ *
+ * const reopened = await openLog(options)
+ * const entry = await reopened.entry(first)
+ * assert.equal(new TextDecoder().decode(entry?.data), 'hello')
+ * await reopened.close()
+ * ```
+ */
+export const createLog = async (options: LogOptions): Promise<SealedLog> => await createSealedLog(logParts(options))
+
+/**
+ * Opens the existing encrypted log in a directory. It verifies everything after the newest snapshot, and truncates a
+ * last write that a crash has interrupted.
+ *
+ * @throws RaftLogError `LOG_MISSING`, `LOG_BUSY`, `LOG_FOREIGN`, `LOG_GAP`, `KEYS_LOCKED`, `KEYS_WRONG`,
+ *   `KEYS_MALFORMED`, `DIRECTORY_UNSAFE`, `DIRECTORY_UNWRITABLE`, or a `RECORD_` code that says what kind of damage
+ *   there is; with an anchor also `ROLLED_BACK` and the `ANCHOR_` codes.
+ *
+ * @example
+ * ```ts
+ * import { clearWrapper } from 'leastwise/raftlog'
+ * import { createLog, decodeEvent, encodeEvent, fileKeyStore, openLog } from 'leastwise/raftlog/node'
+ *
+ * const keys = fileKeyStore('keys')
+ * const options = { directory: 'log', clusterId: 'my-cluster', logId: 'node-1', keys, wrapper: clearWrapper }
+ * const created = await createLog(options)
+ * await created.append([encodeEvent('one'), encodeEvent('two')])
+ * await created.close()
+ *
+ * await using log = await openLog(options) // at the next start
+ * const events: unknown[] = []
+ * for await (const { data } of log.entries({ from: log.firstIndex })) events.push(decodeEvent(data))
+ * assert.deepEqual(events, ['one', 'two'])
+ * ```
+ */
+export const openLog = async (options: LogOptions): Promise<SealedLog> => await openSealedLog(logParts(options))

@@ -1,0 +1,116 @@
+import { open, rm } from 'node:fs/promises'
+import { asError } from '@leastwise/base'
+import { isDiskFullError, syncFile, systemRandom } from '@leastwise/base/node'
+import type { SealedLog } from '../../contract/sealed-log.ts'
+import { RaftLogError } from '../../errors.ts'
+import type { LogFiles } from '../../ports.ts'
+import { nodeFiles } from '../disk/node-files.ts'
+import { type LogOptions, openLog } from './open-log.ts'
+
+// Limit (The log): free space with which a manager or a journal takes changes again after a full disk | $ | `DISK_FULL`
+const TEST_WRITE_BYTES = 131_072
+
+/** Options of {@link openReopenableLog}. */
+export interface ReopenableLogOptions {
+  /** Returns the options for reading the log, with the key wrapper that is current. */
+  readonly options: () => LogOptions
+  readonly openForWriting: (isFirst: boolean) => Promise<SealedLog>
+  /** If true, a log on a full disk is opened for reading. */
+  readonly mayOpenForReading: boolean
+}
+
+/** A log in a directory, which can be opened again after a failed write. */
+export interface ReopenableLog {
+  /** Always refers to the newest opening. */
+  readonly log: SealedLog
+  /** The reason why the first opening is only for reading, or null. */
+  readonly startFailure: Error | null
+  /** Rejects if the disk refuses a small write, or if the anchor does not answer. It does not touch the log. */
+  readonly testWrite: () => Promise<void>
+  /** Closes the log, and opens it with all checks of a start. If that fails, the log is opened for reading. */
+  readonly reopen: () => Promise<void>
+}
+
+const doNothing = (): Promise<void> => Promise.resolve()
+const refuseWrite = (): Promise<never> =>
+  Promise.reject(new RaftLogError('DISK_FULL', 'the log is open only for reading; make room on its disk'))
+
+/** Even the lock file needs room. The caller keeps a second process out of the directory. */
+function createReadOnlyFiles(directory: string): LogFiles {
+  const { enter, list, open } = nodeFiles(directory)
+  return {
+    enter,
+    list,
+    open,
+    lock: () => Promise.resolve(doNothing),
+    create: refuseWrite,
+    rename: refuseWrite,
+    truncate: doNothing,
+    remove: doNothing,
+    syncDirectory: doNothing,
+  }
+}
+
+/** Verifies the log against the anchor. The anchor does not move, because the newest entries may not be durable. */
+const openForReading = async ({ anchoring, keys, ...options }: LogOptions): Promise<SealedLog> =>
+  await openLog({
+    ...options,
+    files: createReadOnlyFiles(options.directory),
+    keys: { load: async () => await keys.load(), save: doNothing },
+    ...(anchoring === undefined
+      ? {}
+      : { anchoring: { anchor: { read: async (given) => await anchoring.anchor.read(given), advance: doNothing } } }),
+  })
+
+/** The bytes are random, because a file system may compress zeros. */
+async function writeAndRemove(path: string): Promise<void> {
+  await rm(path, { force: true })
+  const file = await open(path, 'wx', 0o600)
+  try {
+    for (let written = 0; written < TEST_WRITE_BYTES; written += 65_536)
+      await file.writeFile(systemRandom.bytes(65_536))
+    await syncFile(file, 'data')
+  } finally {
+    await file.close().finally(async () => await rm(path, { force: true }))
+  }
+}
+
+/** Opens the log of a manager or a journal. */
+export async function openReopenableLog(given: ReopenableLogOptions): Promise<ReopenableLog> {
+  const { options, openForWriting } = given
+  let startFailure: Error | null = null
+  let current = await openForWriting(true).catch(async (error: unknown) => {
+    if (!given.mayOpenForReading || !isDiskFullError(error)) throw error
+    startFailure = asError(error)
+    return await openForReading(options())
+  })
+
+  const replaceWith = async (next: SealedLog): Promise<void> => {
+    if (next.lastIndex < current.lastIndex) {
+      await next.close()
+      throw new RaftLogError('LOG_GAP', 'the log has lost entries while it was open; restart the program')
+    }
+    current = next
+  }
+  return {
+    log: new Proxy(current, { get: (_, name): unknown => Reflect.get(current, name) }),
+    startFailure,
+    testWrite: async () => {
+      const { directory, anchoring } = options()
+      await writeAndRemove(`${directory}.test`)
+      await anchoring?.anchor.read()
+    },
+    reopen: async () => {
+      await current.close().catch(() => undefined)
+      try {
+        await replaceWith(await openForWriting(false))
+      } catch (error) {
+        // A backup needs a log that can be read.
+        await openForReading(options())
+          .then(replaceWith)
+          .catch(() => undefined)
+        throw error
+      }
+    },
+  }
+}
