@@ -11,7 +11,8 @@ export function describeWrongText(text: string, isValid: (text: string) => boole
   if (isValid(text.trim().toLowerCase())) return 'a string with upper-case letters'
   const isValidUpTo = (end: number): boolean => isValid(text.slice(0, end).padEnd(text.length, 'a'))
   if (!isValidUpTo(0)) return `a string of ${text.length} ${text.length === 1 ? 'character' : 'characters'}`
-  let [good, bad] = [0, text.length]
+  let good = 0
+  let bad = text.length
   while (bad - good > 1) {
     const middle = Math.floor((good + bad) / 2)
     if (isValidUpTo(middle)) good = middle

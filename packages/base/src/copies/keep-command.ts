@@ -57,7 +57,8 @@ function isAlike(one: unknown, other: unknown, depth = 8, seen = new Map<unknown
   const [partner, reach = 0] = seen.get(one) ?? []
   if (partner === other && reach >= depth) return true
   seen.set(one, [other, depth])
-  const [left, right] = [membersOf(one as object), membersOf(other as object)]
+  const left = membersOf(one as object)
+  const right = membersOf(other as object)
   return left.length === right.length && left.every((member, at) => isAlike(member, right[at], depth - 1, seen))
 }
 

@@ -113,7 +113,8 @@ export function parseStrictJson<Num>(text: string, rules: JsonRules<Num>): Stric
       previous = name
       expect(':')
       skipSpace()
-      const [start, before] = [at, loose]
+      const start = at
+      const before = loose
       fields.set(name, readValue(depth))
       if (depth === 1) rules.onField?.(name, { start, end: at, canonical: loose === before })
     } while (accept(','))

@@ -49,7 +49,8 @@ function wordsOf(error: unknown): string {
 /** Says in one line why a call of the host's store has failed: with the host's own words, and those of the last cause. */
 export function reasonOfStoreFailure(error: unknown): string {
   const said = chainOf(error).map(wordsOf)
-  const [first = '', last = 'no reason given'] = [said[0], said.findLast((words) => words !== '')]
+  const first = said[0] ?? ''
+  const last = said.findLast((words) => words !== '') ?? 'no reason given'
   if (last.includes(first)) return last
   return first.includes(last) ? first : `${first}: ${last}`
 }

@@ -28,7 +28,12 @@ export function sha1(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
             : at < 60
               ? [(b & c) | (b & d) | (c & d), 0x8f1bbcdc]
               : [b ^ c ^ d, 0xca62c1d6]
-      ;[a, b, c, d, e] = [(rotate(a, 5) + mixed + e + constant + word(at)) | 0, a, rotate(b, 30), c, d]
+      const next = (rotate(a, 5) + mixed + e + constant + word(at)) | 0
+      e = d
+      d = c
+      c = rotate(b, 30)
+      b = a
+      a = next
     }
     for (const [at, value] of [a, b, c, d, e].entries()) sum[at] = (sum[at] ?? 0) + value
   }

@@ -17,7 +17,8 @@ export function lifetimesPassed({ certificates }: NodeRecord, place: number, now
   const { at: issuedAt, notAfter = 0 } = certificates[place] ?? {}
   if (issuedAt === undefined) return 0
   const lifetimeMs = Math.max(1, notAfter - issuedAt)
-  let [passedMs, last] = [0, issuedAt]
+  let passedMs = 0
+  let last = issuedAt
   for (const { at = last } of [...certificates.slice(place + 1), { at: now }]) {
     passedMs += Math.min(at - last, LONGEST_PAUSE * lifetimeMs)
     last = at

@@ -11,7 +11,8 @@ export function secretIdOf(
   const namesTask = (text: string, secretId: string): boolean =>
     ([text, Number(text)] as string[]).some((id) => secretsOf(id)?.includes(secretId) === true)
   for (let end = valueId.length; end > 0; end = valueId.lastIndexOf('.', end - 1)) {
-    const [secretId, rest] = [valueId.slice(0, end), valueId.slice(end + 1)]
+    const secretId = valueId.slice(0, end)
+    const rest = valueId.slice(end + 1)
     if (isGranted(secretId) && (end === valueId.length || /^(next|previous)$/.test(rest) || namesTask(rest, secretId)))
       return secretId
   }

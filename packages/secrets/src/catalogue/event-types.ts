@@ -32,7 +32,8 @@ const checkLabels: Check = (name, value) => {
 
 /** Returns the checks of the fields for each type of event. */
 function createChecks(): Readonly<Record<SecretCatalogueEvent['type'], Readonly<Record<string, Check>>>> {
-  const [optionalNumber, numberOrNull] = [allowing(undefined, checkNumber), allowing(null, checkNumber)]
+  const optionalNumber = allowing(undefined, checkNumber)
+  const numberOrNull = allowing(null, checkNumber)
   const optionalNames = allowing(undefined, listOf(checkString))
   const secret = {
     id: checkStringOrNumber,

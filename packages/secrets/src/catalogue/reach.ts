@@ -61,7 +61,8 @@ function checkNames(names: readonly string[] | undefined): readonly string[] | u
  */
 export function checkReach(reach: Reach): Reach {
   checkAwaited('the reach', reach)
-  const [zones, services] = [checkNames(reach.zones), checkNames(reach.services)]
+  const zones = checkNames(reach.zones)
+  const services = checkNames(reach.services)
   return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
 }
 
@@ -88,7 +89,8 @@ export function checkReachSpelling(command: Reach): void {
 
 /** Copies only the fields `zones` and `services` of an object. The result is empty for an unrestricted secret. */
 export const reachOf = (reach: Reach): Reach => {
-  const [zones, services] = [readField(reach, 'zones'), readField(reach, 'services')]
+  const zones = readField(reach, 'zones')
+  const services = readField(reach, 'services')
   return {
     ...(zones === undefined ? {} : { zones: unshared(zones) }),
     ...(services === undefined ? {} : { services: unshared(services) }),
@@ -107,7 +109,8 @@ const namesOf = (names: Reach['zones'] | string | Uint8Array): Reach['zones'] =>
 export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
   checkAwaited('the reach', reach)
   checkNoInheritedZone()
-  const [zones, services] = [namesOf(reach.zones), namesOf(reach.services)]
+  const zones = namesOf(reach.zones)
+  const services = namesOf(reach.services)
   if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
     throw new SecretsError(
       'SECRET_WRONG_ZONE',

@@ -61,7 +61,9 @@ export function parseMountInfo(text: string): readonly MountEntry[] {
   return linesOf(text, 'mounts').map((line) => {
     const fields = line.split(' ')
     const dash = fields.indexOf('-', 6)
-    const [mountPoint = '', options = '', fileSystem = ''] = [fields[4], fields[5], fields[dash + 1]]
+    const mountPoint = fields[4] ?? ''
+    const options = fields[5] ?? ''
+    const fileSystem = fields[dash + 1] ?? ''
     // Some file systems, such as those of WSL 2, do not escape the spaces in their options.
     const superOptions = fields.slice(dash + 3).join(' ')
     if (dash < 0 || fields.length < dash + 4 || !mountPoint.startsWith('/')) throw refuse('mounts')
@@ -109,7 +111,8 @@ const statFields = (text: string): readonly string[] => text.slice(text.lastInde
  */
 export function parseProcessStat(text: string): ProcessStat {
   const fields = statFields(text)
-  const [state = '', startedAt = ''] = [fields[0], fields[19]]
+  const state = fields[0] ?? ''
+  const startedAt = fields[19] ?? ''
   if (!/^[A-Za-z]$/.test(state) || !/^\d{1,15}$/.test(startedAt)) throw refuse('facts about a process')
   return { state, startedAt: Number(startedAt) }
 }

@@ -29,7 +29,8 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
     const hash = formatHex(systemRandom.bytes(HASH_BYTES))
     return { isRenewal: false, hashFor: () => hash }
   }
-  const [request, ofText] = [readRequest(csr), formatHex(systemDigest.sha256(Buffer.from(csr)))]
+  const request = readRequest(csr)
+  const ofText = formatHex(systemDigest.sha256(Buffer.from(csr)))
   const isRenewal = RETURN_CLAIM.test((request?.subject ?? decodeFirstBlock(csr)).toString('latin1'))
   if (request === null) return { isRenewal, hashFor: () => ofText }
   // The digest is another one, so that no text has the hash of a key.

@@ -3,7 +3,10 @@
 import { decodeText } from '@leastwise/base'
 
 const ONE_BLOCK = /^-----BEGIN ((?:NEW )?CERTIFICATE REQUEST)-----\r?\n([^-]*)-----END \1-----$/
-const [INTEGER, BIT_STRING, SEQUENCE, ATTRIBUTES] = [0x02, 0x03, 0x30, 0xa0]
+const INTEGER = 0x02
+const BIT_STRING = 0x03
+const SEQUENCE = 0x30
+const ATTRIBUTES = 0xa0
 const NO_BYTES = Buffer.alloc(0)
 
 /** The contents of two DER elements of a request. Its signature is not verified. */

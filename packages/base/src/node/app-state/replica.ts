@@ -110,7 +110,8 @@ export class StateReplica {
   }
 
   #migrate(state: unknown, from: number, to: VersionedDecider): unknown {
-    let [value, version] = [state, from]
+    let value = state
+    let version = from
     for (const rule of this.#origin.rules.all) {
       if (rule.version <= version || rule.version > to.version) continue
       if (rule.migrate !== null) value = rule.migrate(value, version)

@@ -1,7 +1,12 @@
 import { constants } from 'node:buffer'
 
-const [QUOTE, BACKSLASH, COMMA] = [0x22, 0x5c, 0x2c]
-const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const COMMA = 0x2c
+const OPEN_LIST = 0x5b
+const CLOSE_LIST = 0x5d
+const OPEN_OBJECT = 0x7b
+const CLOSE_OBJECT = 0x7d
 
 function endOfString(json: Buffer, start: number): number {
   let at = start + 1
@@ -12,7 +17,9 @@ function endOfString(json: Buffer, start: number): number {
 /** Parses the items of a list one by one. `json` is the text between its brackets. */
 function parseItems(json: Buffer): unknown[] {
   const items: unknown[] = []
-  for (let [start, at, depth] = [0, 0, 0]; start < json.length; at += 1) {
+  let start = 0
+  let depth = 0
+  for (let at = 0; start < json.length; at += 1) {
     const byte = json[at]
     if (byte === QUOTE) at = endOfString(json, at)
     else if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth += 1
@@ -28,7 +35,8 @@ function parseItems(json: Buffer): unknown[] {
 /** Parses an authenticated list of events, or `{ id, events }`. A snapshot may be longer than the longest string. */
 export function parseRecord(json: Buffer, longest: number = constants.MAX_STRING_LENGTH): unknown {
   if (json.length <= longest) return JSON.parse(json.toString())
-  const [first, last] = [json.indexOf(OPEN_LIST), json.lastIndexOf(CLOSE_LIST)]
+  const first = json.indexOf(OPEN_LIST)
+  const last = json.lastIndexOf(CLOSE_LIST)
   const events = parseItems(json.subarray(first + 1, last))
   if (first === 0) return events
   return { ...(JSON.parse(`${json.toString('utf8', 0, first)}0${json.toString('utf8', last + 1)}`) as object), events }

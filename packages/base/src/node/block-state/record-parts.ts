@@ -92,7 +92,8 @@ export interface PartedStore extends BlockStore {
  * @param mark - Begins each part. With a mark, records stay whole until `useParts`, or until the store has a part.
  */
 export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap') => Error, mark = ''): PartedStore {
-  let [hasParts, writesParts] = [mark === '', mark === '']
+  let hasParts = mark === ''
+  let writesParts = mark === ''
   /** The whole records that the caller may still ask for. */
   let wholes: WholeRecord[] = []
   /** The unfinished attempts at the next whole record, by their id. */
@@ -166,7 +167,8 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
     },
     append: async ({ index, record }) => {
       if (!writesParts) return await appendAndTake({ index, record })
-      const [id, parts] = [newId(), split(record)]
+      const id = newId()
+      const parts = split(record)
       while (!hasGoneBack && index === nextNumber()) {
         // Without this wait, a series of small records would keep a large one from ever being finished.
         if (!attempts.has(id) && isOthersTurn()) {

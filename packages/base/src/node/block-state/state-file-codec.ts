@@ -64,7 +64,8 @@ export async function encodeStateFile({ line, key }: FileHeader, events: readonl
   const starts = Array.from({ length: Math.ceil(box.length / BASE64_STEP) }, (_, at) => at * BASE64_STEP)
   const pieces: Buffer[] = []
   await inSlices(starts, (start) => {
-    const [head, end] = [start === 0 ? `${line}\n` : '', start + BASE64_STEP]
+    const head = start === 0 ? `${line}\n` : ''
+    const end = start + BASE64_STEP
     pieces.push(Buffer.from(`${head}${box.toString('base64', start, end)}${end < box.length ? '' : '\n'}`, 'latin1'))
   })
   return pieces
@@ -75,7 +76,8 @@ function decodeRecord({ line, key }: FileHeader, number: number, bytes: Buffer):
   const box = Buffer.allocUnsafe(Math.ceil(bytes.length / 4) * 3)
   let length = 0
   for (let at = 0; at < bytes.length; at += BASE64_STEP) {
-    const [text, start] = [bytes.toString('latin1', at, at + BASE64_STEP), length]
+    const text = bytes.toString('latin1', at, at + BASE64_STEP)
+    const start = length
     length += box.write(text, start, 'base64')
     // Node's decoder ignores all text after the padding. That text could be the next record.
     if (start % 3 !== 0 || box.toString('base64', start, length) !== text) return null

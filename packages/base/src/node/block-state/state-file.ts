@@ -104,7 +104,8 @@ export async function openStateFile<State, Event>(
   block: Block,
   rules: StateRules<State, Event>,
 ): Promise<BlockState<State, Event>> {
-  const [path, temporary] = [block.pathOf('state'), block.pathOf('state.tmp')]
+  const path = block.pathOf('state')
+  const temporary = block.pathOf('state.tmp')
   let state = rules.initial
   /** Null while the end is unknown, as after a failed write. The next commit then replaces the file. */
   let end: FileEnd | null = null

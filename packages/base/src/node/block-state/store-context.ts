@@ -29,7 +29,8 @@ export function outsideCallersContext(store: Store): Required<Omit<Store, 'pollM
 
   /** Leaves the opening's context if only that context fails. Returns the newest records then, and otherwise none. */
   const leaveEndedContext = async (name: string): Promise<readonly StoredRecord[]> => {
-    const [known, failing] = [last, inContext]
+    const known = last
+    const failing = inContext
     if (known === null || failing === inLoadingContext) return []
     const read = async (): Promise<unknown> => await store.read(name, known.index)
     const records = recordsIn(await inLoadingContext(read).catch(() => null))

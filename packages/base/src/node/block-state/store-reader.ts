@@ -91,7 +91,9 @@ export function createStoreReader<State, Event>(
       const known = last
       try {
         const added = await readAfter(known?.position)
-        ;[readAt, isFailing, isBehind] = [clock.now(), false, false]
+        readAt = clock.now()
+        isFailing = false
+        isBehind = false
         return added
       } catch (error) {
         isFailing = true

@@ -69,7 +69,9 @@ interface Pacer {
  * would win each further one, and an eviction of another process would never be stored.
  */
 export function createPacer(): Pacer {
-  let [streakBegan, endedAt, restMs] = [0, -Infinity, 0]
+  let streakBegan = 0
+  let endedAt = -Infinity
+  let restMs = 0
   return {
     wrote: (began) => {
       if (began - endedAt >= restMs) streakBegan = began

@@ -51,10 +51,12 @@ export async function sealList(
     hash.update(piece)
     pieces.push(piece)
   }
-  let [text, comma] = [`${before}[`, '']
+  let text = `${before}[`
+  let comma = ''
   await inSlices(items, (item) => {
     const isEncoded = Buffer.isBuffer(item)
-    ;[text, comma] = [text + comma + (isEncoded ? '' : JSON.stringify(item)), ',']
+    text = text + comma + (isEncoded ? '' : JSON.stringify(item))
+    comma = ','
     if (!isEncoded && text.length < PIECE_LENGTH) return
     add(Buffer.from(text))
     if (isEncoded) add(item)

@@ -35,7 +35,8 @@ function callListener(onEvent: Listener, clock: Pick<Clock, 'now'>): Emit {
 export function createEmit(onEvent: Listener, clock: Pick<Clock, 'now'>, closing: AbortSignal): Emit {
   const send = callListener(onEvent, clock)
   const counts = new Map<string, number>()
-  let [startedAt, missed] = [0, 0]
+  let startedAt = 0
+  let missed = 0
   let timer: NodeJS.Timeout | undefined
   // `missed` belongs to no caller, so it does not run in a caller's async context.
   const endInterval = AsyncResource.bind((): void => {

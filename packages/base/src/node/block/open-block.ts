@@ -209,7 +209,8 @@ export async function openBlock<Opened>(
   let [wrapper = null, formerWrapper = null] = [unlockKey ?? []].flat().map((key) => wrapperFor(key, name, Refusal))
   const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
 
-  const [queue, locks] = [createSerialQueue(), createSerialQueue()]
+  const queue = createSerialQueue()
+  const locks = createSerialQueue()
   const { holdOpen, settled } = trackWork()
   const ending = new AbortController()
   const emit = onEvent && createEmit(onEvent, clock, ending.signal)

@@ -27,7 +27,8 @@ interface NextStep {
 
 /** The stored markers alone decide the next step, so a repeated call goes on where the last one has ended. */
 function nextStep({ name, source, target, Refusal }: Move): NextStep {
-  const [from, to] = [source.status(), target.status()]
+  const from = source.status()
+  const to = target.status()
   if (from.kind === 'moved') {
     if (to.kind === 'live') return { step: 'done', id: from.id }
     // Any other target would get a second CA, which lacks the later evictions.

@@ -13,7 +13,8 @@ const MAX_SNAPSHOT_BYTES = 383 * 1024 * 1024
 
 /** The block holds the lock of the directory, so no other process changes the file. */
 export async function sideInDirectory(block: Block): Promise<Side> {
-  const [path, temporary] = [block.pathOf('state'), block.pathOf('state.tmp')]
+  const path = block.pathOf('state')
+  const temporary = block.pathOf('state.tmp')
   let bytes = await block.inTurn(async () => {
     // An earlier call may have died between a rename and its flush. A power failure must not undo that step later.
     await syncDirectory(dirname(path))

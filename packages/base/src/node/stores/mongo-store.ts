@@ -96,7 +96,8 @@ function storeIn(documents: Collection, findHead: (name: string, from: number) =
       for (let tried = -1; ; ) {
         const head = await findHead(name, from)
         if (head === null) return []
-        const [start, end] = [Math.max(from, head.first), head.index]
+        const start = Math.max(from, head.first)
+        const end = head.index
         const older = start < end ? await documents.find(between(name, start, end), IN_ORDER).toArray() : []
         // If a record is missing, a `trim` may have come between the two queries.
         if (older.length >= end - start || start === tried) return [...older, head].map(toStoredRecord)
@@ -140,7 +141,8 @@ function openInDatabase(db: Database, name: string): ReadyStore {
   /** For each name that was read or written, the index of the last head that needs no further check. */
   const confirmed = new Map<string, number>()
   const store = storeIn(documents, async (_id, from) => {
-    const [filter, known] = [{ _id, index: { $gte: from } }, confirmed.get(_id)]
+    const filter = { _id, index: { $gte: from } }
+    const known = confirmed.get(_id)
     const newest = await documents.findOne(filter, LOCAL)
     if (newest === null && from === 0) confirmed.set(_id, -1)
     if (newest === null || newest.index === known) return newest
@@ -166,7 +168,8 @@ function openInDatabase(db: Database, name: string): ReadyStore {
 }
 
 export function openMongoStore(handle: MongoHandle, prefix: string): ReadyStore {
-  const [given, name] = [handle as Database, `${prefix}block_records`]
+  const given = handle as Database
+  const name = `${prefix}block_records`
   if (given.getClient === undefined) return openInDatabase(given, name)
   // A collection of Mongoose drops the settings for reads and writes. Its `db` is a new one after each `openUri`.
   let opened: { readonly db: Database; readonly store: ReadyStore } | null = null

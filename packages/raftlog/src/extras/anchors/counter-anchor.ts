@@ -112,7 +112,9 @@ export function counterAnchor({ counter, file, key, suite }: CounterAnchorParts)
       return await inOrder(async () => (await current(options)).head)
     },
     advance: async (next, last, given) => {
-      const [head, after, options] = [copyArgument(next), copyArgument(last), copyArgument(given)]
+      const head = copyArgument(next)
+      const after = copyArgument(last)
+      const options = copyArgument(given)
       await inOrder(async () => {
         // `current` first finishes an interrupted advance. Otherwise two heads could get the same counter value.
         const { at, head: stored } = await current(options)

@@ -89,7 +89,9 @@ export function quorumAnchor(anchors: readonly RollbackAnchor[], options: Quorum
     },
     advance: async (next, last, given) => {
       // The slower anchors go on after this call has resolved.
-      const [head, after, asking] = [copyArgument(next), copyArgument(last), copyArgument(given)]
+      const head = copyArgument(next)
+      const after = copyArgument(last)
+      const asking = copyArgument(given)
       asking?.signal?.throwIfAborted()
       const asked = all.map(async (anchor) => {
         await anchor.advance(head, after, asking)

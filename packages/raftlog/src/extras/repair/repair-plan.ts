@@ -100,12 +100,14 @@ function rowAround(all: readonly Live[], wanted: bigint): readonly Live[] {
   let from = at
   let to = at
   for (;;) {
-    const [before, first] = [all[from - 1], all[from]]
+    const before = all[from - 1]
+    const first = all[from]
     if (before === undefined || first === undefined || !isNext(before, first)) break
     from -= 1
   }
   for (;;) {
-    const [last, next] = [all[to], all[to + 1]]
+    const last = all[to]
+    const next = all[to + 1]
     if (last === undefined || next === undefined || !isNext(last, next)) break
     to += 1
   }

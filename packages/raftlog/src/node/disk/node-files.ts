@@ -56,7 +56,8 @@ function appendHandle(
   doubt: () => void,
   check: () => void,
 ): AppendHandle & { readonly ahead: WriteAhead } {
-  let [at, flushedAt] = [0, 0]
+  let at = 0
+  let flushedAt = 0
   // Some network file systems report no links for any file.
   const countsLinks = fstatSync(handle.fd).nlink > 0
   return {

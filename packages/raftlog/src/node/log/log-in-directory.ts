@@ -55,7 +55,8 @@ const CREATION_MARKER_FILE = 'creating'
  */
 async function openOrCreateLog(directory: string, options: LogOptions): Promise<SealedLog> {
   const { directory: folder, logId: kind } = options
-  const [keys, mark] = [join(directory, 'keys'), join(directory, CREATION_MARKER_FILE)]
+  const keys = join(directory, 'keys')
+  const mark = join(directory, CREATION_MARKER_FILE)
   const log = await openLog(options).catch(async (error: unknown) => {
     if (hasLogErrorCode(error, 'KEYS_WRONG')) await refuseUnlockKeyIfNotLocked(options)
     if (!hasLogErrorCode(error, 'LOG_MISSING')) throw error
@@ -101,7 +102,8 @@ async function openWithKeys(
   if (existsSync(join(directory, READER_SOCKET)) && (await isListening(directory, READER_SOCKET)))
     throw new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
   const file = fileKeyStore(join(directory, 'keys'))
-  let [unlocking, wrapper] = [given, given?.opener ?? clearWrapper]
+  let unlocking = given
+  let wrapper = given?.opener ?? clearWrapper
   const keys: KeyStore = {
     load: file.load,
     save: async (ring, next) => {
@@ -121,7 +123,8 @@ async function openWithKeys(
     stopListening = null
     await stop?.()
   }
-  let [hasNewKey, wasWritable] = [false, false]
+  let hasNewKey = false
+  let wasWritable = false
   const opened = await openReopenableLog({
     options: () => ({ ...place, wrapper }),
     openForWriting: async (isFirst) => {

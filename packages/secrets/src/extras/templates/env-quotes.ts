@@ -6,7 +6,11 @@ import type { Placeholder, Template } from './placeholder.ts'
 const encoder = new TextEncoder()
 /** These characters have no special meaning for Node, dotenv or a shell, with or without quotes. */
 const PLAIN = new Set(encoder.encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789%+,-./:=@_'))
-const [LINE_FEED, CARRIAGE_RETURN, APOSTROPHE, BACKSLASH, TILDE] = [0x0a, 0x0d, 0x27, 0x5c, 0x7e]
+const LINE_FEED = 0x0a
+const CARRIAGE_RETURN = 0x0d
+const APOSTROPHE = 0x27
+const BACKSLASH = 0x5c
+const TILDE = 0x7e
 const SPECIAL_IN_DOUBLE_QUOTES = new Set(encoder.encode('"$\\`'))
 /**
  * Closes a value that ends with a backslash. dotenv reads `\'` as an escaped quote, and searches for a later closing
@@ -86,7 +90,8 @@ export function forEnvReaders(
     return null
   }
   const writeValue = (at: number): readonly [string, number] | null => {
-    const [open, close] = [template.lastIndexOf("'", at), template.indexOf("'", at)]
+    const open = template.lastIndexOf("'", at)
+    const close = template.indexOf("'", at)
     if (open < 0 || close < 0) return null
     const inner = template.slice(open + 1, close).map(unescaped)
     const find = (test: (bytes: Uint8Array) => boolean, ofSecrets = false): number =>

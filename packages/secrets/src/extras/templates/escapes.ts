@@ -60,7 +60,11 @@ function by(form: Form, unfit: string, readAt: typeof characterAt = characterAt)
   }
 }
 
-const [QUOTE, APOSTROPHE, BACKSLASH, BLANK, DELETE] = [0x22, 0x27, 0x5c, 0x20, 0x7f]
+const QUOTE = 0x22
+const APOSTROPHE = 0x27
+const BACKSLASH = 0x5c
+const BLANK = 0x20
+const DELETE = 0x7f
 const isControl = (character: number): boolean => character < BLANK || character === DELETE
 /** Matches U+0080 to U+009F, U+2028 and U+2029. Some parsers treat some of these characters as line breaks. */
 const isBreak = (character: number): boolean =>

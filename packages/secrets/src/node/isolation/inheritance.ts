@@ -79,7 +79,8 @@ const FRESH_KEYRING =
   'my $call = shift; syscall($call, 1, 0) < 0 && $! != 1 && $! != 38 && die "no keyring for the task: $!\\n"; exec { $ARGV[0] } @ARGV; exit 127'
 
 function freshKeyring(): readonly string[] {
-  const [perl, call] = [findProgram('perl'), KEYCTL[process.arch]]
+  const perl = findProgram('perl')
+  const call = KEYCTL[process.arch]
   return perl === null || call === undefined ? [] : [perl, '-e', FRESH_KEYRING, '--', String(call)]
 }
 
@@ -129,7 +130,8 @@ function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] 
  */
 export function withoutInheritedRights(plan: IsolationPlan): Launch {
   const keyring = freshKeyring()
-  const [setpriv, sh] = [findProgram('setpriv'), findProgram('sh')]
+  const setpriv = findProgram('setpriv')
+  const sh = findProgram('sh')
   if (plan.level === 'namespace') {
     const words = [...plan.args]
     // A host may have changed the plan. Its own program could fork, and further options belong to `setpriv`.

@@ -31,7 +31,8 @@ const DRAWN_RANGE: UserRange = { first: 2_000_300_000, count: 147_000_000 }
  * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` if all numbers of the range are taken.
  */
 export function allocateTaskUser(taken: ReadonlySet<number>, range: UserRange = TASK_USER_RANGE): number {
-  const [first, count] = [toNumber('range.first', range.first), toNumber('range.count', range.count)]
+  const first = toNumber('range.first', range.first)
+  const count = toNumber('range.count', range.count)
   for (let id = first; id < first + count; id += 1) if (!taken.has(id)) return id
   throw unavailable('every uid for tasks is in use; end some tasks or widen the range')
 }

@@ -39,11 +39,13 @@ async function attempt(
   level: IsolationLevel,
   { signal, printed }: { readonly signal: AbortSignal; readonly printed: Set<string> },
 ): Promise<boolean> {
-  const [own, other] = [`probe-${randomUUID()}`, `probe-${randomUUID()}`]
+  const own = `probe-${randomUUID()}`
+  const other = `probe-${randomUUID()}`
   const { root } = capabilities
   const sh = capabilities.programs.sh
   if (sh === null) return false
-  const [first, second] = [probeUser(), probeUser()]
+  const first = probeUser()
+  const second = probeUser()
   try {
     for (const [taskId, taskUser] of [
       [own, first],

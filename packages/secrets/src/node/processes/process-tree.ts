@@ -64,7 +64,8 @@ function treesOf(
     const childPids = depth < MAX_DEPTH ? childrenOfAllThreads(processes, pid) : []
     // Read the command line before the status. Otherwise a process that calls exec in between could show its new name
     // with its old signal handlers.
-    const [line, status] = [processes.read(pid, 'cmdline'), processes.read(pid, 'status')]
+    const line = processes.read(pid, 'cmdline')
+    const status = processes.read(pid, 'status')
     if (status === null || line === null || /^State:\s+[ZX]/m.test(status)) return []
     const words = line.split('\0')
     const children = treesOf(processes, childPids, depth + 1, line)

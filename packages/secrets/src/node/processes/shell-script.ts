@@ -78,7 +78,8 @@ export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may
   // A trap whose signals are in a variable, as in a loop, may be for any signal.
   const unknown = own.length > 0 ? [] : traps.flatMap(({ action, hasVariable }) => (hasVariable ? action : []))
   if (own.length + unknown.length === 0) return null
-  const [atExit, atStop] = [actionsFor(EXIT_NAMES), new Set([...actionsFor(STOP_NAMES), ...unknown])]
+  const atExit = actionsFor(EXIT_NAMES)
+  const atStop = new Set([...actionsFor(STOP_NAMES), ...unknown])
   const actions = [...own, ...unknown].filter((action) => !atExit.has(action) && !/^-?$/.test(action))
   const reloading = actions.filter((action) => !atStop.has(action))
   if (reloading.length === 0) return actions.some((action) => !cleansUp(shell, action)) ? 'may-end' : 'end'

@@ -124,7 +124,8 @@ async function keepReading(stop: Stop, pid: number, isReleased: () => boolean): 
   const { processes } = stop
   const youngest = childrenOf(processes, pid).at(-1)
   if (youngest === undefined || !seemsToCaptureOutput(pid)) return
-  const [wrapper, child] = [handleOf(processes, pid), handleOf(processes, youngest)]
+  const wrapper = handleOf(processes, pid)
+  const child = handleOf(processes, youngest)
   while (!isReleased() && !stop.isOver() && child.lives()) {
     await processes.pause(READ_EVERY_MS)
     await stop.inTurn(async () => {

@@ -82,7 +82,8 @@ function withoutWithdrawnTasks(view: View, later: SecretsState): View {
 /** Returns the items whose key `others` lacks. Successive views share most objects at both ends of their lists. */
 function lackedBy<Item>(others: readonly Item[], items: readonly Item[], key: keyof Item): readonly Item[] {
   const shortest = Math.min(others.length, items.length)
-  let [head, tail] = [0, 0]
+  let head = 0
+  let tail = 0
   while (head < shortest && others[head] === items[head]) head += 1
   while (head + tail < shortest && others[others.length - 1 - tail] === items[items.length - 1 - tail]) tail += 1
   const known = new Set(others.slice(head, others.length - tail).map((item) => item[key]))

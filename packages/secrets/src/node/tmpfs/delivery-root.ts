@@ -52,7 +52,8 @@ export function holdDeliveryRoot(root: string, first: number, openRoot: () => nu
       try {
         const { faults } = sweep(anchor)
         if (faults.length > 0) throw faults[0]
-        const [proven, named] = [fstatSync(descriptor), lstatSync(root, { throwIfNoEntry: false })]
+        const proven = fstatSync(descriptor)
+        const named = lstatSync(root, { throwIfNoEntry: false })
         // Remove the path only if it is still the verified directory. Anything else there belongs to another process.
         if (named?.ino === proven.ino && named.dev === proven.dev) rmdirSync(root)
       } catch (error) {

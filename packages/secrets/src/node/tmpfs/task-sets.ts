@@ -193,7 +193,8 @@ export async function freeSet(
       .sort((a, b) => Number(RESERVED.test(a.name)) - Number(RESERVED.test(b.name)))
     remove(`${set}/${COMING_LINK}`)
     await inTurns(values, mayGoOn, (entry) => {
-      const [path, link] = [`${set}/${entry.name}`, `${set}/${COMING_LINK}`]
+      const path = `${set}/${entry.name}`
+      const link = `${set}/${COMING_LINK}`
       const away = (): void => {
         if (RESERVED.test(entry.name)) {
           unlinkSync(path)
@@ -244,7 +245,8 @@ async function renewFiles(
 async function touchFiles(path: string, mayGoOn: () => void): Promise<void> {
   const descriptor = openInside(path)
   try {
-    const [set, now] = [anchorOf(descriptor, path), new Date()]
+    const set = anchorOf(descriptor, path)
+    const now = new Date()
     await inTurns(readdirSync(set), mayGoOn, (name) => {
       lutimesSync(`${set}/${name}`, now, now)
       return 0

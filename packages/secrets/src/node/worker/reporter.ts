@@ -10,7 +10,8 @@ export interface Reporter {
 
 /** An `onError` that throws or rejects must not stop the worker. Without `onError`, errors become warnings. */
 export function createReporter(onError: ((error: Error, taskId?: string) => void) | undefined): Reporter {
-  let [former, current] = [new Set<string>(), new Set<string>()]
+  let former = new Set<string>()
+  let current = new Set<string>()
   const warn = (error: unknown, taskId: string | undefined): void => {
     const text = `receiveSecrets: ${taskId === undefined ? '' : `task ${taskId}: `}${asError(error).message}`
     if (!former.has(text) && !current.has(text)) emitWarning(text)
@@ -26,7 +27,8 @@ export function createReporter(onError: ((error: Error, taskId?: string) => void
           .catch((thrown: unknown) => warn(thrown, taskId))
     },
     endRound: () => {
-      ;[former, current] = [current, new Set()]
+      former = current
+      current = new Set()
     },
   }
 }

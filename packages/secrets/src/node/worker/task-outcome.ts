@@ -32,11 +32,17 @@ function chainOf(error: unknown): readonly unknown[] {
 export function createOutcomeRecord(): OutcomeRecord {
   // The error itself decides, because a wrong request has the code `ISOLATION_UNAVAILABLE` too.
   const probeErrors = new Set<unknown>()
-  let [starts, failedSetups, hasAdopted, isInterrupted] = [0, 0, false, false]
+  let starts = 0
+  let failedSetups = 0
+  let hasAdopted = false
+  let isInterrupted = false
   let firstFailed: object | undefined
   let outcome: Outcome = 0
   const exited = (code: number | null, program?: object): void => {
-    if (outcome === 0) [outcome, firstFailed] = [code, program]
+    if (outcome === 0) {
+      outcome = code
+      firstFailed = program
+    }
   }
   return {
     exited,

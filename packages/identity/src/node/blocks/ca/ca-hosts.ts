@@ -86,7 +86,9 @@ export function createHostSigning(
       return await sign(await log.sync(), csr, { hosts, lifetimeMs })
     },
     signHostOf: async (given, requester) => {
-      const [csr, state, times] = [await parseRequest(given, {}), await log.sync(), log.times()]
+      const csr = await parseRequest(given, {})
+      const state = await log.sync()
+      const times = log.times()
       checkRequester(state, requester, csr, times)
       const node = describeNode(state, knownNode(state.members, requester.nodeId), times)
       const hosts = (node && (await copyAnswer(options.hosts?.(node)))) ?? []

@@ -104,7 +104,8 @@ export function decideEviction(
   const node = nodeOf(state.members, nodeId)
   const lastIssuedAt = Math.min(past, node?.certificates.at(-1)?.at ?? 0)
   const certificates = node?.certificates.filter(({ notAfter }) => notAfter >= lastIssuedAt) ?? []
-  const [at, reason] = [wholeSeconds(now), 'privilege-withdrawn'] as const
+  const at = wholeSeconds(now)
+  const reason = 'privilege-withdrawn'
   const end = wholeSeconds(Math.max(Math.max(now, state.past) + lifetimeMs + 999, node?.latestNotAfter ?? 0))
   const evictions: Eviction[] = [
     { kind: 'node', nodeId, reason, at, until: end + EVICTION_MARGIN_MS },

@@ -52,7 +52,8 @@ function listedIn(state: CaState): Listed {
 }
 
 async function renewListKey(log: CaLog, { lifetimeMs }: Issuers, issuer: Issuer, root: string): Promise<ListKey> {
-  const [key, { clusterId }] = [createNodeKey(), authorityOf(log.state())]
+  const key = createNodeKey()
+  const { clusterId } = authorityOf(log.state())
   const grant = { nodeId: listSignerId(clusterId), role: 'manager', clusterId, lifetimeMs } as const
   const { chain } = await issuer.issue(await createCsr(key), grant, log.times().now)
   const listKey = { root, chain, privateKey: Buffer.from(exportPrivateKey(key)).toString('base64') }
@@ -93,10 +94,12 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
 
   let signed: SignedLists | null = null
   const since: CaPublisher['since'] = async (held) => {
-    const [state, { now }] = [log.state(), log.times()]
+    const state = log.state()
+    const { now } = log.times()
     const step = history.record(listedIn(state))
     if (signed?.step !== step || Math.abs(now - signed.at) >= REUSE_MS) signed = { step, at: now, byBase: new Map() }
-    const [{ at, byBase }, base] = [signed, history.baseOf(held, now)]
+    const { at, byBase } = signed
+    const base = history.baseOf(held, now)
     const list = byBase.get(base) ?? sign(state, now, base)
     if (base === undefined || byBase.size < MAX_REUSED) byBase.set(base, list)
     try {

@@ -16,7 +16,9 @@ export function createCaTimes(clock: Clock, readState: () => CaState): () => CaT
   let stored = readState().past
   let proven = { time: stored > 0 ? stored : latestRecordedTime(readState()), uptime: performance.now() }
   return () => {
-    const [now, uptime, before] = [clock.now(), performance.now(), stored]
+    const now = clock.now()
+    const uptime = performance.now()
+    const before = stored
     stored = readState().past
     const elapsed = stored < before ? stored : Math.max(stored, proven.time + uptime - proven.uptime)
     const past = trustedTime(elapsed, now)
@@ -41,7 +43,8 @@ function longestStayOf({ book, members }: CaState): number {
  * entries have expired anyway. So a wrong clock still undoes no eviction.
  */
 export function decideStoredTime(state: CaState, { now, past }: CaTimes): CaEvent {
-  const [type, leadMs] = ['counters-raised', Math.floor(now) - past] as const
+  const type = 'counters-raised'
+  const leadMs = Math.floor(now) - past
   if (leadMs < STORE_TIME_EVERY_MS) return { type, past }
   const { ms, since } = state.lead ?? { ms: leadMs, since: past }
   const hasRunFor = (spanMs: number): boolean => past - since >= spanMs

@@ -59,17 +59,20 @@ export function keepLists(
 
   /** Returns the kept list for this base, if its holder would lack no eviction and no root. */
   const stillTrue = (base?: ListStep): MarkedList | undefined => {
-    const [{ now }, list] = [current(), kept.get(base)]
+    const { now } = current()
+    const list = kept.get(base)
     if (list === undefined || now < list.at || now - list.at >= MAX_AGE_MS) return undefined
     const step = history.baseOf(list.mark, now)
     return step !== undefined && history.entries(step).length === 0 ? list : undefined
   }
   const ofThisHour = (base?: ListStep): MarkedList | undefined => {
-    const [{ step, now }, list] = [current(), stillTrue(base)]
+    const { step, now } = current()
+    const list = stillTrue(base)
     return list?.mark === markOf(step, now) ? list : undefined
   }
   const signAndKeep = async (held: string, base?: ListStep): Promise<MarkedList> => {
-    const [at, turn] = [current().now, ++turns]
+    const at = current().now
+    const turn = ++turns
     const list = await sign(held)
     // A late signature must not replace a newer list.
     if (turn < (kept.get(base)?.turn ?? 0)) return list

@@ -88,7 +88,8 @@ export function createListHistory(first: Listed): ListHistory {
   let steps = [current]
   return {
     record: (listed) => {
-      const [before, { number, roots }] = [book, listed]
+      const before = book
+      const { number, roots } = listed
       book = listed.book
       const hash = book === before && number === current.number ? current.hash : hashOf(listed)
       if (hash === current.hash) return current

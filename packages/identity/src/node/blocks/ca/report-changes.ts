@@ -13,7 +13,8 @@ const countPhases = (state: CaState): number => 2 * state.formerRoots.length + (
 export function reportChanges(log: CaLog, emit: Emit): void {
   let seen = log.state()
   const report = (): void => {
-    const [before, after] = [seen, log.state()]
+    const before = seen
+    const after = log.state()
     seen = after
     for (const nodeId of changedKeys(before.members.evictions, after.members.evictions))
       if (!isEvicted(before.members, nodeId)) emit({ event: 'node-removed', nodeId })

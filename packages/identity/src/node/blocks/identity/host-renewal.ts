@@ -93,7 +93,8 @@ async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): P
 export function createHostRenewal(parts: HostParts): HostRenewal {
   const { file, clock, closed, report } = parts
   const { request, wake } = createTrigger()
-  let [isWatched, evictedServers] = [false, 0]
+  let isWatched = false
+  let evictedServers = 0
 
   const firstPair = async (ask: AskHost): Promise<HostPair> => {
     const { host } = file.record()
@@ -115,7 +116,8 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
     return leafIn(pair.cert)
   }
   const run = async (ask: AskHost, listener: Listener, first: Validity): Promise<void> => {
-    let [held, wasDenied] = [first, false]
+    let held = first
+    let wasDenied = false
     const renew = async (): Promise<Validity> => {
       wasDenied = false
       try {

@@ -213,7 +213,8 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
       await stored.commit((state) => {
         const record = decode(state)
         const next = { ...record, ...change(record) }
-        const [before, after] = [keysIn(record), keysIn(next)]
+        const before = keysIn(record)
+        const after = keysIn(next)
         if (before !== after) {
           if (!hasCa && !known.includes(before)) throw storeIsShared()
           known = [before, after]

@@ -44,7 +44,8 @@ export function createLiveCredentials(
   const use = (credentials: Credentials, root: string | null): void => {
     const adopted = hasNewestRoot ? nextRoot : null
     if (credentials !== current) tls.update(credentials)
-    ;[current, nextRoot] = [credentials, root]
+    current = credentials
+    nextRoot = root
     hasNewestRoot = leadsTo(current, nextRoot ?? current.trustBundle)
     if (adopted !== (hasNewestRoot ? nextRoot : null)) rootChanged.request()
   }

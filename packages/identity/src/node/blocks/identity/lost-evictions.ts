@@ -45,7 +45,8 @@ export function watchLostEvictions(): LostEvictions {
  * nothing, and each member causes one warning at most. A node that the backup lacks is named too, because it can renew.
  */
 export function createLostReports(isEvicted: (nodeId: string) => boolean): (reporter: string, lost: unknown) => void {
-  const [named, reporters] = [new Set<string>(), new Set<string>()]
+  const named = new Set<string>()
+  const reporters = new Set<string>()
   const isNews = (id: unknown): id is string =>
     typeof id === 'string' && /^[0-9a-z]{25}$/.test(id) && !named.has(id) && !isEvicted(id)
   return (reporter, lost) => {

@@ -14,7 +14,8 @@ const ignoreLateError = (): void => undefined
 
 /** Adds a stream of the host to the options of `tls.connect`. gRPC brings its own socket. */
 function withStream<Where extends ConnectionOptions>(connect: NonNullable<Connect>, where: Where): Where {
-  const [host, port] = [where.host ?? 'localhost', Number(where.port)]
+  const host = where.host ?? 'localhost'
+  const port = Number(where.port)
   return {
     ...where,
     socket: where.socket ?? openStreamTunnel(async ({ signal }) => await connect({ host, port, signal })),

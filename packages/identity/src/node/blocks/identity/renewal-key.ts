@@ -32,7 +32,8 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
   let rootsOfKey = ''
   let ownKey = file.record().pendingKey
   return async (nextKey, now) => {
-    const [{ credentials: last, pendingKey, keyLinks }, current] = [file.record(), credentials.current()]
+    const { credentials: last, pendingKey, keyLinks } = file.record()
+    const current = credentials.current()
     const { nodeId, clusterId, serial, privateKey } = last ?? current
     const former = openSigner(privateKey)
     // A node that has gone back to its previous certificate would look like a copy if it asked for a new key. It repeats

@@ -32,7 +32,8 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
   const { listedAt, lost } = parts.evictions
   const backoff = createBackoff({ firstMs: 1000, maxMs: LIST_PAUSE_MS })
   let held: unknown = ''
-  let [told, warned] = ['', '']
+  let told = ''
+  let warned = ''
 
   const fetchList = async (): Promise<void> => {
     using deadline = createDeadline(signal, REQUEST_TIMEOUT_MS, clock)
@@ -45,7 +46,8 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     if (String(mark).length <= MAX_MARK_LENGTH) held = mark
   }
   const explain = (error: unknown): void => {
-    const [code, { message }] = [errorCodeOf(error) ?? '', asError(error)]
+    const code = errorCodeOf(error) ?? ''
+    const { message } = asError(error)
     // A renewal makes a node known to a restored CA.
     if (code === 'NODE_UNKNOWN') void identity.renewNow()
     if (isOutage(error) || QUIET_CODES.test(code) || message === warned) return

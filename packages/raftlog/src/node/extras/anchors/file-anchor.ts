@@ -33,7 +33,8 @@ export function fileAnchor(path: string): RollbackAnchor {
       return await inOrder(load)
     },
     advance: async (next, last, options) => {
-      const [head, after] = [copyArgument(next), copyArgument(last)]
+      const head = copyArgument(next)
+      const after = copyArgument(last)
       options?.signal?.throwIfAborted()
       await inOrder(async () => {
         // Read the file each time, because another process may have advanced the anchor.

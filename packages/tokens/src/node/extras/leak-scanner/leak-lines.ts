@@ -38,7 +38,9 @@ export interface LineCounter {
 
 /** Creates a line counter that treats each byte 0x0A as a line end. */
 export function createFeedCounter(): LineCounter {
-  let [at, line, lineOffset] = [0, 1, 0]
+  let at = 0
+  let line = 1
+  let lineOffset = 0
   const advance = (bytes: Buffer, base: number, until: number): void => {
     const counted = bytes.subarray(0, until - base)
     for (let feed = counted.indexOf(LINE_FEED, at - base); feed >= 0; feed = counted.indexOf(LINE_FEED, feed + 1)) {
@@ -61,7 +63,9 @@ export interface WideLineCounter extends LineCounter {
  * line.
  */
 export function createLineCounter(): WideLineCounter {
-  let [at, line, lineOffset] = [0, 1, 0]
+  let at = 0
+  let line = 1
+  let lineOffset = 0
   let form: Form | null = null
   let marked = false
   // The start of the current run of single-byte text, and the evidence for that encoding.
@@ -71,7 +75,10 @@ export function createLineCounter(): WideLineCounter {
     const [mark, found] = ORDER_MARKS.find(([each]) => each.every((byte, index) => bytes[index] === byte)) ?? []
     // If ASCII text follows, these bytes are not treated as a byte order mark of UTF-16 or UTF-32.
     if (mark === undefined || found === undefined || (found !== null && isPlainRun(bytes, mark.length))) return
-    ;[marked, form, at, lineOffset] = [true, found, mark.length, mark.length]
+    marked = true
+    form = found
+    at = mark.length
+    lineOffset = mark.length
     plain = { ...plain, start: at, lineOffset }
   }
 
@@ -113,7 +120,11 @@ export function createLineCounter(): WideLineCounter {
     const wasPlain = plain.valid
       ? !hasLines || lineOffset === at || at - plain.start >= PLAIN_RUN
       : hasLines && plain.returns
-    if (!plain.isSure && !wasPlain) [at, line, lineOffset] = [plain.start, plain.line, plain.lineOffset]
+    if (!plain.isSure && !wasPlain) {
+      at = plain.start
+      line = plain.line
+      lineOffset = plain.lineOffset
+    }
     form = { stride, big: (zero - at) % 2 === 0 }
   }
 
