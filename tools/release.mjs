@@ -63,8 +63,8 @@ run(
   '--silent',
   'test:integration',
   '--',
-  'test/peers/former-programs.test.ts',
-  'test/peers/way-back.test.ts',
+  'test/peers/releases/former-programs.test.ts',
+  'test/peers/releases/way-back.test.ts',
 )
 
 if (repository === undefined) console.warn('release: package.json has no `repository`, which provenance needs')

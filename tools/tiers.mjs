@@ -12,29 +12,29 @@ const peerFile = (name) => `test/peers/${name}.test.ts`
 
 /** PostgreSQL, etcd, the history checker on SQLite, the pure calls, and the two promises with their stored samples. */
 export const IN_EACH_LANDING = [
-  'postgres-rights',
-  'postgres-samples',
-  'ready-stores',
-  'etcd-restore',
-  'history',
-  'way-back',
-  'former-programs',
-  'pure-cluster',
+  'postgres/postgres-rights',
+  'postgres/postgres-samples',
+  'stores/ready-stores',
+  'etcd/etcd-restore',
+  'stores/history',
+  'releases/way-back',
+  'releases/former-programs',
+  'examples/pure-cluster',
 ].map(peerFile)
 
 /** The files that take about a minute or more. `scale` keeps both processors busy, so it does not run beside the demo. */
 export const LONGEST = [
-  'etcd-orchestrator',
-  'postgres-replicas',
-  'next-and-nest',
-  'deployment',
-  'docker-rotation',
-  'etcd-roles',
-  'docker-must-do',
-  'etcd-host-api',
-  'docker-join',
-  'etcd-cluster',
-  'scale',
+  'etcd/etcd-orchestrator',
+  'postgres/postgres-replicas',
+  'frameworks/next-and-nest',
+  'examples/deployment',
+  'docker/docker-rotation',
+  'etcd/etcd-roles',
+  'docker/docker-must-do',
+  'etcd/etcd-host-api',
+  'docker/docker-join',
+  'etcd/etcd-cluster',
+  'manager/scale',
 ].map(peerFile)
 
 /** Without `CI_BASE`, the newest commits are those of this time before the last one. */

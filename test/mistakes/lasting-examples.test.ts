@@ -1,4 +1,4 @@
-// Mistakes that an example shows only in a server that keeps running. `test/peers/example-year.test.ts` runs some.
+// Mistakes that an example shows only in a server that keeps running. `test/peers/examples/example-year.test.ts` runs some.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'

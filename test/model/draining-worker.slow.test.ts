@@ -8,8 +8,8 @@ import {
 } from '@leastwise/secrets/node'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
-import { openLinkedPair, startReceiver } from '../secrets/blocks/support.ts'
-import { imitate } from '../secrets/mock-fs.ts'
+import { imitate } from '../secrets/node/mock-fs.ts'
+import { openLinkedPair, startReceiver } from '../secrets/node/support.ts'
 import { requires } from '../support/probes.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)

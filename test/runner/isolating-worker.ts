@@ -1,7 +1,7 @@
 import { openTmpfsMount, probeIsolation } from '@leastwise/secrets/node/parts'
 import { onTestFinished } from 'vitest'
 import { secret, startExecutor, task } from '../cluster/support/executor-support.ts'
-import { freshRoot, isRoot } from '../secrets/tmpfs-root.ts'
+import { freshRoot, isRoot } from '../secrets/node/tmpfs-root.ts'
 import { tempDir } from '../support/temp-dir.ts'
 
 /** A worker in this process, with a real tmpfs and the strongest isolation of this machine. */

@@ -3,7 +3,7 @@ import { placeSecrets } from '@leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
 import { runWithSecrets } from '../../packages/runner/src/run-with-secrets.ts'
 import { requires } from '../support/probes.ts'
-import { openLinkedPair } from './blocks/support.ts'
+import { openLinkedPair } from './node/support.ts'
 
 const wiped = Secret.copyOf(Uint8Array.of(1))
 wiped[Symbol.dispose]()

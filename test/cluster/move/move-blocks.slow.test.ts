@@ -6,7 +6,7 @@ import { openCa } from '@leastwise/identity/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { newKey } from '../../base/blocks/support.ts'
+import { newKey } from '../../base/node/block-state/support.ts'
 import { wrong } from '../../identity/blocks/support.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 import {

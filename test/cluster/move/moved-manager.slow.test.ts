@@ -1,7 +1,7 @@
 import { openManager, restoreManager } from '@leastwise/cluster'
 import { memoryStore } from '@leastwise/cluster/stores'
 import { expect, it } from 'vitest'
-import { newKey } from '../../base/blocks/support.ts'
+import { newKey } from '../../base/node/block-state/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { collectWarnings } from '../../support/warnings.ts'
 

@@ -4,7 +4,7 @@ import { type MoveBlocksOptions, moveBlocks } from '@leastwise/cluster/stores'
 import { memoryStore, openCa, type Store } from '@leastwise/identity/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
-import { newKey } from '../../base/blocks/support.ts'
+import { newKey } from '../../base/node/block-state/support.ts'
 import { newCsr } from '../../identity/blocks/support.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 

@@ -1,7 +1,7 @@
 import { createManualClock, openCa, openIdentity } from '@leastwise/identity/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { spiedStore } from '../../base/blocks/support.ts'
+import { spiedStore } from '../../base/node/block-state/support.ts'
 import { until } from '../../support/until.ts'
 import { closedAtEnd, newCsr, newGrant } from './support.ts'
 

@@ -3,7 +3,7 @@ import type { ApprovedAnswer, NodeAnswer, WaitingNodeAnswer } from '../../../pac
 import type { TaskAnswer } from '../../../packages/contract/src/answers/tasks.ts'
 import { type Running, Sandbox } from '../../cluster/support/cluster-processes.ts'
 import { answerOf } from '../../cluster/support/operator-command.ts'
-import { freshRoot } from '../../secrets/tmpfs-root.ts'
+import { freshRoot } from '../../secrets/node/tmpfs-root.ts'
 import { copyData } from '../../support/copy-data.ts'
 import { requires } from '../../support/probes.ts'
 import { until } from '../../support/until.ts'

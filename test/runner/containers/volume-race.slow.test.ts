@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { CONTAINER_OWNER_LABELS, containerNameOf } from '../../../packages/runner/src/containers/container-config.ts'
 import { connectContainerEngine } from '../../../packages/runner/src/containers/container-runtime.ts'
 import { wireTask } from '../../cluster/support/signed-work-support.ts'
-import { freshRoot } from '../../secrets/tmpfs-root.ts'
+import { freshRoot } from '../../secrets/node/tmpfs-root.ts'
 import { MockContainer, MockEngine, mockDigestOf } from '../../support/mock-engine.ts'
 import { requires } from '../../support/probes.ts'
 

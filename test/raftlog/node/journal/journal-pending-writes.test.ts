@@ -1,6 +1,6 @@
 import { generateUnlockKey, openJournal, type Store } from '@leastwise/raftlog/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { spiedStore } from '../../../base/blocks/support.ts'
+import { spiedStore } from '../../../base/node/block-state/support.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 
 const unlockKey = generateUnlockKey()

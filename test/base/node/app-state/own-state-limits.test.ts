@@ -1,0 +1,71 @@
+import {
+  AppState,
+  copyPlainData,
+  decodePlainDataListItems,
+  openLogStore,
+  parseVersionedDeciders,
+  StateHistory,
+} from '@leastwise/base/node'
+import { memoryLog, RaftLogError } from '@leastwise/raftlog/parts'
+import { describe, expect, it, vi } from 'vitest'
+import { MAX_CHECK_BUDGET_BYTES, MutationGuard } from '../../../../packages/base/src/node/app-state/mutation-guard.ts'
+import { parseTagged } from '../../../../packages/base/src/node/app-state/plain-data.ts'
+
+describe('plain data', () => {
+  it('keeps an object whose key looks like a type tag', () =>
+    expect(copyPlainData({ $big: '1' })).toEqual({ $big: '1' }))
+
+  it.each(['{1]', '[1}', '[', ''])('refuses %j as a list', (text) => {
+    expect(() => [...decodePlainDataListItems(Buffer.from(text), RaftLogError)]).toThrowCode('JOURNAL_UNREADABLE')
+  })
+
+  it.each(['"ab"', '[1]', '[1,2,3]'])('refuses %s as an entry of a map', (entry) => {
+    expect(() => parseTagged(`{"$map":[${entry}]}`)).toThrow('not a pair')
+  })
+})
+
+describe('the state of an application', () => {
+  const stateWith = (evolve: (state: string, event: string) => unknown): AppState =>
+    new AppState({
+      name: 'the state',
+      Refusal: RaftLogError,
+      rules: parseVersionedDeciders('open', { initial: '', evolve }),
+    })
+
+  it('does not grow one byte beyond its room', () => {
+    const state = stateWith((text, event) => text + event)
+    const { after } = state.accept('append', StateHistory.EMPTY, ['abc'], 1000)
+    expect(() => state.accept('append', after, ['d'], after.bytes)).toThrowCode('STATE_TOO_LARGE')
+  })
+
+  it('cannot be read by its own evolve', () => {
+    const state: AppState = stateWith(() => state.liveAt('read', StateHistory.EMPTY))
+    expect(() => state.accept('append', StateHistory.EMPTY, ['a'], 1000)).toThrow('evolve cannot use its own state')
+  })
+
+  it('is not searched for mutations beyond the budget', () => {
+    expect([0, 1].map((more) => new MutationGuard().canAfford(MAX_CHECK_BUDGET_BYTES + more))).toEqual([true, false])
+  })
+
+  it('writes no change that builds on a failed write', async () => {
+    const log = memoryLog()
+    const append = vi.fn(log.append).mockRejectedValueOnce(new Error('disk fault'))
+    const unused = (): never => expect.unreachable()
+    const store = await openLogStore<number, number, number>(
+      { ...log, append },
+      {
+        initial: 0,
+        decide: (_, commands) => commands,
+        evolve: (sum, event) => sum + event,
+        encode: (events) => Uint8Array.from(events),
+        sizeOf: () => 1,
+        replay: unused,
+        restore: unused,
+        snapshotOf: unused,
+        diskFullError: unused,
+      },
+    )
+    for (const command of [1, 2]) await expect(store.commit(() => [command])).rejects.toThrow('disk fault')
+    expect(append).toHaveBeenCalledOnce()
+  })
+})

@@ -1,0 +1,77 @@
+import { type BlockEvent, memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
+import { openJournal } from '@leastwise/raftlog/node'
+import { describe, expect, it } from 'vitest'
+import { closedAtEnd } from '../../../identity/blocks/support.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+import { newKey, openTable, spiedStore } from './support.ts'
+
+const [FORMER, NEXT] = [newKey('A'), newKey('B')]
+type Options = Parameters<typeof openTable>[0]
+
+describe.each<[string, () => Promise<(options: Options) => Promise<{ readonly close: () => Promise<void> }>>]>([
+  ['ca', async () => openCa],
+  [
+    'identity',
+    async () => {
+      const ca = closedAtEnd(await openCa({ store: memoryStore() }))
+      return async (options) => await openIdentity({ ...options, ca })
+    },
+  ],
+  [
+    'journal',
+    async () => async (options) =>
+      await openJournal({ ...(options as { directory: string }), initial: 0, evolve: () => 1 }),
+  ],
+])('a start of the block "%s" with a pair of keys', (name, prepare) => {
+  it.each(['directory', 'store'])('reports the change once, and retires the former key, in a %s', async (kind) => {
+    const [open, place] = [await prepare(), kind === 'store' ? { store: memoryStore() } : { directory: tempDir() }]
+    const changes: unknown[] = []
+    for (const [start, unlockKey] of [FORMER, [NEXT, FORMER], [NEXT, FORMER]].entries()) {
+      const onEvent = (event: BlockEvent): void => {
+        if (event.event === 'changed' && event.operation === 'autolock/rotate') changes.push(start, event.targets)
+      }
+      await (await open({ ...place, unlockKey, onEvent })).close()
+    }
+    await expect(open({ ...place, unlockKey: FORMER })).rejects.toHaveProperty('code', expect.stringContaining('WRONG'))
+    expect(changes).toEqual([1, [{ kind: 'block', name }]])
+  })
+
+  it.each([0, 1])('warns only on a store without trim: %i warnings', async (count) => {
+    const [open, whole, warnings] = [await prepare(), memoryStore(), collectWarnings('')]
+    const store = count === 0 ? whole : { read: whole.read, append: whole.append }
+    for (const unlockKey of [FORMER, [NEXT, FORMER]]) await (await open({ store, unlockKey })).close()
+    expect(
+      warnings().filter((text) => text.includes(`no method trim, so the older records of "${name}"`)),
+    ).toHaveLength(count)
+  })
+})
+
+describe('a running block with a pair of keys', () => {
+  it('warns whenever the store changes to its other key', async () => {
+    const [{ store }, warnings] = [spiedStore(), collectWarnings('LEASTWISE_UNLOCK_KEY_CHANGED')]
+    const server = await openTable({ store, unlockKey: [NEXT, FORMER] })
+    const other = await openTable({ store, unlockKey: NEXT })
+    for (const unlockKey of [NEXT, FORMER, FORMER, NEXT]) {
+      await other.lock({ unlockKey })
+      await server.sync()
+    }
+    expect(warnings()).toEqual([expect.stringContaining('second'), expect.stringContaining('first')])
+  })
+
+  it('refuses the former key after its own lock', async () => {
+    const { store } = spiedStore()
+    const server = await openTable({ store, unlockKey: [NEXT, FORMER] })
+    await server.lock({ unlockKey: NEXT })
+    await openTable({ store, unlockKey: [FORMER, NEXT] })
+    await expect(server.set('a')).rejects.toThrowCode('KEY_FILE_WRONG_KEY')
+  })
+})
+
+it('the errors of a half-locked directory name the block that is locked, and the one that is not', async () => {
+  const directory = tempDir()
+  await (await openTable({ directory })).close()
+  await (await openCa({ directory, unlockKey: NEXT })).close()
+  await expect(openTable({ directory, unlockKey: NEXT })).rejects.toThrow(`"tokens" in ${directory} is not locked`)
+  await expect(openCa({ directory })).rejects.toThrow(`"ca" in ${directory} is locked`)
+})

@@ -1,0 +1,55 @@
+import { withCallerStack } from '@leastwise/base/node'
+import { openCa } from '@leastwise/identity/node'
+import { openJournal } from '@leastwise/raftlog/node'
+import { SecretsError } from '@leastwise/secrets'
+import { generateUnlockKey, memoryStore } from '@leastwise/tokens/node'
+import { beforeEach, expect, it, vi } from 'vitest'
+import { openServer } from '../../identity/blocks/protocol/support.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+
+// Vitest keeps more frames than Node does.
+beforeEach(() => {
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 10
+  return () => void Object.assign(Error, { stackTraceLimit })
+})
+
+it('the stack of an everyday refusal of the blocks names the function of the host', async () => {
+  const { ca, tokens, secrets, newToken, join } = await openServer()
+  const [token, nodeId, store] = [await newToken(), 'n'.repeat(25), memoryStore()]
+  const worker = await join({ token })
+  const journal = { directory: tempDir(), initial: 0, evolve: (sum: number) => sum }
+  const calls = {
+    promoteUnknownNode: async () => await ca.setRole(nodeId, 'manager'),
+    redeemTwice: async () => await tokens.redeem(token),
+    putWrongName: async () => await secrets.put('a b/', '1'),
+    grantToUnknownNode: async () => await secrets.grant({ taskId: 'a', nodeId, files: {} }),
+    grantUnknownSecret: async () => await secrets.grant({ taskId: 'a', nodeId: worker.nodeId, files: { a: 'a' } }),
+    takeBrokenList: async () => await worker.updateEvictions('x'),
+    openCaWithNewKey: async () => await openCa({ store, unlockKey: generateUnlockKey() }),
+    openJournalWithNewKey: async () => await openJournal({ ...journal, unlockKey: generateUnlockKey() }),
+  }
+  for (const open of [calls.openCaWithNewKey, calls.openJournalWithNewKey]) await (await open()).close()
+  for (const [name, call] of Object.entries(calls))
+    await expect(call()).rejects.toHaveProperty('stack', expect.stringContaining(name))
+})
+
+it('a bug, an error of the host and a frozen refusal keep the stack of their origin', () => {
+  const frozen = Object.freeze(new SecretsError('NOT_TMPFS', 'frozen'))
+  for (const error of [new TypeError('bug'), Object.assign(new Error('host'), { code: 'ENOENT' }), frozen]) {
+    const { stack } = error
+    expect(withCallerStack(error, SecretsError)).toBe(error)
+    expect(error.stack).toBe(stack)
+  }
+})
+
+it("a refused token does not run the host's prepareStackTrace", async () => {
+  const { tokens, newToken } = await openServer()
+  const token = await newToken()
+  await tokens.redeem(token)
+  const hook = vi.spyOn(Error, 'prepareStackTrace')
+  const [{ status }] = await Promise.allSettled([tokens.redeem(token)])
+  const { length } = hook.mock.calls
+  hook.mockRestore()
+  expect([status, length]).toEqual(['rejected', 0])
+})

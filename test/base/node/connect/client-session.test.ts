@@ -1,0 +1,89 @@
+import { once } from 'node:events'
+import { createServer, type ServerHttp2Stream } from 'node:http2'
+import { type AddressInfo, connect, createServer as createProxy, type Server, type Socket } from 'node:net'
+import { setTimeout as pause } from 'node:timers/promises'
+import { ClientSession } from '@leastwise/base/node/connect'
+import { expect, it, onTestFinished } from 'vitest'
+import { until } from '../../../support/until.ts'
+
+async function portOf(server: Server): Promise<number> {
+  const sockets = new Set<Socket>()
+  server.on('connection', (socket) => sockets.add(socket.on('error', () => undefined)))
+  server.listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  return (server.address() as AddressInfo).port
+}
+
+it('the next call replaces a connection that the peer closes during a ping', async () => {
+  const etcd = createServer()
+  etcd.on('stream', (stream) => {
+    stream.respond()
+    stream.end()
+  })
+  const port = await portOf(etcd)
+  let isClosing = false
+  const proxy = await portOf(
+    createProxy((client) => {
+      const server = connect(port, '127.0.0.1').on('error', () => undefined)
+      client.on('data', (data) => {
+        if (isClosing) {
+          isClosing = false
+          client.end()
+          server.destroy()
+        } else server.write(data)
+      })
+      server.pipe(client)
+    }),
+  )
+  const session = new ClientSession(`http://127.0.0.1:${proxy}`, { pingIntervalMs: 5 }, {})
+  const ask = async (): Promise<unknown> => {
+    const stream = await session.request('GET', '/', {}, {})
+    const [headers] = (await once(stream, 'response')) as [{ readonly ':status': number }]
+    await once(stream.resume(), 'close')
+    return headers[':status']
+  }
+  expect(await ask()).toBe(200)
+  await pause(20)
+  isClosing = true
+  expect(await ask()).toBe(200)
+  expect(isClosing).toBe(false)
+  await pause(20)
+  expect(await ask()).toBe(200)
+  session.abort(new Error('over'))
+})
+
+it('a connection is closed when it has had no call for its idle time, and never during a call', async () => {
+  const server = createServer()
+  const session = new ClientSession(`http://127.0.0.1:${await portOf(server)}`, { idleConnectionTimeoutMs: 200 }, {})
+  const served = once(server, 'stream')
+  const stream = await session.request('GET', '/', {}, {})
+  const connection = stream.session!
+  const [answer] = (await served) as [ServerHttp2Stream]
+  await pause(300)
+  expect(connection.closed).toBe(false)
+  answer.respond({}, { endStream: true })
+  stream.resume()
+  await new Promise((resolve) => connection.once('close', resolve))
+})
+
+it('a response that has arrived whole before its first read is read to its end', async () => {
+  const server = createServer()
+  server.on('stream', (stream) => {
+    stream.respond()
+    stream.end('answer')
+  })
+  const session = new ClientSession(`http://127.0.0.1:${await portOf(server)}`)
+  const stream = await session.request('GET', '/', {}, {})
+  await until('the closed stream', () => stream.closed)
+  let text = ''
+  for await (const chunk of stream) {
+    await pause(1)
+    text += String(chunk)
+  }
+  expect([text, stream.readableEnded]).toEqual(['answer', true])
+  session.abort(new Error('over'))
+})

@@ -1,0 +1,91 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { describe, expect, it, vi } from 'vitest'
+import { mongoStore, redisStore } from '../../../../packages/base/src/node/stores/ready-stores.ts'
+
+const record = Uint8Array.of(1)
+type Level = 'linearizable' | 'local' | 'majority'
+
+/** A MongoDB that shows another head for each read concern. */
+function mockMongo(hello: object) {
+  let heads: Partial<Record<Level, number>> = {}
+  const levels: Level[] = []
+  const findOne = (_filter: object, options?: { readonly readConcern: { readonly level: Level } }) => {
+    const level = options?.readConcern.level ?? 'majority'
+    levels.push(level)
+    const index = heads[level]
+    return index === undefined ? null : { first: index, index, record }
+  }
+  const flush = vi.fn(async () => await Promise.resolve({}))
+  const db = { collection: () => ({ findOne, updateOne: flush }), command: () => hello }
+  const store = mongoStore(db)
+  /** Returns the index of the head, and the read concerns that were used. */
+  const read = async (shown: typeof heads): Promise<unknown[]> => {
+    heads = shown
+    const [head] = await store.read('ca', 0)
+    await nextTurn()
+    return [head?.index, ...levels.splice(0)]
+  }
+  return { read, flush }
+}
+
+describe('mongoStore on a replica set', () => {
+  it('confirms a head once, without a write', async () => {
+    const { read, flush } = mockMongo({ setName: 'shop' })
+    await read({ local: 1, majority: 1 })
+    expect(await read({ local: 2, majority: 2 })).toEqual([2, 'local', 'majority'])
+    expect(await read({ local: 2, majority: 1 })).toEqual([2, 'local'])
+    expect(flush).not.toHaveBeenCalled()
+  })
+
+  it('shows an acknowledged record that the majority read of a new primary hides', async () => {
+    const { read } = mockMongo({ setName: 'shop' })
+    expect(await read({ local: 2, majority: 1, linearizable: 2 })).toEqual([2, 'local', 'majority', 'linearizable'])
+  })
+
+  it('never shows a record that a failover undoes', async () => {
+    const { read } = mockMongo({ setName: 'shop' })
+    const heads = { local: 2, majority: 1, linearizable: 1 }
+    expect([(await read(heads))[0], (await read(heads))[0]]).toEqual([1, 1])
+  })
+})
+
+describe('mongoStore on a single server', () => {
+  it.each([{}, { local: 1, majority: 1 }])(
+    'flushes when the head has moved, and not at the first read: %j',
+    async (first) => {
+      const { read, flush } = mockMongo({})
+      await read(first)
+      await read(first)
+      expect(flush).not.toHaveBeenCalled()
+      await read({ local: 2, majority: 2 })
+      await read({ local: 2, majority: 2 })
+      expect(flush).toHaveBeenCalledOnce()
+    },
+  )
+
+  it('fails each read whose flush fails, unless the user may only read', async () => {
+    const { read, flush } = mockMongo({})
+    await read({ local: 1, majority: 1 })
+    const moved = { local: 2, majority: 2 }
+    flush.mockRejectedValue(Object.assign(new Error('shutdown in progress'), { code: 91 }))
+    await expect(read(moved)).rejects.toThrow('shutdown')
+    await expect(read(moved)).rejects.toThrow('shutdown')
+    flush.mockRejectedValue(Object.assign(new Error('not authorized'), { code: 13 }))
+    expect((await read(moved))[0]).toBe(2)
+  })
+})
+
+it('redisStore does not report a lost race for an append that ioredis may have sent twice', async () => {
+  const client = { stream: {}, sendCommand: () => 0, call: vi.fn(() => 0) }
+  const store = redisStore(client)
+  expect(await store.append('a', 1, record)).toBe(false)
+  const results = [0, 1, 0]
+  client.call.mockImplementation(() => {
+    client.stream = {}
+    return results.shift()!
+  })
+  // With `lazyConnect`, the first command opens the connection.
+  Reflect.deleteProperty(client, 'stream')
+  expect([await store.append('a', 1, record), await store.append('a', 1, record)]).toEqual([false, true])
+  await expect(store.append('a', 2, record)).rejects.toThrow('may be stored')
+})

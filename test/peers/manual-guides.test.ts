@@ -1,3 +1,0 @@
-import { describePages } from './support/describe-pages.ts'
-
-describePages((page) => page.includes('/guides/'))

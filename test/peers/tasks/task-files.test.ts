@@ -1,0 +1,100 @@
+import { describe, expect, it } from 'vitest'
+import { requires } from '../../support/probes.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { asUser, runJobs } from '../support/task-machine.ts'
+
+const SECRET = 'cat "$LEASTWISE_SECRETS_DIR/key"'
+
+describePeer('the files of a task', needs('ip'), () => {
+  describe('under root', requires('mount', 'namespaces'), () => {
+    it('include a private home in memory and the shared /tmp, and a given HOME stays', async () => {
+      const { outputs, warnings } = await runJobs(
+        {},
+        {
+          writer: {
+            script: `${SECRET} >~/login; stat -f -c %T ~; stat -c %a ~; echo ~ >/tmp/home; until [ -e /tmp/read ]; do sleep 0.1; done`,
+          },
+          reader: {
+            script:
+              'until [ -s /tmp/home ]; do sleep 0.1; done; ls -A $(cat /tmp/home); grep -c leastwise-task /etc/passwd; : >/tmp/read',
+          },
+          given: { script: 'echo $HOME', env: { HOME: '/srv' } },
+        },
+      )
+      expect([outputs, warnings]).toEqual([{ writer: 'tmpfs\n700', reader: '1', given: '/srv' }, []])
+    })
+
+    it('reach a program that hides the whole tmpfs, on a worker with the umask 077 and no /run/secrets', async () => {
+      const job = { script: `${SECRET} >~/copy; cat ~/copy`, hide: ['/dev/shm'] }
+      const { outputs } = await runJobs({ setup: 'mount -t tmpfs -o ro test /run; umask 077' }, { job })
+      expect(outputs).toEqual({ job: 'otter' })
+    })
+
+    it('reach a program whose account cannot be made', async () => {
+      const { outputs } = await runJobs({ setup: 'replace chown /usr/bin/false' }, { job: { script: SECRET } })
+      expect(outputs).toEqual({ job: 'otter' })
+    })
+
+    it('need no temporary directory in a container, where a program never runs as the given owner', async () => {
+      const machine = {
+        setup: 'export TMPDIR=/missing',
+        rights: ['--bounding-set=-sys_admin'],
+        owner: { uid: 1, gid: 1 },
+      }
+      const { outputs } = await runJobs(machine, { job: { script: `${SECRET} "$1/key" 2>/dev/null; echo " $HOME"` } })
+      expect(outputs).toEqual({ job: 'otter /' })
+    })
+
+    it('reach each of 14 jobs on a tmpfs with room for five, also with a frozen Error.prototype', async () => {
+      const jobs = Object.fromEntries(Array.from({ length: 14 }, (_, at) => [at, { script: `${SECRET} | wc -c` }]))
+      const setup = 'mount -t tmpfs -o size=1m test /dev/shm'
+      const { outputs, warnings } = await runJobs({ setup, valueBytes: 100_000, isFrozen: true }, jobs)
+      expect(Object.values(outputs)).toEqual(Array.from({ length: 14 }, () => '100000'))
+      expect(warnings.join()).toContain('no room')
+    })
+  })
+
+  describe('and those of its worker', requires('mount', 'user namespaces'), () => {
+    it.each([
+      ['under root', []],
+      ['without root', asUser()],
+    ])('exclude the side files of a hidden database, which may vanish, %s', async (_title, rights) => {
+      const setup = `mkdir -m 777 /mnt/app && cd /mnt/app
+        echo heron | tee 'a b' 'a b-wal' 'a b-shm' 'a b-journal' other >other-journal
+        echo open >open && ln -s open other-wal`
+      const { outputs, warnings } = await runJobs(
+        { setup, rights },
+        {
+          thief: { script: 'cat a* open', cwd: '.', hide: ['a b'] },
+          during: { script: 'cat open', cwd: '.', hide: ['other'], removes: 'other-journal' },
+        },
+      )
+      expect(outputs).toEqual({ thief: 'open', during: 'open' })
+      expect(warnings).toEqual([expect.stringMatching(/^LEASTWISE_SHARE: .*hide its directory/)])
+    })
+
+    const installIn = (path: string): string => `mkdir -m 777 ${path} && echo 'echo ran' >${path}/job.sh
+      echo "import '$main'" >${path}/worker.mjs && main=${path}/worker.mjs`
+
+    it("cause one warning if they include the worker's code", async () => {
+      const job = { script: 'sh job.sh', cwd: '/mnt/app' }
+      const { outputs, warnings } = await runJobs(
+        { setup: installIn('/mnt/app'), rights: asUser() },
+        { a: job, b: job },
+      )
+      expect(outputs).toEqual({ a: 'ran', b: 'ran' })
+      expect(warnings).toEqual([expect.stringMatching(/^LEASTWISE_SHARE: \/mnt\/app: .*change the code/)])
+    })
+
+    it.each([
+      ['a worker of the blocks', false],
+      ['the ready-made worker', true],
+    ])('cause one warning if %s lies below /usr, where its scripts still start', async (_title, isReadyMade) => {
+      const job = { script: 'sh /usr/src/app/job.sh' }
+      const machine = { setup: installIn('/usr/src/app'), rights: asUser(), isReadyMade }
+      const { outputs, warnings } = await runJobs(machine, { a: job, b: job })
+      expect(outputs).toEqual({ a: 'ran', b: 'ran' })
+      expect(warnings.filter((text) => text.startsWith('LEASTWISE_SHARE: /usr/src/app: '))).toHaveLength(1)
+    })
+  })
+})

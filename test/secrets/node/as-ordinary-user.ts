@@ -1,0 +1,46 @@
+import { spawnSync } from 'node:child_process'
+import { chmodSync, cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const NOBODY = 65534
+
+/** A copy of the built package, with its dependencies, that any user may read. */
+export function compiled(): string {
+  const out = tempDir()
+  const copy = (from: string, to: string): void => {
+    cpSync(fileURLToPath(new URL(`../../../${from}`, import.meta.url)), to, { recursive: true, dereference: true })
+  }
+  copy('packages/secrets/dist', out)
+  for (const part of ['dist', 'package.json'])
+    copy(`packages/base/${part}`, join(out, 'node_modules/@leastwise/base', part))
+  copy('node_modules/lru-cache', join(out, 'node_modules/lru-cache'))
+  writeFileSync(join(out, 'package.json'), JSON.stringify({ type: 'module' }))
+  chmodSync(out, 0o755)
+  return out
+}
+
+/** Whether this process can start others as an ordinary user. */
+export const canDropUser = (): boolean =>
+  process.geteuid?.() === 0 &&
+  spawnSync('setpriv', [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups', process.execPath, '--version'])
+    .status === 0
+
+/**
+ * Runs a module as an ordinary user, with the package's entry points as `core` and `edge`.
+ *
+ * @returns The module's output, parsed as JSON.
+ */
+export function asOrdinaryUser(script: string): unknown {
+  const out = compiled()
+  const main = join(out, 'main.js')
+  writeFileSync(main, `import * as core from './index.js'\nimport * as edge from './node/index.js'\n${script}`)
+  const run = spawnSync(
+    'setpriv',
+    [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups', process.execPath, main],
+    { encoding: 'utf8', cwd: '/', timeout: 20_000 },
+  )
+  if (run.status !== 0) throw new Error(`the ordinary user's process failed: ${run.stderr}`)
+  return JSON.parse(run.stdout)
+}
