@@ -58,3 +58,22 @@ run_example() {
   awk '/^```/ && inside { exit } inside; /^## Example/ { found = 1 } /^```/ && found { inside = 1 }' "$REPOSITORY/$1" > example.mjs
   [ -s example.mjs ] && node example.mjs
 }
+
+# start_prompt NAME: starts Node's prompt, as in a terminal of its own.
+start_prompt() {
+  rm -f "$SCRATCH/$1.keys"
+  mkfifo "$SCRATCH/$1.keys"
+  node "$REPOSITORY/test/docs/prompt.mjs" <> "$SCRATCH/$1.keys" &
+  echo $! > "$SCRATCH/$1.pid"
+}
+
+# type_at_prompt NAME BASE64: waits until the prompt has run the code. Fails if the prompt ends.
+type_at_prompt() {
+  local pid=$(< "$SCRATCH/$1.pid")
+  rm -f "$SCRATCH/$1.done"
+  echo "$2 $SCRATCH/$1.done" > "$SCRATCH/$1.keys"
+  until [ -e "$SCRATCH/$1.done" ]; do
+    kill -0 "$pid" 2> /dev/null || return 1
+    sleep 0.03
+  done
+}

@@ -8,7 +8,7 @@ const block = (info: string, ...lines: readonly string[]): string => [`\`\`\`${i
 
 async function run(...parts: readonly string[]): Promise<string> {
   await using shell = openPageShell()
-  return await runPage(shell, parts.join(''))
+  return await runPage(shell, parts.join(''), 0)
 }
 
 describe('the run of a page', requires('bash'), () => {
@@ -22,7 +22,24 @@ describe('the run of a page', requires('bash'), () => {
     expect(printed).toMatch(/^it's \$5\nup\n/)
   })
 
+  it('types at a prompt, which keeps its variables until it ends', async () => {
+    const printed = await run(
+      block('js prompt', 'const sum = await Promise.resolve(', '  1 + 2,', ')'),
+      block('js prompt', 'sum'),
+      block('text output', '3'),
+      block('js prompt', '.exit'),
+      block('js prompt', "fs.writeFileSync('type', typeof sum)"),
+      block('sh', 'cat type'),
+    )
+    expect(printed).toBe('undefined')
+  })
+
+  it('fails for other output of a prompt', async () => {
+    await expect(run(block('js prompt', '1 + 2'), block('text output', '4'))).rejects.toThrow('line 5: expected')
+  })
+
   it.each([
+    ['an error at a prompt', block('js prompt', "await Promise.reject(new Error('no'))")],
     ['other output', block('console', '$ echo one', 'two')],
     ['a failure that the page does not show', block('console', '$ false')],
     ['a failure before the last line of a script', block('sh', 'false', 'true')],

@@ -1,9 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { PageShell } from './page-shell.ts'
 import { type CommandStep, type FileStep, stepsOf } from './page-steps.ts'
+import { PageTerminals } from './page-terminals.ts'
 import { matchesShown } from './shown-output.ts'
 
-const PATIENCE_MS = 45_000
+const PATIENCE_MS = Number(process.env['PAGE_PATIENCE_MS'] ?? 45_000)
 
 /** A reader repeats such a command until the cluster has caught up. */
 const ONLY_READS =
@@ -34,10 +35,13 @@ export async function runCommand(shell: PageShell, { line, command, shown }: Com
 }
 
 /** Writes the files of a page and runs its commands, in order. Returns all that the commands have printed. */
-export async function runPage(shell: PageShell, page: string): Promise<string> {
+export async function runPage(shell: PageShell, page: string, patienceMs = PATIENCE_MS): Promise<string> {
+  const terminals = new PageTerminals(shell, patienceMs)
   let printed = ''
   for (const step of stepsOf(page)) {
     if ('file' in step) await writeFile(shell, step)
+    else if ('code' in step) await terminals.type(step)
+    else if ('output' in step) await terminals.expectOutput(step)
     else printed += await runCommand(shell, step)
   }
   return printed

@@ -16,7 +16,7 @@ export function describePages(isChosen: (page: string) => boolean): void {
     describePeer(page, lack, () => {
       it('runs as it is written, and prints what it shows', async () => {
         const text = readFileSync(resolve(import.meta.dirname, '../../..', page), 'utf8')
-        expect(stepsOf(text).some((step) => 'command' in step)).toBe(true)
+        expect(stepsOf(text).some((step) => 'command' in step || 'code' in step)).toBe(true)
         await using shell = await openPageMachine()
         await runPage(shell, text)
       })
