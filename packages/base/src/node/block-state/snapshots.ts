@@ -2,7 +2,7 @@ import { asError } from '../../errors/coded-errors.ts'
 import { inSlices } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
 import { emitWarning } from '../warning.ts'
-import type { StateRules } from './state-types.ts'
+import type { SnapshotItem, StateRules } from './state-types.ts'
 
 /** The whole state is written again when the later records have its size, and this many bytes more. */
 export const MIN_GROWTH_BYTES: number = 64 * 1024
@@ -11,8 +11,11 @@ export const MIN_GROWTH_BYTES: number = 64 * 1024
 export const bytesUntilRetry = (snapshotBytes: number): number => (snapshotBytes + MIN_GROWTH_BYTES) / 4
 
 /** Returns the events of a snapshot. */
-export async function listSnapshot<State, Event>(rules: StateRules<State, Event>, state: State): Promise<unknown[]> {
-  const events: unknown[] = []
+export async function listSnapshot<State, Event>(
+  rules: StateRules<State, Event>,
+  state: State,
+): Promise<SnapshotItem<Event>[]> {
+  const events: SnapshotItem<Event>[] = []
   await inSlices(rules.snapshot(state), (event) => void events.push(event))
   return events
 }
@@ -34,7 +37,7 @@ export async function replay<State, Event>(
 export async function stateOfSnapshot<State, Event>(
   rules: StateRules<State, Event>,
   state: State,
-  snapshot: readonly unknown[],
+  snapshot: readonly SnapshotItem<Event>[],
 ): Promise<State> {
   return rules.afterSnapshot?.(state) ?? (await replay(rules, rules.initial, snapshot))
 }

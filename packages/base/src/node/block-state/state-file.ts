@@ -19,7 +19,7 @@ import {
   warnOfSnapshot,
 } from './snapshots.ts'
 import { createHeader, decodeStateFile, encodeRecord, encodeStateFile, type FileHeader } from './state-file-codec.ts'
-import type { BlockState, StateRules } from './state-types.ts'
+import type { BlockState, SnapshotItem, StateRules } from './state-types.ts'
 
 /** The end of the file, where the next record goes. */
 interface FileEnd {
@@ -112,14 +112,18 @@ export async function openStateFile<State, Event>(
   /** Whether the file may hold a change that has failed. The next start would read that change. */
   let isInDoubt = false
   const changed = createNotifier()
-  const versionFor = (events: readonly unknown[]): number =>
-    events.some((event) => rules.needsVersion2?.(event as Event) === true) ? 2 : 1
+  const versionFor = (events: readonly SnapshotItem<Event>[]): number =>
+    events.some((event) => !Buffer.isBuffer(event) && rules.needsVersion2?.(event) === true) ? 2 : 1
   const publish = (next: State): void => {
     state = next
     changed.notify()
   }
 
-  const replace = async (events: readonly unknown[], wrapper: KeyWrapper | null, version = 1): Promise<void> => {
+  const replace = async (
+    events: readonly SnapshotItem<Event>[],
+    wrapper: KeyWrapper | null,
+    version = 1,
+  ): Promise<void> => {
     const header = await createHeader(block, wrapper, Math.max(version, versionFor(events)))
     const pieces = await encodeStateFile(header, events)
     await rm(temporary, { force: true })

@@ -38,7 +38,7 @@ export function sealBox(key: Uint8Array, data: Uint8Array, context: string): Buf
 
 /**
  * Like {@link sealBox} for the JSON of a long list between two texts. Returns the box in pieces. An item of bytes is
- * the JSON of one or more items already, and becomes a piece of the box.
+ * the JSON of one or more items already, and is encrypted in place.
  */
 export async function sealList(
   key: Uint8Array,
@@ -53,14 +53,20 @@ export async function sealList(
   }
   let text = `${before}[`
   let comma = ''
-  await inSlices(items, (item) => {
-    const isEncoded = Buffer.isBuffer(item)
-    text = text + comma + (isEncoded ? '' : JSON.stringify(item))
-    comma = ','
-    if (!isEncoded && text.length < PIECE_LENGTH) return
+  const flushText = (): void => {
     add(Buffer.from(text))
-    if (isEncoded) add(item)
     text = ''
+  }
+  await inSlices(items, (item) => {
+    text += comma
+    comma = ','
+    if (Buffer.isBuffer(item)) {
+      flushText()
+      add(item)
+    } else {
+      text += JSON.stringify(item)
+      if (text.length >= PIECE_LENGTH) flushText()
+    }
   })
   add(Buffer.from(`${text}]${after}`))
   const nonce = hash.digest().subarray(0, NONCE_BYTES)
