@@ -6,6 +6,8 @@ export interface FileStep {
   readonly line: number
   readonly file: string
   readonly text: string
+  /** Whether the text is a change of the file: `diff server.ts`. */
+  readonly isDiff: boolean
 }
 
 export interface CommandStep {
@@ -50,7 +52,7 @@ function readTranscript({ text, line }: Block): readonly CommandStep[] {
 function readBlock(block: Block): readonly Step[] {
   const { language, flags, text, line } = block
   const file = fileNameOf(block)
-  if (file !== undefined) return [{ line, file, text: `${text}\n` }]
+  if (file !== undefined) return [{ line, file, text: `${text}\n`, isDiff: language === 'diff' }]
   const [keyword, prompt = 'server'] = flags
   if (keyword === 'no-run') return []
   if (keyword === 'prompt') return [{ line, prompt, code: text }]
@@ -59,15 +61,31 @@ function readBlock(block: Block): readonly Step[] {
   return language === 'console' ? readTranscript(block) : []
 }
 
-/** `<!-- follow: PAGE until HEADING -->` takes the steps of another page, up to a heading or to its end. */
+function findHeading(page: string, heading: string | undefined): number | undefined {
+  if (heading === undefined) return undefined
+  const index = page.indexOf(`# ${heading}\n`)
+  if (index === -1) throw new Error(`the followed page has no heading '${heading}'`)
+  return index
+}
+
+/** `<!-- follow: PAGE from HEADING until HEADING -->` takes the steps of another page. Both headings are optional. */
 function readFollowedSteps(page: string): readonly Step[] {
-  return [...page.matchAll(/^<!-- follow: (\S+)(?: until (.+))? -->$/gm)].flatMap(({ 1: path, 2: heading, index }) => {
+  const comments = [...page.matchAll(/^<!-- follow: (\S+)(?: from (.+?))?(?: until (.+))? -->$/gm)]
+  return comments.flatMap(({ 1: path, 2: firstHeading, 3: endHeading, index }) => {
     const followed = readFileSync(resolve(import.meta.dirname, '../..', path!), 'utf8')
-    const end = heading === undefined ? followed.length : followed.indexOf(`# ${heading}\n`)
-    if (end === -1) throw new Error(`${path} has no heading '${heading}'`)
+    const section = followed.slice(findHeading(followed, firstHeading), findHeading(followed, endHeading))
     const line = page.slice(0, index).split('\n').length
-    return stepsOf(followed.slice(0, end)).map((step) => ({ ...step, line }))
+    return stepsOf(section).map((step) => ({ ...step, line }))
   })
+}
+
+/** Returns the text of a file after a step that writes or changes it. */
+export function applyFileStep(previousText: string, { line, file, text, isDiff }: FileStep): string {
+  if (!isDiff) return text
+  const oldLines = text.replaceAll(/^\+.*\n|^[ -]/gm, '')
+  const newLines = text.replaceAll(/^-.*\n|^[ +]/gm, '')
+  if (!previousText.includes(oldLines)) throw new Error(`line ${line}: ${file} lacks these lines:\n${oldLines}`)
+  return previousText.replace(oldLines, () => newLines)
 }
 
 /** The files and commands of a page, in order. `<!-- test: COMMAND -->` is a command that the reader does not see. */

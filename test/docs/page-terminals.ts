@@ -9,7 +9,7 @@ interface Terminal {
   readLength: number
 }
 
-/** The Node prompts of a page, by their names. Each starts with its first block, and ends with `.exit`. */
+/** The Node prompts of a page, by their names. Each starts with its first block, and ends with `process.exit()`. */
 export class PageTerminals {
   readonly #shell: PageShell
   readonly #patienceMs: number
@@ -32,7 +32,7 @@ export class PageTerminals {
     terminal.readLength = terminal.printed().length
     const result = await this.#shell.run(`type_at_prompt ${prompt} ${Buffer.from(code).toString('base64')}`)
     const output = terminal.printed().slice(terminal.readLength)
-    const isLastBlock = /^\.exit$/m.test(code)
+    const isLastBlock = /^process\.exit\(\)$/m.test(code)
     const expectedCode = isLastBlock ? 1 : 0
     if (result.code !== expectedCode || /^Uncaught/m.test(output))
       throw new Error(`line ${line}: ${code}\nprinted:\n${output}`)

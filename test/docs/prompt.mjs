@@ -6,7 +6,6 @@ import { PassThrough } from 'node:stream'
 
 const keyboard = new PassThrough()
 const prompt = start({ input: keyboard, output: process.stdout, prompt: '', useGlobal: true, ignoreUndefined: true })
-prompt.on('exit', () => process.exit())
 
 /** Resolves when the prompt asks for the next line. */
 function typeLine(line) {

@@ -27,11 +27,17 @@ describe('the run of a page', requires('bash'), () => {
       block('js prompt', 'const sum = await Promise.resolve(', '  1 + 2,', ')'),
       block('js prompt', 'sum'),
       block('text output', '3'),
-      block('js prompt', '.exit'),
+      block('js prompt', 'process.exit()'),
       block('js prompt', "fs.writeFileSync('type', typeof sum)"),
       block('sh', 'cat type'),
     )
     expect(printed).toBe('undefined')
+  })
+
+  it('changes a file as a diff says, and fails if the diff does not fit', async () => {
+    const file = block('text list', 'one', 'two')
+    expect(await run(file, block('diff list', ' one', '-two', '+$&'), block('sh', 'cat list'))).toBe('one\n$&\n')
+    await expect(run(file, block('diff list', '-three'))).rejects.toThrow('list lacks')
   })
 
   it('fails for other output of a prompt', async () => {

@@ -1,16 +1,21 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { PageShell } from './page-shell.ts'
-import { type CommandStep, type FileStep, stepsOf } from './page-steps.ts'
+import { applyFileStep, type CommandStep, type FileStep, stepsOf } from './page-steps.ts'
 import { PageTerminals } from './page-terminals.ts'
 import { matchesShown } from './shown-output.ts'
 
-const PATIENCE_MS = Number(process.env['PAGE_PATIENCE_MS'] ?? 45_000)
+const PATIENCE_MS = 45_000
 
 /** A reader repeats such a command until the cluster has caught up. */
 const ONLY_READS =
   /^(grep|docker logs|leastwise (status|events|metrics|ca issuers|\S+ (ls|inspect|logs|status|waiting)))\b/
 
-async function writeFile(shell: PageShell, { file, text }: FileStep): Promise<void> {
+async function writeFile(shell: PageShell, step: FileStep): Promise<void> {
+  const { file } = step
+  if (file.endsWith('.ts') && Reflect.get(process.features, 'typescript') !== 'strip')
+    await shell.run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
+  const previousText = step.isDiff ? (await shell.run(`cat ${file}`)).printed() : ''
+  const text = applyFileStep(previousText, step)
   const content = Buffer.from(text).toString('base64')
   const { code, printed } = await shell.run(`mkdir -p "$(dirname ${file})"; base64 -d <<< ${content} > ${file}`)
   if (code !== 0) throw new Error(printed())
