@@ -1,4 +1,4 @@
-// The main calls, by topic, in the order of docs/api/README.md. Each needs an `@example` in its doc comment.
+// The main calls, by topic, in the order of docs/manager/api/README.md. Each needs an `@example` in its doc comment.
 //
 // - `name` alone is an exported function.
 // - `[name, 'Type.member']` is a method. It gets a page under `name`.

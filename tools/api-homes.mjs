@@ -1,4 +1,4 @@
-// Chooses the one page of docs/api that describes a member which several types or calls share.
+// Chooses the one page of docs/manager/api that describes a member which several types or calls share.
 import { isOptional, membersOf, optionsOf, signaturesOf } from './api-model.mjs'
 import { sourceNodes } from './api-types.mjs'
 

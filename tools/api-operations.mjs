@@ -58,7 +58,7 @@ function describe({ path, form, method, needs, fields, filters, inQuery, isLocal
   const facts = [
     `**Request ${code(path)}.**`,
     typeof method !== 'string' && `No method: ${method.reason}.`,
-    command && `Command: [${code(command.words)}](../../manager/reference/command-line.md#${command.heading}).`,
+    command && `Command: [${code(command.words)}](../../reference/command-line.md#${command.heading}).`,
     form === 'list' &&
       `It is a list${filters.length === 0 ? '' : ` with the filters ${filters.map(code).join(', ')}`}.`,
     isInQuery && 'The fields are in the query.',

@@ -1,4 +1,4 @@
-// Turns the declarations of `api-model.mjs` into the Markdown of the pages in docs/api.
+// Turns the declarations of `api-model.mjs` into the Markdown of the API's pages.
 import { posix } from 'node:path'
 import { makeRecursiveVisitor, ReflectionKind } from 'typedoc'
 import { commentOf, isOptional, membersOf, optionsOf, signaturesOf } from './api-model.mjs'
@@ -27,13 +27,17 @@ const typesIn = (signature) => [...(signature.parameters ?? []).map(({ type }) =
 /**
  * Returns the functions that write one page.
  *
- * @param file - The page's path below docs/api.
+ * @param file - The page's name, such as `calls/openManager.md`.
  * @param pages - The page of each declaration that has one.
  * @param homeOf - Returns the page that describes a member.
  * @param requests - The descriptions of each method's operations.
+ * @param pathOf - Returns the path of a page in the repository.
  */
-export function createPageWriter(file, pages, homeOf, requests) {
-  const pathTo = (target) => posix.relative(posix.dirname(file), target)
+export function createPageWriter(file, { pages, homeOf, requests, pathOf }) {
+  function pathTo(target) {
+    const folder = posix.dirname(pathOf(file))
+    return target.replace(/^[^#]+/, (page) => posix.relative(folder, pathOf(page)))
+  }
   const link = (text, target) => `[${inlineCode(text)}](${pathTo(target)})`
 
   /** A member without a page of its own is a heading on the page that describes it. */
@@ -200,7 +204,7 @@ export function createPageWriter(file, pages, homeOf, requests) {
           'Errors',
           errors(declaration).join('\n'),
           errors(declaration).length > 0 &&
-            `[Errors](${pathTo('../reference/errors.md')}) has the cause and the remedy of each code.`,
+            '[Errors](../../reference/errors.md) has the cause and the remedy of each code.',
         ),
         section('Requests and commands', requests.get(declaration)),
       ),

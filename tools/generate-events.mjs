@@ -82,7 +82,7 @@ function rowsOf(union, tag = 'event') {
 
 const JOB_FAILURES = `## Background jobs
 
-The event \`background-failed\` names [a job](../../contributing/background-jobs.md) and a code. Look the code up in the [errors](../../reference/errors.md). A code such as \`ENOSPC\` comes from the operating system.
+The event \`background-failed\` names [a job](../../contributing/background-jobs.md) and a code. Look the code up in the [errors](errors.md). A code such as \`ENOSPC\` comes from the operating system.
 `
 
 function jobsPage() {

@@ -1,4 +1,4 @@
-// Fills the table of the audit scope in SECURITY.md. With --check it writes nothing and fails when the page is not current.
+// Fills the table of the audit scope in docs/contributing/audit.md. With --check it writes nothing and fails when the page is not current.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { filesOf, findScope, UNITS } from './audit-scope.mjs'
@@ -21,6 +21,7 @@ function row(title, sizes) {
 const scope = await findScope()
 const units = new Map(Object.keys(UNITS).map((unit) => [unit, filesOf(scope, unit).map(measure)]))
 const rows = [...units, ['**the whole scope**', [...units.values()].flat()]].map(([title, sizes]) => row(title, sizes))
-const page = readFileSync(join(root, 'SECURITY.md'), 'utf8')
-if (!TABLE.test(page)) throw new Error('SECURITY.md has no table below `<!-- npm run generate: scope -->`')
-writePage('SECURITY.md', page.replace(TABLE, `$1${rows.join('')}`))
+const page = readFileSync(join(root, 'docs/contributing/audit.md'), 'utf8')
+if (!TABLE.test(page))
+  throw new Error('docs/contributing/audit.md has no table below `<!-- npm run generate: scope -->`')
+writePage('docs/contributing/audit.md', page.replace(TABLE, `$1${rows.join('')}`))

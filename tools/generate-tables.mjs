@@ -69,10 +69,11 @@ function rowsOf(name) {
   return name.startsWith('fields of ') ? fields(name.replace('fields of ', '')) : format(name)
 }
 
+// generate-scope.mjs fills the table `scope`.
 for (const name of readdirSync(join(root, 'docs'), { recursive: true }).filter((each) => each.endsWith('.md'))) {
   const page = readFileSync(join(root, 'docs', name), 'utf8')
   const filled = page.replaceAll(
-    /(<!-- npm run generate: (.+) -->\n\n\|.*\n\|.*\n)(?:\|.*\n)*/g,
+    /(<!-- npm run generate: (?!scope )(.+) -->\n\n\|.*\n\|.*\n)(?:\|.*\n)*/g,
     (_, head, names) => head + names.split(', ').flatMap(rowsOf).join(''),
   )
   if (filled.includes('<!-- npm run generate: ')) writePage(`docs/${name}`, filled)

@@ -25,17 +25,14 @@ export function ownPages(root, name) {
   const entryPoints = readdirSync(join(root, 'docs/api'))
     .filter((file) => new RegExp(`^${name}(-node|-web|-x509)?(-parts)?\\.md$`).test(file))
     .map((file) => `docs/api/${file}`)
-  const reference = new Set(entryPoints)
-  // The set grows during the iteration.
-  for (const page of reference)
-    for (const target of linksOf(page)) if (/^docs\/api\/(calls|types)\//.test(target)) reference.add(target)
   const manualLinksOf = (page) => linksOf(page).filter((target) => /^docs\/.+\.md$/.test(target))
   const isOfBlock = (page) => page.startsWith('docs/blocks/') && page !== INSTALL
   const topics = manualLinksOf(readme)
   const blocks = new Set(topics.filter(isOfBlock))
   const needed = [...blocks].flatMap(manualLinksOf)
+  // The set grows during the iteration.
   for (const page of blocks) for (const target of manualLinksOf(page).filter(isOfBlock)) blocks.add(target)
-  const all = [INSTALL, ...SHARED, ...topics, ...needed, ...blocks, ...reference]
+  const all = [INSTALL, ...SHARED, ...topics, ...needed, ...blocks, ...entryPoints]
   const places = new Map([[readme, 'README.md'], ...all.map((page) => [page, page])])
 
   const relink = (page) =>

@@ -49,7 +49,7 @@ const commit = /^Released as commit `(\w+)`/m.exec(read('CHANGELOG.md').split(/^
 if (git('cat-file', '-e', `${commit}^{commit}`).status !== 0)
   fail(`this clone lacks ${commit}, the last release; run git fetch --unshallow --tags`)
 const changed = git('status', '--porcelain').stdout
-const written = [...Object.keys(edits), 'SECURITY.md']
+const written = [...Object.keys(edits), 'docs/contributing/audit.md']
 const others = changed.split('\n').filter((line) => line !== '' && !written.includes(line.slice(3)))
 if (others.length > 0) fail(`the tag would lack these changes; commit or remove them:\n${others.join('\n')}`)
 for (const [path, edit] of Object.entries(edits))

@@ -3,9 +3,9 @@ import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
 import { pathsBelow } from '../architecture/repository.ts'
 
-const DIRECTORY = resolve(import.meta.dirname, '../../docs/api')
+const DIRECTORY = resolve(import.meta.dirname, '../../docs')
 const read = (page: string): string => readFileSync(join(DIRECTORY, page), 'utf8')
-const pages = pathsBelow(DIRECTORY).filter((page) => page.endsWith('.md'))
+const pages = pathsBelow(DIRECTORY).filter((page) => /^(manager\/)?api\/.+\.md$/.test(page))
 
 it('no API page has a name that only the compiler or TypeDoc uses', () => {
   expect(pages.filter((page) => /__namedParameters|__type|__@|ArrayBufferLike/.test(read(page)))).toEqual([])

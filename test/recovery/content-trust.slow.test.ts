@@ -1,4 +1,5 @@
-// Each test steals a key, derives more from it, follows docs/operations/after-a-leak.md, and tries all again.
+// Each test steals a key, derives more from it, follows docs/manager/operations/after-a-leak.md,
+// and tries all again.
 
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

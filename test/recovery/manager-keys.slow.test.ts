@@ -1,4 +1,5 @@
-// Each test steals a key, derives more from it, follows docs/operations/after-a-leak.md, and tries all again.
+// Each test steals a key, derives more from it, follows docs/manager/operations/after-a-leak.md,
+// and tries all again.
 import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { createUnlockKey, type Manager, openManager, restoreManager } from '@leastwise/cluster'

@@ -1,4 +1,5 @@
-// Each test steals a credential, derives more from it, follows docs/operations/after-a-leak.md, and tries all again.
+// Each test steals a credential, derives more from it, follows docs/manager/operations/after-a-leak.md,
+// and tries all again.
 import { connectManager } from '@leastwise/cluster/operator'
 import { describe, expect, it } from 'vitest'
 import { credentialsIn } from '../cluster/support/issuer-support.ts'

@@ -1,6 +1,6 @@
 import { asError, errorCodeOf, isError, recognizeCopiesOf } from '@leastwise/base'
 
-/** All error codes of this package. `docs/reference/errors.md` explains each one. */
+/** All error codes of this package. `docs/manager/reference/errors.md` explains each one. */
 export const CLUSTER_ERROR_CODES = [
   // Another program listens on this port. Remedy: Stop the other program, or choose another port.
   'ADDRESS_IN_USE',

@@ -1,6 +1,6 @@
 import { recognizeCopiesOf } from '@leastwise/base'
 
-/** All error codes of this package. `docs/reference/errors.md` explains each one. */
+/** All error codes of this package. `docs/manager/reference/errors.md` explains each one. */
 export const SWARM_ERROR_CODES = [
   // The text is not the address of a manager. Cause: The port is missing, or a URL has a user or a query. Remedy: Write `HOST:PORT` or `https://HOST/PATH`.
   'ADDRESS_MALFORMED',

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { operate } from '../../cluster/support/operator-command.ts'
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/operations/after-a-leak.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/manager/operations/after-a-leak.md'), 'utf8')
 
 /** Runs a command of `leastwise` that must succeed, and returns all its output. */
 export async function leastwise(words: readonly string[], input = ''): Promise<string> {

@@ -1,4 +1,5 @@
-// The private members of Connect that this package uses. SECURITY.md says what happens without each.
+// The private members of Connect that this package uses.
+// docs/contributing/private-fields.md says what happens without each.
 
 import type { ClientHttp2Session } from 'node:http2'
 import type { Http2SessionManager } from '@connectrpc/connect-node'
