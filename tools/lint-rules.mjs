@@ -51,6 +51,26 @@ const joinSignals = {
   }),
 }
 
+/** `const [a, b] = [x, y]` makes the reader pair names and values by counting. A swap may keep that form. */
+const oneAtATime = {
+  create: (context) => {
+    const sortedTexts = ({ elements }) =>
+      elements.map((element) => element && context.sourceCode.getText(element)).sort()
+    const check = (node, names, values) => {
+      if (/^TS(As|Satisfies)Expression$/.test(values?.type)) return check(node, names, values.expression)
+      if (names.type !== 'ArrayPattern' || values?.type !== 'ArrayExpression') return
+      // After a spread, the places of the values are not known.
+      if (values.elements.some((element) => element?.type === 'SpreadElement')) return
+      const isSwap = sortedTexts(names).join() === sortedTexts(values).join()
+      if (!isSwap) context.report({ node, message: 'give each name a statement of its own' })
+    }
+    return {
+      VariableDeclarator: (node) => check(node, node.id, node.init),
+      AssignmentExpression: (node) => check(node, node.left, node.right),
+    }
+  },
+}
+
 const MAX_FUNCTION_LINES = 100
 const ROOT = join(import.meta.dirname, '..')
 const LIST = 'tools/long-functions.json'
@@ -93,5 +113,5 @@ const shortFunctions = {
 
 export default {
   meta: { name: 'leastwise' },
-  rules: { tsdoc, pure, 'join-signals': joinSignals, 'short-functions': shortFunctions },
+  rules: { tsdoc, pure, 'join-signals': joinSignals, 'one-at-a-time': oneAtATime, 'short-functions': shortFunctions },
 }

@@ -193,7 +193,7 @@ export const certificateTargets: Targets = {
     const both = pem + (await certify(forgeName([CN, 'next']), fixedSigner(2), CA)).certificate.pem
     const formOf = (text: string): string => text.replaceAll('\r\n', '\n').trimEnd()
     return {
-      files: /^(identity\/src\/(pem|verifying\/(chain|trust-bundle))|base\/src\/base64)/,
+      files: /^(identity\/src\/(pem|verifying\/(chain|trust-bundle))|base\/src\/encoding\/base64)/,
       seeds: [pem, both, `# text\r\n${both.replaceAll('\n', '\r\n')}`, JSON.stringify(pem), ROOT.certificate.der],
       words: ['\r\n', '-----BEGIN CERTIFICATE-----\n', '-----END CERTIFICATE-----\n', '='],
       inputs: 4000,

@@ -109,7 +109,7 @@ export const textTargets: Targets = {
   'short-texts': () => {
     const random = seededRandom(1)
     return {
-      files: /^base\/src\/(base36|base64|.*-text)|address\/parse|spiffe-id|image-reference/,
+      files: /^base\/src\/(encoding\/base(36|64)|.*-text)|address\/parse|spiffe-id|image-reference/,
       seeds: [
         createJoinToken({ trustDigest: random.bytes(32), random }).token,
         formatUnlockKey(createUnlockKey(random)),
@@ -180,7 +180,7 @@ export const textTargets: Targets = {
   assignments: () => {
     const { events, sets } = JSON.parse(readVector('secrets/codecs.json').toString()) as Record<string, string[]>
     return {
-      files: /^secrets\/src\/(codecs|assignment-set|catalogue\/event-types)/,
+      files: /^secrets\/src\/(wire\/codecs|assignments\/assignment-set|catalogue\/event-types)/,
       seeds: [...events!, ...sets!],
       inputs: 5000,
       run: (input) => {
