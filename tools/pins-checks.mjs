@@ -61,7 +61,7 @@ const EXPLAINING = /fault|problem|reason|way|why/i
 /** A mistake of the host's program is no attack, so the checks of arguments and of our own invariants do not count. */
 const ARGUMENT_ERROR = /new (Type|Range)Error|wrongArgument|usageError|'USAGE'|'INTERNAL'/
 const ARGUMENT_CHECK =
-  /^check(Array|Awaited|Bigint|Boolean|Bytes|Command|ComparableTime|Function|HasPorts|Instant|List|Number|NumberType|Object|OneOf|Open|Options?|Ports?|Shape|Signal|StalePolicy|String|StringOrNumber|Text|Type|Wants|WholeNumber|Wrapper)$/
+  /^check(\w+Arguments?|Array|Awaited|Bigint|Boolean|Bytes|Command|ComparableTime|Function|HasPorts|Instant|List|Number|NumberType|Object|OneOf|Open|Options?|Ports?|Shape|Signal|StalePolicy|String|StringOrNumber|Text|Type|Wants|WholeNumber|Wrapper)$/
 
 const isFunction = ({ type }) => type.includes('Function')
 const calleeOf = ({ callee }) => callee.property?.name ?? callee.name ?? ''

@@ -58,7 +58,8 @@ export function parseUnlockKey(text: string): UnlockKey {
 }
 
 /**
- * Returns the text of an unlock key, `SWMKEY-1-…`. Show it to the operator once, and do not store it.
+ * Returns the text of an unlock key, `SWMKEY-1-…`. You need this text at each start. Keep it in a safe place,
+ * such as a password manager, and apart from the data that it unlocks.
  *
  * @throws TypeError if the key was wiped.
  *

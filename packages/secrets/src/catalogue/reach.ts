@@ -1,3 +1,6 @@
+// The reach of a secret is the list of zones and services whose tasks may get it. `checkPlace` enforces it at each
+// grant. The other functions make sure that a mistake in a list cannot leave a secret without its restriction.
+
 import {
   checkArray,
   checkAwaited,
@@ -66,10 +69,10 @@ export function checkReach(reach: Reach): Reach {
   return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
 }
 
-/** Most fields fail this quick test. */
+/** A quick test for the letters of each name, which spares most fields the full comparison. */
 const MAY_SPELL = { zones: /^[zones]{4,5}$/i, services: /^[services]{7,8}$/i } as const
 
-const lettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '').split('').sort().join('')
+const sortedLettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '').split('').sort().join('')
 
 /**
  * Refuses a field that is meant as a limit and would be ignored, such as `zone` or `Services`. Other fields pass.
@@ -79,11 +82,14 @@ const lettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '')
 export function checkReachSpelling(command: Reach): void {
   for (const [field, value] of Object.entries<unknown>({ ...command })) {
     if (value === undefined || value === null) continue
-    for (const limit of ['zones', 'services'] as const)
-      if (command[limit] === undefined && MAY_SPELL[limit].test(field) && lettersOf(field) === lettersOf(limit))
+    for (const limit of ['zones', 'services'] as const) {
+      if (command[limit] !== undefined) continue
+      const isMisspelt = MAY_SPELL[limit].test(field) && sortedLettersOf(field) === sortedLettersOf(limit)
+      if (isMisspelt)
         throw new TypeError(
           `a secret has no field ${JSON.stringify(field)}; give ${limit} with a list of names, or leave it out`,
         )
+    }
   }
 }
 
@@ -98,8 +104,15 @@ export const reachOf = (reach: Reach): Reach => {
 }
 
 /** A host's database may return a list as text or as a `Buffer`, in which `includes` would find a part of a name. */
-const namesOf = (names: Reach['zones'] | string | Uint8Array): Reach['zones'] =>
-  typeof names === 'string' || isBytes(names) ? (String(names).match(/[\w-]+/g) ?? []) : names
+function readStoredNames(names: Reach['zones'] | string | Uint8Array): Reach['zones'] {
+  const isText = typeof names === 'string' || isBytes(names)
+  if (!isText) return names
+  return String(names).match(/[\w-]+/g) ?? []
+}
+
+/** A task without a zone or a service is in no list. */
+const isListed = (name: string | undefined, names: readonly string[]): boolean =>
+  name !== undefined && names.includes(name)
 
 /**
  * Checks that the zone and service of a task are among those to which a secret is restricted.
@@ -109,17 +122,18 @@ const namesOf = (names: Reach['zones'] | string | Uint8Array): Reach['zones'] =>
 export function checkPlace(reach: Reach, { zone, service }: TaskPlace): void {
   checkAwaited('the reach', reach)
   checkNoInheritedZone()
-  const zones = namesOf(reach.zones)
-  const services = namesOf(reach.services)
-  if (zones !== undefined && (zone === undefined || !zones.includes(zone)))
+  const zones = readStoredNames(reach.zones)
+  const services = readStoredNames(reach.services)
+  if (zones !== undefined && !isListed(zone, zones))
     throw new SecretsError(
       'SECRET_WRONG_ZONE',
       `a secret of the task is only for nodes of zone ${zones.join(' or ')}, and this node is not one; run the task there`,
     )
-  if (services !== undefined) checkNotPolluted('service')
-  if (services !== undefined && (service === undefined || !services.includes(service)))
+  if (services === undefined) return
+  checkNotPolluted('service')
+  if (!isListed(service, services))
     throw new SecretsError(
       'SECRET_WRONG_SERVICE',
-      `a secret of the task is only for the service ${services.join(' or ')}, and this task belongs to ${service ?? 'none'}; give it that service if it is one of its tasks`,
+      `a secret of the task is only for the service ${services.join(' or ')}, and this task belongs to ${service ?? 'none'}; if the task is part of that service, name the service in the task`,
     )
 }

@@ -1,3 +1,7 @@
+// The versions of one secret's value, and how events change them. One version is current, and a second one is valid
+// during a rotation. An erased version keeps its number and times, but not its bytes. `decide-values.ts` has the
+// rules.
+
 import { isStoredTrue, toBytes } from '@leastwise/base'
 import { MAX_VERSIONS } from '../limits.ts'
 import { Secret } from '../secret.ts'
@@ -32,7 +36,7 @@ export interface SecretValues {
 }
 
 export const versionOf = ({ versions }: SecretValues, valueVersion: number): ValueVersion | null =>
-  versions.find((one) => one.valueVersion === valueVersion) ?? null
+  versions.find((version) => version.valueVersion === valueVersion) ?? null
 
 export const newestVersion = ({ versions }: SecretValues): number => versions.at(-1)?.valueVersion ?? 0
 
@@ -51,10 +55,14 @@ export const isGoingBack = (values: SecretValues): boolean =>
  * rollbacks. Returns null if there is none.
  */
 export function holderOf(values: SecretValues, valueVersion: number): ValueVersion | null {
-  const known = versionOf(values, valueVersion)
-  if (known?.value !== null) return known
+  const namedVersion = versionOf(values, valueVersion)
+  if (namedVersion === null) return null
+  if (namedVersion.value !== null) return namedVersion
   const origin = originOf(values, valueVersion)
-  return values.versions.find((one) => one.value !== null && originOf(values, one.valueVersion) === origin) ?? null
+  return (
+    values.versions.find((version) => version.value !== null && originOf(values, version.valueVersion) === origin) ??
+    null
+  )
 }
 
 /** Returns the versions of a new secret, which has only version 1. */
@@ -69,15 +77,15 @@ export const firstValue = (value: Secret, at: number): SecretValues => ({
 /** Makes room for one more version. If the list is full, it drops the oldest erased version. */
 function withRoom(versions: readonly ValueVersion[]): readonly ValueVersion[] {
   if (versions.length < MAX_VERSIONS) return versions
-  const oldest = versions.findIndex(({ value }) => value === null)
-  return versions.filter((_, at) => at !== oldest)
+  const oldestErased = versions.findIndex(({ value }) => value === null)
+  return versions.filter((_, index) => index !== oldestErased)
 }
 
 export function withUpdate(values: SecretValues, event: ValueUpdated): SecretValues {
   const { valueVersion, at, from, expiresAt, keep = values.keep } = event
   const value = event.value === undefined ? versionOf(values, event.from)?.value : valueOfEvent(event.value)
   if (value === undefined || value === null) return values
-  const row: ValueVersion = {
+  const newVersion: ValueVersion = {
     valueVersion,
     value,
     sizeBytes: value.sizeBytes,
@@ -85,7 +93,7 @@ export function withUpdate(values: SecretValues, event: ValueUpdated): SecretVal
     ...(from === undefined ? {} : { from }),
     ...(expiresAt === undefined ? {} : { expiresAt }),
   }
-  const versions = [...withRoom(values.versions), row]
+  const versions = [...withRoom(values.versions), newVersion]
   if (isStoredTrue(event.next)) return { ...values, keep, versions, next: valueVersion }
   // After the switch of a rotation, two values stay valid. So a rollback keeps the replaced version as `previous`.
   const previous = values.previous === null ? null : values.current
@@ -95,13 +103,19 @@ export function withUpdate(values: SecretValues, event: ValueUpdated): SecretVal
 export const withSwitch = (values: SecretValues): SecretValues =>
   values.next === null ? values : { ...values, current: values.next, next: null, previous: values.current }
 
-export const withoutValue = (values: SecretValues, valueVersion: number, at: number): SecretValues => ({
-  ...values,
-  next: values.next === valueVersion ? null : values.next,
-  previous: values.previous === valueVersion ? null : values.previous,
-  versions: values.versions.map((one) =>
-    one.valueVersion === valueVersion
-      ? { ...one, value: null, retiredAt: at, ...(values.next === valueVersion ? { withdrawn: true } : {}) }
-      : one,
-  ),
-})
+/** Erases the value of a version. If that was the second valid value, the rotation ends. */
+export function withoutValue(values: SecretValues, valueVersion: number, at: number): SecretValues {
+  const wasNext = values.next === valueVersion
+  const erase = (version: ValueVersion): ValueVersion => ({
+    ...version,
+    value: null,
+    retiredAt: at,
+    ...(wasNext && { withdrawn: true }),
+  })
+  return {
+    ...values,
+    next: wasNext ? null : values.next,
+    previous: values.previous === valueVersion ? null : values.previous,
+    versions: values.versions.map((version) => (version.valueVersion === valueVersion ? erase(version) : version)),
+  }
+}

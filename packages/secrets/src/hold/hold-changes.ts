@@ -1,77 +1,30 @@
+// Applies an assignment set, the server's list of changes, to a worker's hold. Three rules hold after each set:
+//
+// - A value is wiped when the server removes or replaces it, and when its last task goes.
+// - An older version never replaces a newer one, so a server with old data cannot bring a former value back.
+// - A task that has ended on this worker gets no access again while the server still lists it.
+
 import type { AssignmentChange, AssignmentSet } from '../assignments/assignment-set.ts'
 import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'
-import { secretIdOf } from '../assignments/value-id.ts'
-import { SecretsError } from '../errors.ts'
-import { type HeldValue, type HoldState, idsOf } from './hold-state.ts'
+import { type HeldValue, type HoldState, valueIdsOf } from './hold-state.ts'
 import type { HoldChange, RefusedValue } from './hold-types.ts'
+import { isOutdated, type PreparedSet, prepareSet } from './prepare-set.ts'
 
-function checkWiped<Task extends AssignedTask>({ ended, wiped }: HoldState<Task>, set: AssignmentSet<Task>): void {
-  const brought = new Set<string>()
-  for (const { action, item } of set.changes) {
-    if (action === 'update' && item.kind === 'secret') brought.add(item.secret.id)
-    if (action !== 'update' || item.kind !== 'task' || ended.has(item.task.id)) continue
-    if (idsOf(item.task).some((id) => wiped.has(id) && !brought.has(id))) {
-      throw new SecretsError(
-        'ASSIGNMENT_GAP',
-        'a task needs a secret that was wiped here already; reopen the stream with a fresh cursor',
-      )
-    }
-  }
-}
-
-/** Whether the value is an earlier version of the same secret. */
-const isOlder = (secret: AssignedSecret, secretId: string | undefined, last?: Omit<HeldValue, 'value'>): boolean =>
-  (secret.valueVersion ?? 1) < (last?.version ?? 0) &&
-  !((secret.createdAt ?? -Infinity) > (last?.createdAt ?? Infinity)) &&
-  (secretId === undefined || secretId === (last?.secretId ?? secretId))
-
-/** Returns the ids of the values that a change brings or needs. */
-function updatedIds({ action, item }: AssignmentChange<AssignedTask>): readonly string[] {
-  if (action === 'remove') return []
-  return item.kind === 'task' ? idsOf(item.task) : [item.secret.id]
-}
-
-/** Copies the new values before anything changes, because the host's `allocate` may throw. */
-function prepareSet<Task extends AssignedTask>(state: HoldState<Task>, { type, changes }: AssignmentSet<Task>) {
-  const { named, taskCounts } = state
-  /** The tasks that the set changes, with their new secrets. */
-  const touched = new Map<string, readonly string[]>()
-  if (type === 'complete') for (const id of [...state.tasks.keys(), ...state.ended.keys()]) touched.set(id, [])
-  for (const { action, item } of changes) {
-    if (item.kind !== 'task') continue
-    if (action === 'remove') touched.set(item.id, [])
-    else touched.set(item.task.id, item.task.secretIds.map(String))
-  }
-  const counts = new Map<string, number>()
-  const countOf = (id: string): number => counts.get(id) ?? taskCounts.get(id) ?? 0
-  for (const [taskId, secretIds] of touched) {
-    for (const id of named.get(taskId) ?? []) counts.set(id, countOf(id) - 1)
-    for (const id of secretIds) counts.set(id, countOf(id) + 1)
-  }
-  const isNamed = (id: string): boolean => countOf(id) > 0
-  const secretsOf = (id: string) => touched.get(id) ?? named.get(id)
-  // An id from plain JavaScript may be a number.
-  const secretOf = (id: unknown): string | undefined =>
-    typeof id === 'string' && id.includes('.') ? secretIdOf(id, isNamed, secretsOf) : undefined
-  const copies = new Map<number, HeldValue>()
-  try {
-    for (const [at, { action, item }] of changes.entries()) {
-      if (action !== 'update' || item.kind !== 'secret') continue
-      const { id } = item.secret
-      if (!isOlder(item.secret, secretOf(id), state.values.get(id) ?? state.withdrawn.get(id)))
-        copies.set(at, state.copyOf(item.secret))
-    }
-  } catch (error) {
-    for (const { value } of copies.values()) value[Symbol.dispose]()
-    throw error
-  }
-  for (const [id, secretIds] of touched)
-    if (secretIds.length > 0) named.set(id, secretIds)
-    else named.delete(id)
-  for (const [id, count] of counts)
-    if (count > 0) taskCounts.set(id, count)
-    else taskCounts.delete(id)
-  return { copies, secretOf, touched }
+/** What is noted while one set is applied. */
+interface Progress<Task extends AssignedTask> {
+  readonly state: HoldState<Task>
+  readonly prepared: PreparedSet
+  /** The touched tasks that the hold knew before the set, each with the fingerprint of its fields at that time. */
+  readonly formerTasks: Map<string, string | null | undefined>
+  /** The values from before a complete set that it has not listed so far. */
+  readonly unlistedValues: Map<string, HeldValue>
+  /** The values that have lost a task. They are wiped at the end, unless another task needs them. */
+  readonly releasedIds: Set<string>
+  /** The values that are new, different or gone. */
+  readonly changedIds: Set<string>
+  readonly refusedValues: RefusedValue[]
+  readonly listedTasks: Task[]
+  readonly removedTasks: Set<string>
 }
 
 /** Applies a set that fits the hold's cursor, and returns what it has changed for the tasks. */
@@ -79,97 +32,154 @@ export function applySet<Task extends AssignedTask>(
   state: HoldState<Task>,
   set: AssignmentSet<Task>,
 ): HoldChange<Task> {
-  const { values, tasks, fingerprints, needs, unneeded, ended, wiped, withdrawn } = state
-  const { discard, store, enter, leave, settle } = state
-  if (set.type !== 'complete') checkWiped(state, set)
-  const { copies, secretOf, touched } = prepareSet(state, set)
-  const before = new Set([...touched.keys()].filter((id) => tasks.has(id) || ended.has(id)))
-  const formerFingerprints = new Map([...before].map((id) => [id, fingerprints.get(id)]))
-  /** The values from before a complete set. Those that the set does not list again are wiped below. */
-  const former = new Map<string, HeldValue>()
-  const loose = new Set<string>()
-  const changed = new Set<string>()
-  const refused: RefusedValue[] = []
-  if (set.type === 'complete') {
-    for (const id of [...tasks.keys()]) leave(id)
-    for (const [id, held] of values) former.set(id, held)
-    values.clear()
-    unneeded.clear()
-    wiped.clear()
+  const prepared = prepareSet(state, set)
+  const progress = startProgress(state, prepared)
+  if (set.type === 'complete') setAllAside(progress)
+  for (const [position, { action, item }] of set.changes.entries()) {
+    if (action === 'remove') {
+      if (item.kind === 'secret') removeValue(progress, item.id)
+      else removeTask(progress, item.id)
+    } else if (item.kind === 'secret') updateValue(progress, item.secret, prepared.copies.get(position))
+    else updateTask(progress, item.task)
   }
-  const take = (secret: AssignedSecret, copy: HeldValue | undefined): void => {
-    const { id, valueVersion = 1 } = secret
-    const held = values.get(id) ?? former.get(id)
-    former.delete(id)
-    const last = held ?? withdrawn.get(id)
-    if (copy === undefined || isOlder(secret, secretOf(id), last)) {
-      copy?.value[Symbol.dispose]()
-      refused.push({ secretId: id, valueVersion })
-      if (held !== undefined) store(id, held)
-      return
-    }
-    if (held?.value.equals(secret.value) !== true || held.version !== valueVersion) changed.add(id)
-    held?.value[Symbol.dispose]()
-    store(id, copy)
-  }
-  const listed: Task[] = []
-  const removed = new Set(set.type === 'complete' ? before : [])
-  for (const [at, change] of set.changes.entries()) {
-    if (change.action === 'remove') {
-      const { kind, id } = change.item
-      if (kind === 'secret') {
-        const held = values.get(id)
-        if (held !== undefined) {
-          changed.add(id)
-          withdrawn.set(id, held)
-        }
-        discard(id)
-        wiped.delete(id)
-      } else {
-        for (const secretId of leave(id)) loose.add(secretId)
-        ended.delete(id)
-        if (before.has(id)) removed.add(id)
-      }
-    } else if (change.item.kind === 'secret') {
-      take(change.item.secret, copies.get(at))
-    } else {
-      const { task } = change.item
-      removed.delete(task.id)
-      for (const secretId of leave(task.id)) loose.add(secretId)
-      if (ended.has(task.id)) {
-        ended.set(task.id, idsOf(task))
-        for (const secretId of idsOf(task)) loose.add(secretId)
-      } else {
-        enter(task)
-        listed.push(task)
-      }
-    }
-  }
-  for (const id of removed) ended.delete(id)
-  for (const [id, { value, ...last }] of former) {
-    value[Symbol.dispose]()
-    changed.add(id)
-    withdrawn.set(id, last)
-  }
-  for (const id of withdrawn.keys()) if (!needs.has(id)) withdrawn.delete(id)
-  settle(loose)
-  // A value may arrive before its task, and may stay after it.
-  for (const id of set.changes.flatMap(updatedIds)) {
-    const held = values.get(id)
-    if (held !== undefined && (secretOf(id)?.length ?? 0) > (held.secretId?.length ?? 0)) held.secretId = secretOf(id)
-  }
-  const withNewValue = new Set([...changed].flatMap((id) => [...(needs.get(id) ?? [])]))
-  const renewed = [...withNewValue]
-    .filter((id) => before.has(id) || !touched.has(id))
-    .flatMap((id) => tasks.get(id) ?? [])
-  const isSame = (id: string): boolean => {
-    const fingerprint = fingerprints.get(id)
-    return typeof fingerprint === 'string' && fingerprint === formerFingerprints.get(id) && !withNewValue.has(id)
+  dropLeftovers(progress)
+  for (const valueId of set.changes.flatMap(updatedValueIds)) noteSecretOfValue(progress, valueId)
+  return describeChange(progress)
+}
+
+function startProgress<Task extends AssignedTask>(state: HoldState<Task>, prepared: PreparedSet): Progress<Task> {
+  const formerTasks: Progress<Task>['formerTasks'] = new Map()
+  for (const taskId of prepared.touchedTasks.keys()) {
+    const isKnown = state.tasks.has(taskId) || state.endedTasks.has(taskId)
+    if (isKnown) formerTasks.set(taskId, state.fingerprints.get(taskId))
   }
   return {
-    updated: listed.filter(({ id }) => !isSame(id)),
-    removed: [...removed],
-    ...(renewed.length === 0 ? {} : { renewed }),
-    ...(refused.length === 0 ? {} : { refused }),
+    state,
+    prepared,
+    formerTasks,
+    unlistedValues: new Map(),
+    releasedIds: new Set(),
+    changedIds: new Set(),
+    refusedValues: [],
+    listedTasks: [],
+    removedTasks: new Set(),
+  }
+}
+
+/** A complete set replaces everything. So each task and value counts as removed until the set lists it. */
+function setAllAside<Task extends AssignedTask>(progress: Progress<Task>): void {
+  const { state } = progress
+  for (const taskId of progress.formerTasks.keys()) {
+    state.removeTask(taskId)
+    progress.removedTasks.add(taskId)
+  }
+  for (const [valueId, heldValue] of state.values) progress.unlistedValues.set(valueId, heldValue)
+  state.values.clear()
+  state.unneededIds.clear()
+  state.wipedIds.clear()
+}
+
+function updateValue<Task extends AssignedTask>(
+  progress: Progress<Task>,
+  secret: AssignedSecret,
+  copy?: HeldValue,
+): void {
+  const { state, prepared, unlistedValues } = progress
+  const { id: valueId, valueVersion = 1 } = secret
+  const heldValue = state.values.get(valueId) ?? unlistedValues.get(valueId)
+  unlistedValues.delete(valueId)
+  const lastValue = heldValue ?? state.removedValues.get(valueId)
+  // The version is compared again, because this same set may have brought a newer one.
+  if (copy === undefined || isOutdated(secret, prepared.secretOf(valueId), lastValue)) {
+    copy?.value[Symbol.dispose]()
+    progress.refusedValues.push({ secretId: valueId, valueVersion })
+    if (heldValue !== undefined) state.store(valueId, heldValue)
+    return
+  }
+  const isUnchanged = heldValue?.value.equals(secret.value) === true && heldValue.version === valueVersion
+  if (!isUnchanged) progress.changedIds.add(valueId)
+  heldValue?.value[Symbol.dispose]()
+  state.store(valueId, copy)
+}
+
+function removeValue<Task extends AssignedTask>({ state, changedIds }: Progress<Task>, valueId: string): void {
+  const heldValue = state.values.get(valueId)
+  if (heldValue !== undefined) {
+    changedIds.add(valueId)
+    state.removedValues.set(valueId, heldValue)
+  }
+  state.discard(valueId)
+  state.wipedIds.delete(valueId)
+}
+
+function updateTask<Task extends AssignedTask>(progress: Progress<Task>, task: Task): void {
+  const { state, releasedIds } = progress
+  progress.removedTasks.delete(task.id)
+  for (const valueId of state.removeTask(task.id)) releasedIds.add(valueId)
+  if (state.endedTasks.has(task.id)) {
+    const valueIds = valueIdsOf(task)
+    state.endedTasks.set(task.id, valueIds)
+    for (const valueId of valueIds) releasedIds.add(valueId)
+    return
+  }
+  state.addTask(task)
+  progress.listedTasks.push(task)
+}
+
+function removeTask<Task extends AssignedTask>(progress: Progress<Task>, taskId: string): void {
+  const { state } = progress
+  for (const valueId of state.removeTask(taskId)) progress.releasedIds.add(valueId)
+  state.endedTasks.delete(taskId)
+  if (progress.formerTasks.has(taskId)) progress.removedTasks.add(taskId)
+}
+
+/** Wipes the values that the set has left without a use. A wiped value's version stays known while a task needs it. */
+function dropLeftovers<Task extends AssignedTask>(progress: Progress<Task>): void {
+  const { endedTasks, removedValues, tasksByValue, wipeUnneeded } = progress.state
+  for (const taskId of progress.removedTasks) endedTasks.delete(taskId)
+  for (const [valueId, { value, ...lastVersion }] of progress.unlistedValues) {
+    value[Symbol.dispose]()
+    progress.changedIds.add(valueId)
+    removedValues.set(valueId, lastVersion)
+  }
+  for (const valueId of removedValues.keys()) {
+    if (!tasksByValue.has(valueId)) removedValues.delete(valueId)
+  }
+  wipeUnneeded(progress.releasedIds)
+}
+
+/** Returns the ids of the values that a change brings or needs. */
+function updatedValueIds({ action, item }: AssignmentChange<AssignedTask>): readonly string[] {
+  if (action === 'remove') return []
+  return item.kind === 'task' ? valueIdsOf(item.task) : [item.secret.id]
+}
+
+/**
+ * Notes to which secret a value belongs. A value may arrive before its task, and may stay after it. So only a longer id
+ * replaces the note: the value of a secret `db.next` must never become the next value of `db`.
+ */
+function noteSecretOfValue<Task extends AssignedTask>({ state, prepared }: Progress<Task>, valueId: string): void {
+  const heldValue = state.values.get(valueId)
+  if (heldValue === undefined) return
+  const secretId = prepared.secretOf(valueId)
+  const isLongerId = (secretId?.length ?? 0) > (heldValue.secretId?.length ?? 0)
+  if (isLongerId) heldValue.secretId = secretId
+}
+
+function describeChange<Task extends AssignedTask>(progress: Progress<Task>): HoldChange<Task> {
+  const { state, prepared, formerTasks, changedIds, refusedValues } = progress
+  const tasksWithNewValue = new Set([...changedIds].flatMap((valueId) => [...(state.tasksByValue.get(valueId) ?? [])]))
+  const existedBefore = (taskId: string): boolean => formerTasks.has(taskId) || !prepared.touchedTasks.has(taskId)
+  const renewedTasks = [...tasksWithNewValue].filter(existedBefore).flatMap((taskId) => state.tasks.get(taskId) ?? [])
+  const isUpdated = ({ id: taskId }: Task): boolean => {
+    const fingerprint = state.fingerprints.get(taskId)
+    const hasSameFields = typeof fingerprint === 'string' && fingerprint === formerTasks.get(taskId)
+    return !hasSameFields || tasksWithNewValue.has(taskId)
+  }
+  return {
+    updated: progress.listedTasks.filter(isUpdated),
+    removed: [...progress.removedTasks],
+    ...(renewedTasks.length > 0 && { renewed: renewedTasks }),
+    ...(refusedValues.length > 0 && { refused: refusedValues }),
   }
 }

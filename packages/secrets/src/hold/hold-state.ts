@@ -1,3 +1,9 @@
+// The memory of a hold: the values that a worker has, its tasks, and which task needs which value. The hold owns a
+// copy of each value, and wipes that copy before it forgets it.
+//
+// One secret can have several values at a time. Their ids are `SECRET` for the current value, `SECRET.next` or
+// `SECRET.previous` during a rotation, and `SECRET.TASK` for a value that is pinned to one task.
+
 import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'
 import { Secret } from '../secret.ts'
 import type { HoldOptions } from './hold-types.ts'
@@ -12,12 +18,12 @@ export interface HeldValue {
 }
 
 /** Returns the id `SECRET.TASK`. Docker's manager uses this id for a value that is meant for only one task. */
-export const ownId = (secretId: string, taskId: string): string => `${secretId}.${taskId}`
+export const pinnedValueId = (secretId: string, taskId: string): string => `${secretId}.${taskId}`
 /** Returns the ids under which the second valid value of a rotation can arrive. */
-export const otherIds = (secretId: string): readonly string[] => [`${secretId}.next`, `${secretId}.previous`]
+export const rotationValueIds = (secretId: string): readonly string[] => [`${secretId}.next`, `${secretId}.previous`]
 /** Returns all ids under which a task's secrets can arrive. */
-export const idsOf = ({ id, secretIds }: AssignedTask): readonly string[] => [
-  ...new Set(secretIds.flatMap((secretId) => [ownId(secretId, id), secretId, ...otherIds(secretId)])),
+export const valueIdsOf = ({ id, secretIds }: AssignedTask): readonly string[] => [
+  ...new Set(secretIds.flatMap((secretId) => [pinnedValueId(secretId, id), secretId, ...rotationValueIds(secretId)])),
 ]
 
 /** The values and tasks of a hold, and the changes that keep them consistent. */
@@ -26,32 +32,32 @@ export interface HoldState<Task extends AssignedTask> {
   readonly tasks: ReadonlyMap<string, Task>
   /** The ids that each task had when it arrived. Only they grant a secret, because the host can change its task. */
   readonly grants: ReadonlyMap<string, AssignedTask>
-  /** The fields of each task when it was entered. The caller may have changed the object since. */
+  /** The fields of each task when it was added. The caller may have changed the object since. */
   readonly fingerprints: ReadonlyMap<string, string | null>
   /** For each id of a value, the ids of the tasks that need the value. */
-  readonly needs: ReadonlyMap<string, ReadonlySet<string>>
+  readonly tasksByValue: ReadonlyMap<string, ReadonlySet<string>>
   /** Ids of values that no task needs yet. */
-  readonly unneeded: Set<string>
+  readonly unneededIds: Set<string>
   /** The tasks that have ended on this worker but are still listed by the manager, with the ids that they needed. */
-  readonly ended: Map<string, readonly string[]>
+  readonly endedTasks: Map<string, readonly string[]>
   /** The secrets of each task that the manager lists, also of an ended one. */
-  readonly named: Map<string, readonly string[]>
-  /** How often each secret occurs in `named`. */
+  readonly listedSecrets: Map<string, readonly string[]>
+  /** How often each secret occurs in `listedSecrets`. */
   readonly taskCounts: Map<string, number>
   /** The ids of values that this worker has wiped, although the manager assumes that the worker holds them. */
-  readonly wiped: Set<string>
+  readonly wipedIds: Set<string>
   /** The last version of each value that was removed while a task needed it. Older versions are refused. */
-  readonly withdrawn: Map<string, Omit<HeldValue, 'value'>>
+  readonly removedValues: Map<string, Omit<HeldValue, 'value'>>
   /** Wipes a value, and forgets it. */
   readonly discard: (id: string) => void
-  readonly store: (id: string, held: HeldValue) => void
+  readonly store: (id: string, heldValue: HeldValue) => void
   /** Copies a value into the hold's own memory. */
   readonly copyOf: (secret: AssignedSecret) => HeldValue
-  readonly enter: (task: Task) => void
-  /** Forgets a task, and returns the ids that it needed. Their values stay until `settle`. */
-  readonly leave: (taskId: string) => readonly string[]
-  /** Wipes those of `ids` that no task needs any more. */
-  readonly settle: (ids: Iterable<string>) => void
+  readonly addTask: (task: Task) => void
+  /** Forgets a task, and returns the ids that it needed. Their values stay until `wipeUnneeded`. */
+  readonly removeTask: (taskId: string) => readonly string[]
+  /** Wipes those of the values that no task needs any more. */
+  readonly wipeUnneeded: (ids: Iterable<string>) => void
   readonly clear: () => void
 }
 
@@ -61,23 +67,23 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
   const tasks = new Map<string, Task>()
   const grants = new Map<string, AssignedTask>()
   const fingerprints = new Map<string, string | null>()
-  const needs = new Map<string, Set<string>>()
-  const unneeded = new Set<string>()
-  const ended = new Map<string, readonly string[]>()
-  const named = new Map<string, readonly string[]>()
+  const tasksByValue = new Map<string, Set<string>>()
+  const unneededIds = new Set<string>()
+  const endedTasks = new Map<string, readonly string[]>()
+  const listedSecrets = new Map<string, readonly string[]>()
   const taskCounts = new Map<string, number>()
-  const wiped = new Set<string>()
-  const withdrawn = new Map<string, Omit<HeldValue, 'value'>>()
+  const wipedIds = new Set<string>()
+  const removedValues = new Map<string, Omit<HeldValue, 'value'>>()
 
-  const discard = (id: string): void => {
-    values.get(id)?.value[Symbol.dispose]()
-    values.delete(id)
-    unneeded.delete(id)
+  const discard = (valueId: string): void => {
+    values.get(valueId)?.value[Symbol.dispose]()
+    values.delete(valueId)
+    unneededIds.delete(valueId)
   }
-  const store = (id: string, held: HeldValue): void => {
-    values.set(id, held)
-    wiped.delete(id)
-    if (!needs.has(id)) unneeded.add(id)
+  const store = (valueId: string, heldValue: HeldValue): void => {
+    values.set(valueId, heldValue)
+    wipedIds.delete(valueId)
+    if (!tasksByValue.has(valueId)) unneededIds.add(valueId)
   }
   const copyOf = ({ value, valueVersion = 1, createdAt }: AssignedSecret): HeldValue => {
     const memory = allocate(value.sizeBytes)
@@ -86,40 +92,51 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
     })
     return { value: new Secret(memory), version: valueVersion, createdAt }
   }
-  const enter = (task: Task): void => {
+  const addTask = (task: Task): void => {
     tasks.set(task.id, task)
     grants.set(task.id, { id: task.id, secretIds: [...task.secretIds] })
     fingerprints.set(task.id, fingerprintOf(task))
-    for (const id of idsOf(task)) {
-      const tasksOfId = needs.get(id) ?? new Set()
-      needs.set(id, tasksOfId.add(task.id))
-      unneeded.delete(id)
+    for (const valueId of valueIdsOf(task)) {
+      const taskIds = tasksByValue.get(valueId) ?? new Set()
+      tasksByValue.set(valueId, taskIds.add(task.id))
+      unneededIds.delete(valueId)
     }
   }
-  const leave = (taskId: string): readonly string[] => {
+  const removeTask = (taskId: string): readonly string[] => {
     const task = grants.get(taskId)
     if (task === undefined) return []
     tasks.delete(taskId)
     grants.delete(taskId)
     fingerprints.delete(taskId)
-    const ids = idsOf(task)
-    for (const id of ids) {
-      const tasksOfId = needs.get(id)
-      tasksOfId?.delete(taskId)
-      if (tasksOfId?.size === 0) needs.delete(id)
+    const valueIds = valueIdsOf(task)
+    for (const valueId of valueIds) {
+      const taskIds = tasksByValue.get(valueId)
+      taskIds?.delete(taskId)
+      if (taskIds?.size === 0) tasksByValue.delete(valueId)
     }
-    return ids
+    return valueIds
   }
-  const settle = (ids: Iterable<string>): void => {
-    for (const id of ids) {
-      if (needs.has(id) || !values.has(id)) continue
-      discard(id)
-      wiped.add(id)
+  const wipeUnneeded = (valueIds: Iterable<string>): void => {
+    for (const valueId of valueIds) {
+      if (tasksByValue.has(valueId) || !values.has(valueId)) continue
+      discard(valueId)
+      wipedIds.add(valueId)
     }
   }
   const clear = (): void => {
-    for (const id of [...values.keys()]) discard(id)
-    for (const known of [tasks, grants, fingerprints, needs, ended, named, taskCounts, wiped, withdrawn]) known.clear()
+    for (const valueId of [...values.keys()]) discard(valueId)
+    for (const collection of [
+      tasks,
+      grants,
+      fingerprints,
+      tasksByValue,
+      endedTasks,
+      listedSecrets,
+      taskCounts,
+      wipedIds,
+      removedValues,
+    ])
+      collection.clear()
   }
 
   return {
@@ -127,19 +144,19 @@ export function createHoldState<Task extends AssignedTask>(options?: HoldOptions
     tasks,
     grants,
     fingerprints,
-    needs,
-    unneeded,
-    ended,
-    named,
+    tasksByValue,
+    unneededIds,
+    endedTasks,
+    listedSecrets,
     taskCounts,
-    wiped,
-    withdrawn,
+    wipedIds,
+    removedValues,
     discard,
     store,
     copyOf,
-    enter,
-    leave,
-    settle,
+    addTask,
+    removeTask,
+    wipeUnneeded,
     clear,
   }
 }

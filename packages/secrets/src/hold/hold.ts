@@ -1,12 +1,14 @@
+// A worker's secrets in memory. `hold-changes.ts` applies what the server sends, and `task-value.ts` decides which
+// value a task may read. A task that was released here reads nothing more, even if the server still lists it.
+
 import { checkStringOrNumber } from '@leastwise/base'
 import { checkSet, FRESH_CURSOR } from '../assignments/assignment-set.ts'
 import type { AssignedTask } from '../assignments/assignments.ts'
-import { secretIdOf } from '../assignments/value-id.ts'
-import type { GrantReference } from '../catalogue/catalogue-events.ts'
 import { SecretsError } from '../errors.ts'
 import { applySet } from './hold-changes.ts'
-import { createHoldState, type HeldValue, otherIds, ownId } from './hold-state.ts'
+import { createHoldState, rotationValueIds } from './hold-state.ts'
 import type { Hold, HoldOptions } from './hold-types.ts'
+import { findTaskValue } from './task-value.ts'
 
 /**
  * Creates an empty {@link Hold}: a worker's in-memory store of the secrets that a manager has assigned to its tasks. It
@@ -37,39 +39,12 @@ import type { Hold, HoldOptions } from './hold-types.ts'
  */
 export function createHold<Task extends AssignedTask>(options?: HoldOptions): Hold<Task> {
   const state = createHoldState<Task>(options)
-  const { values, tasks, grants, unneeded, ended, leave, settle } = state
+  const { values, tasks, grants, unneededIds, endedTasks, removeTask, wipeUnneeded } = state
   let cursor = FRESH_CURSOR
 
   const clear = (): void => {
     state.clear()
     cursor = FRESH_CURSOR
-  }
-  const valueOf = (secretId: unknown, id: string): HeldValue | undefined => {
-    const held = values.get(id)
-    return held?.secretId === String(secretId) ? held : undefined
-  }
-  /** Whether another secret has the id of this task's pinned value. The shared value is then no substitute. */
-  const isDisplaced = (taskId: string, id: unknown, held?: HeldValue): boolean => {
-    const { references } = tasks.get(taskId) as { readonly references?: unknown }
-    return (
-      Array.isArray(references) &&
-      references.some(
-        (one?: GrantReference) => one?.secretId === id && (one?.version ?? held?.version) !== held?.version,
-      ) &&
-      secretIdOf(
-        ownId(String(id), taskId),
-        (other) => state.taskCounts.has(other),
-        (other) => state.named.get(other),
-      ) !== String(id)
-    )
-  }
-  /** Returns the value that a task gets for an id, or `undefined` if it is missing or not granted to the task. */
-  const find = (task: AssignedTask, id: string): HeldValue | undefined => {
-    const shared = (of: string, held?: HeldValue) => (isDisplaced(task.id, of, held) ? undefined : held)
-    if (task.secretIds.includes(id)) return valueOf(id, ownId(id, task.id)) ?? shared(id, values.get(id))
-    // A task with its own value takes no part in the rotation of the shared value.
-    const of = task.secretIds.find((secretId) => otherIds(secretId).includes(id))
-    return of === undefined || valueOf(of, ownId(of, task.id)) !== undefined ? undefined : shared(of, valueOf(of, id))
   }
 
   return {
@@ -81,43 +56,49 @@ export function createHold<Task extends AssignedTask>(options?: HoldOptions): Ho
       return change
     },
     reader: (taskId) => ({
-      read: async (id, { signal }) => {
+      read: async (valueId, { signal }) => {
         await Promise.resolve()
         signal.throwIfAborted()
-        const task = grants.get(taskId)
-        const held = task === undefined ? undefined : find(task, id)
-        if (held !== undefined) return held.value.clone()
-        if (task?.secretIds.includes(id) !== true) {
-          throw new SecretsError('SECRET_NOT_GRANTED', 'the secret is not granted to this task; add a reference to it')
+        const grant = grants.get(taskId)
+        const heldValue = grant && findTaskValue(state, grant, valueId)
+        if (heldValue !== undefined) return heldValue.value.clone()
+        const isGranted = grant?.secretIds.includes(valueId) === true
+        if (!isGranted) {
+          throw new SecretsError(
+            'SECRET_NOT_GRANTED',
+            'the secret is not granted to this task; add the secret to the grant of the task',
+          )
         }
         throw new SecretsError(
           'SECRET_UNKNOWN',
-          'the secret has not reached this node; look at the manager for the reason',
+          'the secret has not reached this node; check that the manager sends its value together with the task',
         )
       },
     }),
     versions: (taskId) => {
-      const task = grants.get(taskId)
-      const ids = task?.secretIds.flatMap((id) => [id, ...otherIds(id)]) ?? []
-      return new Map(
-        ids.flatMap((id) => {
-          const held = task === undefined ? undefined : find(task, id)
-          return held === undefined ? [] : [[id, held.version] as const]
-        }),
-      )
+      const versions = new Map<string, number>()
+      const grant = grants.get(taskId)
+      if (grant === undefined) return versions
+      const valueIds = grant.secretIds.flatMap((secretId) => [secretId, ...rotationValueIds(secretId)])
+      for (const valueId of valueIds) {
+        const heldValue = findTaskValue(state, grant, valueId)
+        if (heldValue !== undefined) versions.set(valueId, heldValue.version)
+      }
+      return versions
     },
     dropUnneeded: () => {
-      const ids = [...unneeded]
-      settle(ids)
-      const known = new Set(ids.length === 0 ? [] : [...ended.values()].flat())
-      return ids.filter((id) => !known.has(id))
+      const valueIds = [...unneededIds]
+      if (valueIds.length === 0) return []
+      wipeUnneeded(valueIds)
+      const valueIdsOfEndedTasks = new Set([...endedTasks.values()].flat())
+      return valueIds.filter((valueId) => !valueIdsOfEndedTasks.has(valueId))
     },
     release: (taskId) => {
       checkStringOrNumber('taskId', taskId)
       if (!tasks.has(taskId)) return
-      const ids = leave(taskId)
-      ended.set(taskId, ids)
-      settle(ids)
+      const valueIds = removeTask(taskId)
+      endedTasks.set(taskId, valueIds)
+      wipeUnneeded(valueIds)
     },
     clear,
     size: () => values.size,

@@ -1,3 +1,6 @@
+// Remembers recent joins. A machine whose answer was lost can then repeat its join: it gets the same node id, and does
+// not use the token a second time. The memory is bounded, so the oldest joins are forgotten.
+
 import type { Id } from '../id.ts'
 import { MIN_REDEMPTIONS_REMEMBERED } from '../limits.ts'
 import { emptyMap, filterKeys, get, type PersistentMap, put } from '../persistent-map.ts'
@@ -22,14 +25,22 @@ const keyOf = (serial: number, publicKeyHash: string): string => `${publicKeyHas
  * Returns the node id that a public key got when it redeemed the token with this serial number. Returns `null` if no
  * such redemption is recorded.
  */
-export function recall(memory: Redemptions, serial: number, publicKeyHash: string): Id | null {
+export function recall(redemptions: Redemptions, serial: number, publicKeyHash: string): Id | null {
   const key = keyOf(serial, publicKeyHash)
-  return get(memory.young, key) ?? get(memory.old, key)
+  return get(redemptions.young, key) ?? get(redemptions.old, key)
 }
 
-export function remember(memory: Redemptions, serial: number, publicKeyHash: string, nodeId: Id): Redemptions {
-  const full = memory.young.size >= MIN_REDEMPTIONS_REMEMBERED
-  const { young, old } = full ? { young: emptyMap<Id>(), old: memory.young } : memory
+export function withRedemption(
+  redemptions: Redemptions,
+  serial: number,
+  publicKeyHash: string,
+  nodeId: Id,
+): Redemptions {
+  let { young, old } = redemptions
+  if (young.size >= MIN_REDEMPTIONS_REMEMBERED) {
+    old = young
+    young = emptyMap()
+  }
   return { young: put(young, keyOf(serial, publicKeyHash), nodeId), old }
 }
 
