@@ -21,7 +21,7 @@ export interface Snapshot extends Position {
  * The maximum size in bytes of one entry, and of all entries of one append together. An append is written as one frame,
  * which must fit in memory.
  */
-// Limit (The log): what one command writes | $ | `ENTRY_TOO_LARGE`
+// Limit (The log): what one command writes on disk, or in a journal's `store` | $ | `ENTRY_TOO_LARGE`
 export const MAX_ENTRY_BYTES: number = 16 * 1024 * 1024
 
 /**

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -61,23 +61,68 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     expect(refused).toEqual([])
   })
 
-  it('finds the page of a call by search', async () => {
-    await page.goto(urlOf('docs/README.html'))
+  /** Types a query on a page, and returns the paths of the results. */
+  async function search(start: string, query: string): Promise<readonly string[]> {
+    await page.goto(urlOf(start))
     await page.locator('#tsd-search-trigger').click()
-    const result = page.locator('#tsd-search-results a[href$="/manager.tokens.create.html"]')
-    // The index loads in the background, and a query before that finds nothing.
-    await expect
-      .poll(async () => {
-        await page.locator('#tsd-search-input').fill('')
-        await page.locator('#tsd-search-input').fill('tokens.create')
-        return await result.waitFor({ timeout: 2000 }).then(
-          () => true,
-          () => false,
-        )
-      })
-      .toBe(true)
-    await result.click()
-    await expect.poll(async () => await page.locator('h1').textContent()).toBe('manager.tokens.create')
+    await page.locator('#tsd-search-input').fill(query)
+    await page.locator('#tsd-search-results a, #tsd-search-status:not(:empty)').first().waitFor()
+    const urls = await page.evaluate<string[]>(
+      `[...document.querySelectorAll('#tsd-search-results a')].map((link) => link.href)`,
+    )
+    return urls.map((url) => relative(SITE, fileURLToPath(url)))
+  }
+
+  it.each([
+    ['secrets.grant', 'docs/api/secrets-node.html'],
+    ['tokens.create', 'docs/api/tokens-node.html'],
+    ['rotate secret', 'docs/blocks/secret-rotation.html'],
+    ['exit code', 'docs/blocks/tasks.html'],
+    ['evict', 'docs/blocks/nodes.html'],
+    ['SECRET_WRONG_ZONE', 'docs/reference/errors.html'],
+  ])('finds "%s" first in %s, and in no page of the manager', async (query, expected) => {
+    const results = await search('docs/README.html', query)
+    expect(results[0]).toBe(expected)
+    expect(results.filter((path) => path.startsWith('docs/manager/'))).toEqual([])
+  })
+
+  it('gives the manager its own search and navigation', async () => {
+    const results = await search('docs/manager/README.html', 'tokens.create')
+    expect(results.filter((path) => !path.startsWith('docs/manager/'))).toEqual([])
+    await page.keyboard.press('ArrowDown')
+    await page.keyboard.press('Enter')
+    await page.waitForURL('**/manager.tokens.create.html')
+    expect(await page.locator('h1').textContent()).toBe('manager.tokens.create')
+    expect(await page.locator('#tsd-nav-container a').first().textContent()).toBe('The ready-made manager')
+  })
+
+  it('closes the search for a result on the same page', async () => {
+    await search('docs/reference/errors.html', 'SECRET_WRONG_ZONE')
+    await page.locator('#tsd-search-results a').first().click()
+    await page.locator('#tsd-search').waitFor({ state: 'hidden' })
+    expect(page.url()).toMatch(/#secrets$/)
+  })
+
+  it('says when no section has the words', async () => {
+    expect(await search('docs/README.html', '<img src=x> (*:')).toEqual([])
+    expect(await page.locator('#tsd-search-status').textContent()).toMatch(/^No section/)
+  })
+
+  it('clips no code and no table at a width of 1,280 pixels', async () => {
+    await page.setViewportSize({ width: 1280, height: 800 })
+    await page.goto(urlOf('docs/README.html'))
+    // All pages have the same frame, so one page lays out the content of each.
+    const clipped = await page.evaluate(`${JSON.stringify([...pages])}.flatMap(([file, html]) => {
+      const content = new DOMParser().parseFromString(html, 'text/html').querySelector('.col-content')
+      document.querySelector('.col-content').replaceWith(content)
+      return [content, ...content.querySelectorAll('pre, pre code, table')]
+        .filter((box) => box.scrollWidth > box.clientWidth + 1)
+        .map((box) => file + ': ' + box.textContent.slice(0, 60))
+    })`)
+    expect(clipped).toEqual([])
+  })
+
+  it('has had no error in a script, and no request to a host', () => {
     expect(faults).toEqual([])
   })
 })

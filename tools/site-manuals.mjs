@@ -1,0 +1,77 @@
+// Gives the manuals of the SDK and of the manager each its own navigation and search index.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { deflateSync } from 'node:zlib'
+
+const MANAGER_HOME = 'docs/manager/README.html'
+const MANAGER_PAGES = /^(docs\/manager\/|chapters\/the-ready-made-manager)/
+/** Few readers want these pages, so their matches count less. */
+const MINOR_PAGES = /contributing|changelog|^packages\/|-parts\.html$/i
+
+const ENTITIES = { '&amp;': '&', '&lt;': '<', '&gt;': '>', '&quot;': '"', '&#39;': "'" }
+
+const textOf = (html) =>
+  html
+    .replaceAll(/<!--.*?-->|<button.*?<\/button>|<br\/>/gs, ' ')
+    .replaceAll(/<[^>]*>/g, '')
+    .replaceAll(/&[#\w]+;/g, (entity) => ENTITIES[entity] ?? entity)
+    .replaceAll(/\s+/g, ' ')
+    .trim()
+
+/** The names that a section of the reference defines: the members of a type, or error codes. */
+function namesDefinedIn(path, heading, html) {
+  if (path.endsWith('/errors.html')) return html.match(/(?<=<tr>\s*<td[^>]*><code[^>]*>)\w+/g) ?? []
+  if (!path.includes('/api/')) return []
+  if (!heading.startsWith('Type ')) return [heading]
+  const members = html.match(/(?<=<li><code[^>]*>)\w+/g) ?? []
+  return members.map((member) => `${heading.slice('Type '.length)}.${member}`)
+}
+
+/** Returns an entry of the search index for each heading of a page. */
+function sectionsOf(path, html) {
+  const content = html.slice(0, html.indexOf('<div class="col-sidebar">'))
+  const sections = [...content.matchAll(/<h\d id="([^"]+)"[^>]*>(.*?)<\/h\d>(.*?)(?=<h\d id=|$)/gs)]
+  const headings = sections.map(([, , heading]) => textOf(heading))
+  return sections.map(([, anchor, , body], at) => ({
+    url: at === 0 ? path : `${path}#${anchor}`,
+    page: headings[0],
+    heading: headings[at],
+    names: namesDefinedIn(path, headings[at], body),
+    text: textOf(body),
+    weight: MINOR_PAGES.test(path) ? 0.3 : 1,
+  }))
+}
+
+/** Each navigation ends with a link to the other manual. */
+function splitNavigation(navigation) {
+  const { children: managerChapters, ...managerHome } = navigation.find(({ path }) => path === MANAGER_HOME)
+  const sdkChapters = navigation.filter(({ path }) => path !== MANAGER_HOME)
+  return {
+    sdk: [...sdkChapters, managerHome],
+    manager: [managerHome, ...managerChapters, { ...sdkChapters[0], text: 'The manual of the SDK' }],
+  }
+}
+
+/** Collects the pages while TypeDoc renders them. Call the result afterwards, to write the scripts of both manuals. */
+export function separateManuals(renderer) {
+  const sections = { sdk: [], manager: [] }
+  let navigation
+
+  renderer.on('endPage', (page) => {
+    const manual = MANAGER_PAGES.test(page.url) ? 'manager' : 'sdk'
+    navigation ??= splitNavigation(renderer.theme.getNavigation(page.project))
+    if (!page.url.startsWith('chapters/')) sections[manual].push(...sectionsOf(page.url, page.contents))
+    page.contents = page.contents
+      .replace('<html ', `<html data-manual="${manual}" `)
+      .replace('assets/navigation.js', `assets/${manual}-navigation.js`)
+  })
+
+  return (assets) => {
+    writeFileSync(join(assets, 'search.js'), readFileSync(join(import.meta.dirname, 'site/search.js')))
+    for (const manual of Object.keys(sections)) {
+      const compressed = deflateSync(JSON.stringify(navigation[manual])).toString('base64')
+      writeFileSync(join(assets, `${manual}-navigation.js`), `window.navigationData = "${compressed}"`)
+      writeFileSync(join(assets, `${manual}-index.js`), `window.searchSections = ${JSON.stringify(sections[manual])}`)
+    }
+  }
+}
