@@ -1,0 +1,72 @@
+// Decides what a worker's next poll says that it already has. An empty `after` asks for a set at once, and an empty
+// `cursor` asks that the next set be complete. Only a complete set removes what a dishonest server has sent.
+
+import { type Clock, readMonotonic } from '@leastwise/base'
+import type { Answer } from '../protocol/answer.ts'
+
+/** A huge tag from one server would make all others refuse each request. */
+const MAX_TAG_LENGTH = 256
+// Limit (Secrets and tasks): time for which a worker takes only the changes of its tasks | $ | after the next change, it fetches all its tasks and values. That removes a task that a server has forged
+const MAX_INCREMENTS_MS = 3_600_000
+
+export interface PollPosition {
+  /** Returns the fields of the next poll. `heldCursor` is the cursor of the tasks that the worker holds. */
+  readonly beginPoll: (heldCursor: string) => { readonly after: string; readonly cursor: string }
+  /** Whether a server that this worker has called was evicted since `beginPoll`. */
+  readonly hasLostServer: () => boolean
+  readonly noteAppliedSet: (type: 'complete' | 'incremental') => void
+  /** Call it if a response could not be decoded or applied. A lost response needs no call. */
+  readonly noteInvalidAnswer: () => void
+  /**
+   * Takes the tags of a response, and returns whether they have changed.
+   *
+   * @param continuesList - Whether the next list of evictions may continue the list of this response.
+   */
+  readonly advance: (answer: Answer, continuesList: boolean) => boolean
+}
+
+/** @param countEvictedServers - Without it, the worker cannot notice a server's eviction, so each set is complete. */
+export function createPollPosition(clock: Clock, countEvictedServers: (() => number) | undefined): PollPosition {
+  let after = ''
+  let lastTag = ''
+  let evictedServerCount = 0
+  let needsCompleteSet = true
+  let lastCompleteSetAt = 0
+  let lastSetAt = 0
+
+  const hasLostServer = (): boolean => (countEvictedServers?.() ?? 0) > evictedServerCount
+  return {
+    hasLostServer,
+    beginPoll: (heldCursor) => {
+      const isCompleteSetOld = Math.abs(lastSetAt - lastCompleteSetAt) >= MAX_INCREMENTS_MS
+      // An evicted server may have sent its own tasks with the true tag.
+      if (hasLostServer() || isCompleteSetOld) {
+        after = ''
+        lastTag = ''
+      }
+      evictedServerCount = countEvictedServers?.() ?? 0
+      if (after.length > MAX_TAG_LENGTH) after = ''
+      if (after === '' || countEvictedServers === undefined) needsCompleteSet = true
+      return { after, cursor: needsCompleteSet ? '' : heldCursor }
+    },
+    noteAppliedSet: (type) => {
+      lastSetAt = readMonotonic(clock)
+      if (type !== 'complete') return
+      lastCompleteSetAt = lastSetAt
+      needsCompleteSet = false
+    },
+    noteInvalidAnswer: () => {
+      needsCompleteSet = true
+    },
+    advance: ({ tag, held }, continuesList) => {
+      if (tag === null) {
+        if (!continuesList) after = lastTag
+        return false
+      }
+      const hasChanged = tag !== lastTag
+      lastTag = tag
+      after = continuesList ? (held ?? tag) : tag
+      return hasChanged
+    },
+  }
+}
