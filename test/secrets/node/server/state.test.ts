@@ -1,11 +1,13 @@
+import { listSecrets } from '@leastwise/secrets'
 import { expect, it } from 'vitest'
+import { snapshotOfSecrets } from '../../../../packages/secrets/src/node/server/secrets-snapshot.ts'
 import {
   decideSecrets,
+  decideZones,
   evolveSecrets,
   INITIAL_SECRETS,
   type SecretsState,
   type StoredEvent,
-  snapshotOfSecrets,
 } from '../../../../packages/secrets/src/node/server/secrets-state.ts'
 
 const eventsOf = (state: SecretsState) => JSON.parse(`[${[...snapshotOfSecrets(state)].join()}]`) as StoredEvent[]
@@ -34,4 +36,24 @@ it('a snapshot has the current value, also after an earlier one was encrypted in
   const text = JSON.stringify(eventsOf(decideSecrets(before, [update]).reduce(evolveSecrets, before)))
   expect(text).toContain(btoa('latest'))
   expect(text).not.toContain(btoa('former'))
+})
+
+it('a snapshot of several pieces has the current secrets, zones and grants, and nothing of an earlier one', () => {
+  let state = INITIAL_SECRETS
+  /** Each step fills the cache. */
+  const apply = (events: readonly StoredEvent[]): void => {
+    state = events.reduce(evolveSecrets, state)
+    const reopened = eventsOf(state).reduce(evolveSecrets, INITIAL_SECRETS)
+    expect(reopened.grantIds.get('job')).toBe(state.grantIds.get('job'))
+    expect(listSecrets(reopened.catalogue)).toEqual(listSecrets(state.catalogue))
+  }
+  for (const id of ['a', 'b', 'c'])
+    apply(decideSecrets(state, [{ type: 'create', id, name: id, value: Buffer.alloc(30_000, id), labels: {}, now: 1 }]))
+  expect([...snapshotOfSecrets(state)]).toHaveLength(2)
+  const grant = { type: 'grant', taskId: 'job', nodeId: 'n', references: [] } as const
+  apply(decideSecrets(state, [grant]))
+  apply(decideSecrets(state, [{ type: 'release', taskId: 'job' }, grant]))
+  apply(decideZones(state, 'a', ['pay']))
+  apply(decideSecrets(state, [{ type: 'remove', id: 'b' }]))
+  expect(JSON.stringify(eventsOf(state))).not.toContain(btoa('bbbbbb'))
 })

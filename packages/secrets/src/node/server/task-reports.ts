@@ -8,21 +8,27 @@ import type { ServerParts } from './server-parts.ts'
 
 const MAX_BLOCKED_IN_POLL = 200
 
-/** Returns each task of the node whose grant is among `ids`, with its position there. */
-function ownTasks(
-  { catalogue, taskIds }: SecretsState,
-  nodeId: string,
-  ids: readonly unknown[],
-): readonly { readonly taskId: string; readonly at: number }[] {
-  const positions = new Map(ids.map((id, at) => [id, at]))
-  const own = partsOf(catalogue).tasksByNode.get(nodeId)
-  const found = [...positions].flatMap(([id, at]) => {
-    const taskId = typeof id === 'string' ? taskIds.get(id) : undefined
-    return taskId !== undefined && own?.has(taskId) === true ? [{ taskId, at }] : []
-  })
-  return found.sort((a, b) => byText(a.taskId, b.taskId))
+interface ReportedTask {
+  readonly taskId: string
+  /** The position of its grant in the worker's report. */
+  readonly position: number
 }
 
+/** Returns the tasks of the reported grants. It ignores each grant that is released, or belongs to another node. */
+function findOwnTasks(state: SecretsState, nodeId: string, grantIds: readonly unknown[]): readonly ReportedTask[] {
+  const tasksOfNode = partsOf(state.catalogue).tasksByNode.get(nodeId)
+  // A grant that is listed twice counts once.
+  const positions = new Map(grantIds.map((grantId, position) => [grantId, position]))
+  const ownTasks: ReportedTask[] = []
+  for (const [grantId, position] of positions) {
+    const taskId = typeof grantId === 'string' ? state.taskIds.get(grantId) : undefined
+    const isOwnTask = taskId !== undefined && tasksOfNode?.has(taskId) === true
+    if (isOwnTask) ownTasks.push({ taskId, position })
+  }
+  return ownTasks.sort((a, b) => byText(a.taskId, b.taskId))
+}
+
+/** Releases the tasks that a worker reports as ended, and emits `task-ended` for each. */
 export async function takeEnded(
   { stored, emit }: ServerParts,
   nodeId: string,
@@ -31,16 +37,18 @@ export async function takeEnded(
 ): Promise<void> {
   const codes: readonly unknown[] = Array.isArray(exitCodes) ? exitCodes : []
   await endTasks(stored, emit, (state) =>
-    ownTasks(state, nodeId, ended).map(({ taskId, at }) => endedWith({ taskId, nodeId }, codes[at])),
+    findOwnTasks(state, nodeId, ended).map(({ taskId, position }) => endedWith({ taskId, nodeId }, codes[position])),
   )
 }
 
+/** Emits `task-blocked` for each task that a worker could not start. Those tasks keep their grants. */
 export async function takeBlocked(
   { stored, emit }: ServerParts,
   nodeId: string,
   blocked: readonly unknown[],
 ): Promise<void> {
   if (emit === undefined || blocked.length === 0) return
-  for (const { taskId } of ownTasks(await stored.sync(), nodeId, blocked.slice(0, MAX_BLOCKED_IN_POLL)))
+  const state = await stored.sync()
+  for (const { taskId } of findOwnTasks(state, nodeId, blocked.slice(0, MAX_BLOCKED_IN_POLL)))
     emit({ event: 'task-blocked', taskId, nodeId })
 }

@@ -1,0 +1,134 @@
+// Decides which tasks and secrets a node gets. It gets a task only if the task is granted to it, and all secrets of the
+// task allow its zone. It gets only the secrets of those tasks.
+
+import { checkNoInheritedZone, formatHex } from '@leastwise/base'
+import { systemDigest } from '@leastwise/base/node'
+import { byText } from '../../catalogue/catalogue-history.ts'
+import type { CatalogueParts, GrantedTask, TaskSet } from '../../catalogue/catalogue-parts.ts'
+import { partsOf } from '../../catalogue/catalogue-state.ts'
+import { PersistentMap } from '../../catalogue/persistent-map.ts'
+import type { SentTask } from '../protocol/answer.ts'
+import type { SecretsState } from './secrets-state.ts'
+
+const HASH_BYTES = 16
+
+type AllSecrets = CatalogueParts['secrets']
+
+interface ListedSecret {
+  readonly id: string
+  readonly name: string
+  readonly version: number
+  /** `ID:VERSION`, which names one value. */
+  readonly versionedId: string
+}
+
+/** What a view was computed from. */
+interface ViewSource {
+  readonly zone: string
+  readonly grantedTasks: TaskSet
+  /** A strong reference would keep removed values in memory. */
+  readonly allSecrets: WeakRef<AllSecrets>
+}
+
+/** What a node should hold. A view has no values, so a server may keep it after a secret is removed. */
+export interface NodeView {
+  /** Sorted by `taskId`. */
+  readonly tasks: readonly SentTask[]
+  /** Sorted by `id`. */
+  readonly secrets: readonly ListedSecret[]
+  /** It changes with the grants and the versions. Each server of each release computes the same hash. */
+  readonly hash: string
+  readonly source: ViewSource
+}
+
+/** A secret without zones allows each zone. */
+const allowsZone = (allSecrets: AllSecrets, secretId: string, zone: string): boolean =>
+  allSecrets.get(secretId)?.zones?.includes(zone) ?? true
+
+/** `grant` has checked the zone too. But since then, a host may have given the node's id to a node of another zone. */
+const fitsZone = (allSecrets: AllSecrets, task: GrantedTask, zone: string): boolean =>
+  task.secretIds.every((secretId) => allowsZone(allSecrets, secretId, zone))
+
+function hashOf(tasks: NodeView['tasks'], secrets: NodeView['secrets']): string {
+  const grantIds = tasks.map(({ id }) => id)
+  const versionedIds = secrets.map(({ versionedId }) => versionedId)
+  const digest = systemDigest.sha256(Buffer.from(grantIds.concat(versionedIds).join()))
+  return formatHex(digest, 0, HASH_BYTES)
+}
+
+function secretIdsOf(tasks: NodeView['tasks']): Set<string> {
+  const secretIds = new Set<string>()
+  for (const task of tasks) for (const secretId of task.secretIds) secretIds.add(secretId)
+  return secretIds
+}
+
+/** Whether a view is still right, apart from the tasks that were granted or released since. */
+function isReusable({ source, tasks, secrets }: NodeView, allSecrets: AllSecrets, zone: string): boolean {
+  const omitsTasks = tasks.length !== source.grantedTasks.size
+  if (omitsTasks || source.zone !== zone) return false
+  if (source.allSecrets.deref() === allSecrets) return true
+  return secrets.every(
+    ({ id, version }) => allSecrets.get(id)?.valueVersion === version && allowsZone(allSecrets, id, zone),
+  )
+}
+
+function listTasks(state: SecretsState, { grantedTasks, zone }: ViewSource, baseView?: NodeView): NodeView['tasks'] {
+  const allSecrets = partsOf(state.catalogue).secrets
+  const changedTaskIds = new Set(grantedTasks.changedSince(baseView?.source.grantedTasks ?? PersistentMap.empty()))
+  const tasks = baseView?.tasks.filter(({ taskId }) => !changedTaskIds.has(taskId)) ?? []
+  for (const taskId of changedTaskIds) {
+    const task = grantedTasks.get(taskId)
+    if (task === undefined || !fitsZone(allSecrets, task, zone)) continue
+    tasks.push({ ...task, id: state.grantIds.get(taskId) ?? '', taskId })
+  }
+  return tasks.sort((a, b) => byText(a.taskId, b.taskId))
+}
+
+function listSecrets(allSecrets: AllSecrets, tasks: NodeView['tasks'], baseView?: NodeView): NodeView['secrets'] {
+  const unlistedIds = secretIdsOf(tasks)
+  const secrets: ListedSecret[] = []
+  for (const secret of baseView?.secrets ?? []) {
+    const isStillNeeded = unlistedIds.delete(secret.id)
+    if (isStillNeeded) secrets.push(secret)
+  }
+  for (const id of unlistedIds) {
+    const secret = allSecrets.get(id)
+    if (secret === undefined) continue
+    const version = secret.valueVersion
+    secrets.push({ id, name: secret.name, version, versionedId: `${id}:${version}` })
+  }
+  return secrets.sort((a, b) => byText(a.id, b.id))
+}
+
+/**
+ * Returns the view of a node in one state.
+ *
+ * @param lastView - Another view of that node. It only saves time: the result is the same without it.
+ */
+export function computeView(state: SecretsState, nodeId: string, zone: string, lastView?: NodeView): NodeView {
+  checkNoInheritedZone()
+  const { secrets: allSecrets, tasksByNode } = partsOf(state.catalogue)
+  const grantedTasks: TaskSet = tasksByNode.get(nodeId) ?? PersistentMap.empty()
+  const source = { zone, grantedTasks, allSecrets: new WeakRef(allSecrets) }
+  const baseView = lastView !== undefined && isReusable(lastView, allSecrets, zone) ? lastView : undefined
+  if (baseView?.source.grantedTasks === grantedTasks) return { ...baseView, source }
+
+  const tasks = listTasks(state, source, baseView)
+  const secrets = listSecrets(allSecrets, tasks, baseView)
+  return { tasks, secrets, hash: hashOf(tasks, secrets), source }
+}
+
+/**
+ * Removes the tasks that a later state has released, or no longer allows in the node's zone. It adds nothing from that
+ * state, whose values may have been put after an eviction that this process has not read yet.
+ */
+export function withoutWithdrawnTasks(view: NodeView, laterState: SecretsState): NodeView {
+  const laterSecrets = partsOf(laterState.catalogue).secrets
+  const isStillGranted = (task: SentTask): boolean => laterState.grantIds.get(task.taskId) === task.id
+  const tasks = view.tasks.filter((task) => isStillGranted(task) && fitsZone(laterSecrets, task, view.source.zone))
+  if (tasks.length === view.tasks.length) return view
+
+  const neededIds = secretIdsOf(tasks)
+  const secrets = view.secrets.filter(({ id }) => neededIds.has(id))
+  return { tasks, secrets, hash: hashOf(tasks, secrets), source: view.source }
+}

@@ -1,0 +1,51 @@
+// Remembers two views for each node with tasks, so that a poll can get only the changes. A cursor is looked up only
+// among the views of the node that has sent it.
+
+import type { AssignmentSet } from '../../assignments/assignment-set.ts'
+import type { SentTask } from '../protocol/answer.ts'
+import { computeView, type NodeView, withoutWithdrawnTasks } from './node-view.ts'
+import type { PollRequest } from './poll-request.ts'
+import { hasTasks, type SecretsState } from './secrets-state.ts'
+import { completeSetOf, incrementalSetOf } from './view-sets.ts'
+
+interface CachedViews {
+  readonly lastView: NodeView
+  /** The view that the worker's cursor names. It stays until the next cursor, because a response may get lost. */
+  readonly heldView: NodeView | undefined
+}
+
+export interface ViewCache {
+  /** Returns the node's view in `state`, without the tasks that were withdrawn since. */
+  readonly viewFor: (state: SecretsState, request: PollRequest, zone: string | undefined) => NodeView
+  /** Returns the changes since the request's cursor if this process knows that cursor, or else a complete set. */
+  readonly setFor: (state: SecretsState, request: PollRequest, view: NodeView) => AssignmentSet<SentTask>
+  readonly forget: (nodeId: string) => void
+}
+
+export function createViewCache(newestState: () => SecretsState): ViewCache {
+  const viewsByNode = new Map<string, CachedViews>()
+
+  const remember = ({ nodeId, cursor }: PollRequest, view: NodeView): void => {
+    const cached = viewsByNode.get(nodeId)
+    const candidates = cached === undefined ? [view] : [view, cached.lastView]
+    const heldView = candidates.find(({ hash }) => hash === cursor) ?? cached?.heldView
+    viewsByNode.set(nodeId, { lastView: view, heldView })
+  }
+  return {
+    viewFor: (state, request, zone = '') => {
+      const { nodeId } = request
+      let view = computeView(state, nodeId, zone, viewsByNode.get(nodeId)?.lastView)
+      if (newestState() !== state) view = withoutWithdrawnTasks(view, newestState())
+      if (hasTasks(newestState(), nodeId)) remember(request, view)
+      return view
+    },
+    setFor: (state, { nodeId, cursor }, view) => {
+      if (cursor === undefined) return completeSetOf(state, view)
+      const heldView = viewsByNode.get(nodeId)?.heldView
+      // An incremental set must change the cursor.
+      if (heldView?.hash === cursor && cursor !== view.hash) return incrementalSetOf(state, heldView, view)
+      return { ...completeSetOf(state, view), resultsIn: view.hash }
+    },
+    forget: (nodeId) => void viewsByNode.delete(nodeId),
+  }
+}
