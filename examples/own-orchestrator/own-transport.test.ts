@@ -47,7 +47,7 @@ async function setUp(t: TestContext) {
     }
   }
   await one.secrets.put('card', '4242', { zones: ['pay'] })
-  return { clock, one, startWorker, until }
+  return { clock, one, two, startWorker, until }
 }
 
 test('a secret reaches only a task in its zone, follows a change, and ends with the task', async (t) => {
@@ -82,4 +82,15 @@ test('an evicted worker wipes its files, and its task moves to another worker', 
   await second.grant('bill')
   await until(() => second.read('bill') === '4242')
   assert.deepEqual([await first.ended, existsSync(first.tasks.get('bill')!)], ['evicted', false])
+})
+
+test('a machine gets no certificate if its token is revoked while the CA signs', async (t) => {
+  const { one, two, startWorker } = await setUp(t)
+  const { id, token } = await one.tokens.create({ role: 'worker' })
+  const { sign } = two.ca
+  t.mock.method(two.ca, 'sign', async (...request: Parameters<typeof sign>) => {
+    await one.tokens.revoke(id)
+    return await sign(...request)
+  })
+  await assert.rejects(startWorker({ token, trustBundle: one.ca.trustBundle }), { code: 'TOKEN_REVOKED' })
 })

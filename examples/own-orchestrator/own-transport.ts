@@ -18,9 +18,17 @@ export async function openServer(home: Home & WithClock, shared: Shared) {
   const secrets = await openSecrets({ ...shared, ca })
   const me = await openIdentity({ ...home, unlockKey: shared.unlockKey, ca })
 
+  async function join(csr: string, token: string) {
+    const grant = await tokens.redeem(token, { csr })
+    const certificate = await ca.sign(csr, grant)
+    // The token may have been revoked while the CA signed. The same request costs no further use.
+    await tokens.redeem(token, { csr })
+    return certificate
+  }
+
   /** Id, role and zone come from a token or a certificate, and never from the body. */
   async function answer(path: string, { csr, token, after }: Body, peerOf: () => ReturnType<Identity['peerOf']>) {
-    if (path === '/join') return await ca.sign(csr, await tokens.redeem(token, { csr }))
+    if (path === '/join') return await join(csr, token)
     if (path === '/renew') return await ca.renew(csr, peerOf)
     return await secrets.assignments(peerOf(), after)
   }
@@ -34,7 +42,7 @@ export async function openServer(home: Home & WithClock, shared: Shared) {
     for (const block of [me, secrets, tokens, ca]) await block.close()
   }
 
-  return { ca, secrets, me, answer, invite, close }
+  return { ca, tokens, secrets, me, answer, invite, close }
 }
 
 /** Only the first start needs the token and the trust bundle of an invitation. */

@@ -24,6 +24,7 @@ import { parseRequest } from './ca/read-request.ts'
 import { createRenewPeer } from './ca/renew-peer.ts'
 import { reportChanges } from './ca/report-changes.ts'
 import { rotateRoot } from './ca/rotate-root.ts'
+import { trackRunningJoins } from './ca/running-joins.ts'
 import { createExpiryTest, readTemporary } from './ca/temporary-nodes.ts'
 import { TYPES } from './given-files.ts'
 
@@ -120,9 +121,10 @@ export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
     const issuers = await openIssuers(options, log.state(), lifetimeMs)
     const publisher = createCaPublisher(log, issuers)
     const restored = createRestoreWarning(log)
-    const sign = createSign(log, issuers, restored, { rsa: options.rsa === true, temporary, emit })
+    const joins = trackRunningJoins()
+    const sign = createSign(log, issuers, restored, { rsa: options.rsa === true, temporary, joins, emit })
     const renewPeer = createRenewPeer(sign, emit)
-    const renew = createRenew(log, sign, restored, { ...options, graceMs, lifetimeMs, renewPeer })
+    const renew = createRenew(log, sign, restored, { ...options, graceMs, lifetimeMs, renewPeer, joins })
     const { signHost, signHostOf } = createHostSigning(log, issuers, options, emit)
     const warnOfRoots = createRootWarnings(log, issuers)
     await warnOfRoots()
@@ -175,7 +177,15 @@ export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
       return await publisher.since(held)
     }
     const isExpired = createExpiryTest(log, temporary)
-    linkCa(ca, block, log, { isNew, notice: restored.notice, since, isFresh: publisher.isFresh, isExpired, signHostOf })
+    linkCa(ca, block, log, {
+      isNew,
+      notice: restored.notice,
+      since,
+      isFresh: publisher.isFresh,
+      isExpired,
+      signHostOf,
+      beginJoin: joins.begin,
+    })
     return ca
   })
 }

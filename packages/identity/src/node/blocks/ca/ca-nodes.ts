@@ -6,6 +6,7 @@ import type { Zone } from '../../../certificate/zone.ts'
 import { IdentityError } from '../../../errors.ts'
 import type { Eviction } from '../../../eviction/eviction.ts'
 import { evictionBook } from '../../../eviction/eviction-book.ts'
+import { isSerialEvicted } from '../../../eviction/eviction-set.ts'
 import { ofCertificates } from '../../../eviction/evictions-from.ts'
 import { backdateFor } from '../../../issuing/lifetime.ts'
 import { renewsTooOften } from '../../../membership/accepted-certificates.ts'
@@ -76,7 +77,8 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   // A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted.
   const certificates = node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
   const { serial, at = 0, notAfter = 0 } = certificates.at(-1) ?? {}
-  if (node.csr === request && serial === node.serial && now < (at + notAfter) / 2)
+  const isWithheld = serial !== undefined && isSerialEvicted(state.book.set, serial, times.past)
+  if (node.csr === request && serial === node.serial && now < (at + notAfter) / 2 && !isWithheld)
     return { ...kept, repeated: node.certificate }
   if (renewsTooOften({ certificates }, now))
     throw new IdentityError(

@@ -19,6 +19,7 @@ import type { Ca, CaOptions } from './ca-types.ts'
 import { copyAnswer } from './copy-answer.ts'
 import { parseRequest } from './read-request.ts'
 import type { RenewPeer } from './renew-peer.ts'
+import type { RunningJoins } from './running-joins.ts'
 
 /** A recorded request gives nobody a key. Without this limit, its replay would keep a dead node a member. */
 // Limit (Certificates): difference between the clocks of `openCa` and of an expired node that returns | $ | `RECOVERY_CHALLENGE_EXPIRED`
@@ -40,6 +41,7 @@ interface RenewOptions extends Pick<CaOptions, 'rsa'> {
   readonly graceMs: number
   readonly lifetimeMs: number
   readonly renewPeer: RenewPeer
+  readonly joins: RunningJoins
 }
 
 /** Returns `ca.renew`. */
@@ -57,6 +59,10 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
     const { node: proven, last: from } = lastCertified(await log.sync(), nodeId)
     if (!(await isLinked(keyLinks, { clusterId, nodeId, from, to: csr }, systemVerifier))) throw superseded()
     if (hasOlderKeyLink(keyLinks, from.publicKey)) restored.warn(nodeId)
+    // The node's join may still be running, and may yet withhold the certificate of this key.
+    const join = options.joins.find(from.publicKey, nodeId)
+    await join?.syncTokens()
+    join?.checkToken()
 
     // An eviction, a promotion or a renewal by another key may happen before the certificate is stored.
     const check = (state: CaState, { now }: CaTimes): undefined => {
