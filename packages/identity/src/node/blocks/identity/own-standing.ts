@@ -1,0 +1,28 @@
+// Warns a server of its own eviction or demotion. A server is one of `ca.nodes()`, so a cleanup can hit it by mistake,
+// and only its workers would see errors.
+
+import { type Block, emitWarning, LIST_WATCH, type ListWatch } from '@leastwise/base/node'
+import type { Ca, CaNode } from '../ca/ca-types.ts'
+import { storedIdentityIn } from './open-by-join.ts'
+
+/** Watches the server's own node until its identity closes. It also sees the changes of other processes. */
+export function watchOwnStanding(block: Block, ca: Ca, nodeId: string): void {
+  const watch = Reflect.get(ca, LIST_WATCH) as ListWatch
+  const readStanding = (): string | undefined =>
+    watch.isEvicted?.(nodeId) === true ? 'evicted' : (watch.node?.(nodeId) as CaNode | null | undefined)?.role
+  let standing = readStanding()
+  const stopWatching = watch.follow(() => {
+    const formerStanding = standing
+    standing = readStanding()
+    if (standing === formerStanding) return
+    if (standing === 'evicted')
+      emitWarning(
+        `the CA has evicted this server's own node ${nodeId}, so workers refuse this server; to give it a new id, stop it and remove ${storedIdentityIn(block)}`,
+      )
+    if (standing === 'worker')
+      emitWarning(
+        `the CA has demoted this server's own node ${nodeId}, so workers refuse this server; to undo that, call ca.setRole with this id and the role manager`,
+      )
+  })
+  block.closing.addEventListener('abort', stopWatching)
+}
