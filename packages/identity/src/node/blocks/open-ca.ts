@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { checkOptions, copyArgument, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { checkOptions, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
 import { BLOCK_OPTION_TYPES, type Block, openBlock, systemRandom, type WithStorage } from '@leastwise/base/node'
 import { parseClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'
@@ -16,9 +16,10 @@ import { createRestoreWarning } from './ca/ca-restore-warning.ts'
 import { type CaRootOptions, copyRootOptions, prepareRoot } from './ca/ca-root.ts'
 import { createRootWarnings } from './ca/ca-root-warnings.ts'
 import { decideManualEnd, targetOf } from './ca/ca-rotation.ts'
-import { checkLifetime, createSign, isPeer } from './ca/ca-sign.ts'
+import { createSign } from './ca/ca-sign.ts'
 import type { Ca, CaOptions, OpenCa } from './ca/ca-types.ts'
 import { expectCluster } from './ca/expected-cluster.ts'
+import { checkLifetime, copyGrant, isPeer } from './ca/grant.ts'
 import { createNodeMethods } from './ca/node-methods.ts'
 import { parseRequest } from './ca/read-request.ts'
 import { createRenewPeer } from './ca/renew-peer.ts'
@@ -138,7 +139,7 @@ export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
       },
       clusterId: authorityOf(log.state()).clusterId,
       sign: async (csr, given) => {
-        const grant = copyArgument(given)
+        const grant = copyGrant(given)
         block.checkOpen()
         void warnOfRoots()
         return isPeer(grant) ? await renewPeer(await parseRequest(csr, options), grant) : await sign(csr, grant)

@@ -1,6 +1,6 @@
 // Certificates for host names. The CA stores nothing about them, so they cannot be revoked.
 
-import { checkOption, checkOptions, copyArgument } from '@leastwise/base'
+import { checkOption, checkOptions } from '@leastwise/base'
 import { type Emit, systemDigest, systemRandom } from '@leastwise/base/node'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -13,13 +13,14 @@ import type { PeerIdentity } from '../../../verifying/verify.ts'
 import { systemVerifier } from '../../keys/signer.ts'
 import { TYPES } from '../given-files.ts'
 import type { CaState, CaTimes } from './ca-events.ts'
-import { type Issuers, MIN_CA_LIFETIME_MS } from './ca-issuers.ts'
+import type { Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { describeNode } from './ca-nodes.ts'
 import { targetOf } from './ca-rotation.ts'
-import { checkLifetime, issuingRootOf } from './ca-sign.ts'
+import { issuingRootOf } from './ca-sign.ts'
 import type { CaOptions, OpenCa } from './ca-types.ts'
 import { copyAnswer } from './copy-answer.ts'
+import { checkLifetime, copyGrant, MIN_CA_LIFETIME_MS } from './grant.ts'
 import { parseRequest, requestIn } from './read-request.ts'
 import { checkExposedPeer } from './renew-peer.ts'
 
@@ -79,7 +80,12 @@ export function createHostSigning(
   }
   return {
     signHost: async (given, grant) => {
-      const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions('ca.signHost', copyArgument(grant), GRANT, TYPES)
+      const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions(
+        'ca.signHost',
+        copyGrant(grant, GRANT),
+        GRANT,
+        TYPES,
+      )
       checkLifetime(lifetimeMs)
       checkOption('ca.signHost', 'csr', requestIn(given), 'PEM, DER or an object of @peculiar/x509', TYPES)
       const csr = await parseRequest(given, options)

@@ -17,6 +17,7 @@ import type { RestoreWarning } from './ca-restore-warning.ts'
 import type { Sign } from './ca-sign.ts'
 import type { Ca, CaOptions } from './ca-types.ts'
 import { copyAnswer } from './copy-answer.ts'
+import { copyGrant } from './grant.ts'
 import { parseRequest } from './read-request.ts'
 import type { RenewPeer } from './renew-peer.ts'
 import type { RunningJoins } from './running-joins.ts'
@@ -83,6 +84,8 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
     checkOption('ca.renew', 'peerOf', peerOf, 'a function', TYPES)
     const csr = await parseRequest(given, options)
     const claim = returnClaimOf(csr)
-    return claim === null ? await options.renewPeer(csr, await copyAnswer(peerOf())) : await admitReturn(csr, claim)
+    return claim === null
+      ? await options.renewPeer(csr, await copyAnswer(peerOf(), copyGrant))
+      : await admitReturn(csr, claim)
   }
 }

@@ -6,8 +6,9 @@ import { checkZone } from '../../../helpers/argument-checks.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { CaLog } from './ca-log.ts'
 import { zoneOf } from './ca-nodes.ts'
-import { checkLifetime, type TemporaryZones } from './ca-sign.ts'
+import type { TemporaryZones } from './ca-sign.ts'
 import type { CaOptions } from './ca-types.ts'
+import { checkLifetime } from './grant.ts'
 
 const DEFAULT_LIFETIME_MS = 3_600_000
 /** A node that has asked for a certificate within this time is alive, although the issuer gives it none. */

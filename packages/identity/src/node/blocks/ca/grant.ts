@@ -1,0 +1,76 @@
+// Copies and checks the grant that a host passes to `ca.sign`. A grant says which identity a certificate gets.
+
+import {
+  checkNoInheritedZone,
+  checkObject,
+  checkWholeNumber,
+  copyArgument,
+  hideCredentials,
+  RENEWAL_ID_PREFIX,
+} from '@leastwise/base'
+import { IdentityError } from '../../../errors.ts'
+import { checkNodeId, checkRole, checkZone } from '../../../helpers/argument-checks.ts'
+import type { ShownToCa } from './ca-restore-warning.ts'
+import type { CaGrant } from './ca-types.ts'
+
+/** A node renews at half of the lifetime, and at most once in five seconds. */
+// Limit (Certificates): shortest lifetime of a certificate of `openCa` | $ | `LIFETIME_TOO_SHORT`
+export const MIN_CA_LIFETIME_MS = 10_000
+
+export function checkLifetime(lifetimeMs: number): void {
+  checkWholeNumber('lifetimeMs', lifetimeMs)
+  if (lifetimeMs < MIN_CA_LIFETIME_MS)
+    throw new IdentityError('LIFETIME_TOO_SHORT', 'lifetimeMs is under 10 seconds; give the lifetime in milliseconds')
+}
+
+/** The fields of a grant, and the other fields of the results of `tokens.redeem` and `identity.peerOf`. */
+const GRANT_FIELDS: Readonly<Record<keyof CaGrant, true> & Record<string, true>> = {
+  nodeId: true,
+  role: true,
+  zone: true,
+  lifetimeMs: true,
+  tokenId: true,
+  clusterId: true,
+  serial: true,
+  notBefore: true,
+  notAfter: true,
+  fingerprint: true,
+}
+
+function allKeysOf(value: object | null): readonly PropertyKey[] {
+  if (value === null || value === Object.prototype) return []
+  return [...Reflect.ownKeys(value), ...allKeysOf(Reflect.getPrototypeOf(value))]
+}
+
+/** Copies a grant, and reads only its known fields. It may be a row of an ORM, whose other getters run queries. */
+export function copyGrant<Grant>(grant: Grant, knownFields: object = GRANT_FIELDS): Grant {
+  if (typeof grant !== 'object') return grant
+  const otherKeys = allKeysOf(grant).filter((key) => !Object.hasOwn(knownFields, key))
+  return copyArgument(grant, otherKeys)
+}
+
+export function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
+  checkNoInheritedZone()
+  checkObject('grant', grant)
+  if (typeof grant.nodeId === 'string' && grant.nodeId.startsWith(RENEWAL_ID_PREFIX))
+    throw new IdentityError(
+      'TOKEN_NOT_FOR_RENEWAL',
+      'the request is the renewal of an expired machine; pass it to ca.renew',
+    )
+  checkNodeId('grant.nodeId', grant.nodeId)
+  checkRole('grant.role', grant.role)
+  if (grant.zone !== undefined) checkZone('grant.zone', grant.zone)
+  const unknownField = Object.keys(grant).find((name) => !Object.hasOwn(GRANT_FIELDS, name))
+  if (unknownField !== undefined)
+    throw new TypeError(
+      `ca.sign: a grant has no field ${JSON.stringify(hideCredentials(unknownField))}; it has nodeId, role, zone, lifetimeMs`,
+    )
+  if ('clusterId' in grant && grant.clusterId !== clusterId)
+    throw new IdentityError('PEER_WRONG_CLUSTER', 'the grant is for a node of another CA; let that CA sign')
+  if (grant.nodeId === signerId)
+    throw new IdentityError('NODE_EXISTS', 'the CA signs its lists with this id; choose another one')
+}
+
+/** Whether the grant is a result of `identity.peerOf`, which makes the request a renewal. */
+export const isPeer = (grant: CaGrant): grant is CaGrant & ShownToCa =>
+  ['serial', 'notBefore', 'notAfter'].every((name) => name in Object(grant))
