@@ -1,0 +1,39 @@
+// The events that the CA adds to each commit by itself: it stores the time, drops expired evictions, and ends a root
+// rotation that waits for nobody.
+
+import { evictionBook } from '../../../eviction/eviction-book.ts'
+import { type CaEvent, type CaState, type CaTimes, evolveCa } from './ca-events.ts'
+import { decideRotationEnd } from './ca-rotation.ts'
+import { decideShorterLead, decideStoredTime, STORE_TIME_EVERY_MS } from './ca-time.ts'
+import { createCleanup } from './withdrawn-certificates.ts'
+
+/** Returns the events of one commit, or throws to refuse it. It runs again if another process has written first. */
+export type Decide = (state: CaState, times: CaTimes) => readonly CaEvent[]
+
+/** Returns a function that adds the due housekeeping to a decision. */
+export function createHousekeeping(
+  openedAt: number,
+  readTimes: () => CaTimes,
+): (decide: Decide) => (state: CaState) => readonly CaEvent[] {
+  const decideCleanup = createCleanup()
+  const decideChores: Decide = (state, times) => {
+    const events: CaEvent[] = []
+    // A restored state has lower numbers than the lists that machines have seen. The time of this start is higher.
+    if (state.listNumber < openedAt) events.push({ type: 'counters-raised', listNumber: openedAt })
+    if (state.crlNumber < openedAt) events.push({ type: 'counters-raised', crlNumber: openedAt })
+    if (times.past - state.past >= STORE_TIME_EVERY_MS) {
+      events.push(decideStoredTime(state, times))
+      events.push(...evictionBook.decide(state.book, { type: 'forget-ended', now: times.past }))
+    }
+    return [...events, ...decideShorterLead(state, times), ...decideCleanup(state, times)]
+  }
+  return (decide) => (storedState) => {
+    const times = readTimes()
+    const chores = decideChores(storedState, times)
+    const state = chores.reduce(evolveCa, storedState)
+    const events = decide(state, times)
+    const isRotating = state.authority.phase === 'rotating' || events.some(({ type }) => type === 'rotation-started')
+    const rotationEnd = isRotating ? decideRotationEnd(events.reduce(evolveCa, state), times) : []
+    return [...chores, ...events, ...rotationEnd]
+  }
+}
