@@ -141,6 +141,9 @@ export interface Identity extends BlockMethods, IdentityClients {
    * Returns options for `request` of `node:https`. Requests use the current certificate, also after a renewal, and
    * refuse an evicted server.
    *
+   * Calls for the same server share one agent. The identity keeps the agents of the first 1,024 servers. A later agent
+   * stays the same while your code or a connection holds it, and is then garbage collected.
+   *
    * @param server - The role or the id that the server must have, and its zone. The default is the role `manager`.
    */
   readonly clientOptions: (
