@@ -66,7 +66,7 @@ function describePackage(name, sectionOfRow) {
   // A comment `// Note: …` at the start of a line is printed above the table.
   const note = /^\/\/ Note: (.*(?:\n\/\/.*)*)/m.exec(source)?.[1].replaceAll('\n//', '').concat('\n\n') ?? ''
   const section = ROLES.includes(name) ? TOP : name
-  return `## ${section}\n\n${note}\`${thrown}\`, all in \`${list}\`:\n\n${describeCodes(section, rows, sectionOfRow)}\n`
+  return `## ${section}\n\n${note}These errors have the class \`${thrown}\`, and \`${list}\` lists their codes.\n\n${describeCodes(section, rows, sectionOfRow)}\n`
 }
 
 function writeErrors(folder, intro, packageNames) {

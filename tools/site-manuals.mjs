@@ -5,8 +5,14 @@ import { deflateSync } from 'node:zlib'
 
 const MANAGER_HOME = 'docs/manager/README.html'
 const MANAGER_PAGES = /^(docs\/manager\/|chapters\/the-ready-made-manager)/
-/** Few readers want these pages, so their matches count less. */
-const MINOR_PAGES = /contributing|changelog|^packages\/|-parts\.html$/i
+const ERROR_ROW = /<tr>(\s*<td[^>]*><code[^>]*>(\w+)<\/code>(.*?))<\/tr>/gs
+
+/** A match counts most in a guide, and least in the pages that few readers need. */
+function weightOf(path) {
+  if (/contributing|changelog|^packages\/|-parts\.html$/i.test(path)) return 0.3
+  if (/^examples\/|\/api\//.test(path)) return 0.7
+  return path.startsWith('docs/blocks/') ? 1.3 : 1
+}
 
 const ENTITIES = { '&amp;': '&', '&lt;': '<', '&gt;': '>', '&quot;': '"', '&#39;': "'" }
 
@@ -18,9 +24,8 @@ const textOf = (html) =>
     .replaceAll(/\s+/g, ' ')
     .trim()
 
-/** The names that a section of the reference defines: the members of a type, or error codes. */
+/** The names that a section of the API defines: a call, or the members of a type. */
 function namesDefinedIn(path, heading, html) {
-  if (path.endsWith('/errors.html')) return html.match(/(?<=<tr>\s*<td[^>]*><code[^>]*>)\w+/g) ?? []
   if (!path.includes('/api/')) return []
   if (!heading.startsWith('Type ')) return [heading]
   const members = html.match(/(?<=<li><code[^>]*>)\w+/g) ?? []
@@ -38,9 +43,20 @@ function sectionsOf(path, html) {
     heading: headings[at],
     names: namesDefinedIn(path, headings[at], body),
     text: textOf(body),
-    weight: MINOR_PAGES.test(path) ? 0.3 : 1,
+    weight: weightOf(path),
   }))
 }
+
+/** Returns an entry of the search index for each error code of a page. */
+const errorsOf = (path, html) =>
+  [...html.matchAll(ERROR_ROW)].map(([, , code, description]) => ({
+    url: `${path}#${code}`,
+    page: 'Errors',
+    heading: code,
+    names: [code],
+    text: textOf(description),
+    weight: 0.5,
+  }))
 
 /** Each navigation ends with a link to the other manual. */
 function splitNavigation(navigation) {
@@ -60,7 +76,10 @@ export function separateManuals(renderer) {
   renderer.on('endPage', (page) => {
     const manual = MANAGER_PAGES.test(page.url) ? 'manager' : 'sdk'
     navigation ??= splitNavigation(renderer.theme.getNavigation(page.project))
-    if (!page.url.startsWith('chapters/')) sections[manual].push(...sectionsOf(page.url, page.contents))
+    if (page.url.endsWith('/errors.html')) {
+      sections[manual].push(...errorsOf(page.url, page.contents))
+      page.contents = page.contents.replaceAll(ERROR_ROW, '<tr id="$2">$1</tr>')
+    } else if (!page.url.startsWith('chapters/')) sections[manual].push(...sectionsOf(page.url, page.contents))
     page.contents = page.contents
       .replace('<html ', `<html data-manual="${manual}" `)
       .replace('assets/navigation.js', `assets/${manual}-navigation.js`)

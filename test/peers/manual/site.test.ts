@@ -100,7 +100,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     await search('docs/reference/errors.html', 'SECRET_WRONG_ZONE')
     await page.locator('#tsd-search-results a').first().click()
     await page.locator('#tsd-search').waitFor({ state: 'hidden' })
-    expect(page.url()).toMatch(/#secrets$/)
+    expect(await page.locator('tr:target td').first().textContent()).toBe('SECRET_WRONG_ZONE')
   })
 
   it('says when no section has the words', async () => {
@@ -115,7 +115,7 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     const clipped = await page.evaluate(`${JSON.stringify([...pages])}.flatMap(([file, html]) => {
       const content = new DOMParser().parseFromString(html, 'text/html').querySelector('.col-content')
       document.querySelector('.col-content').replaceWith(content)
-      return [content, ...content.querySelectorAll('pre, pre code, table')]
+      return [...content.querySelectorAll('pre, pre code, table, p, li')]
         .filter((box) => box.scrollWidth > box.clientWidth + 1)
         .map((box) => file + ': ' + box.textContent.slice(0, 60))
     })`)
