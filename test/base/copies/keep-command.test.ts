@@ -127,3 +127,32 @@ it('a second run of decide gets the input that the first one has used up', () =>
   expect(withCommand((kept) => kept)).toBe(command)
   expect(command).toStrictEqual(create())
 })
+
+it('the parts of a command that the host has not changed keep their identity', () => {
+  const user = { name: 'ada' }
+  const request = { status: 'new', user, token: Uint8Array.of(1) }
+  const kept = keep({ user, requests: new Map([[user, [request]]]) })
+  request.status = 'pending'
+  expect(kept().user).toBe(user)
+  const [keptRequest] = kept().requests.get(user)!
+  expect(keptRequest!.status).toBe('new')
+  expect(keptRequest!.user).toBe(user)
+  expect(keptRequest!.token).toBe(request.token)
+
+  user.name = 'root'
+  expect(kept().user).toEqual({ name: 'ada' })
+})
+
+it('each run of decide gets its whole input, although the host has changed a part of the command', () => {
+  const command = { changed: [1], unchanged: [2], claimed: [] as string[] }
+  const withCommand = keepCommand(command)
+  command.changed.push(9)
+  for (const job of ['invoice', 'refund']) {
+    const input = withCommand(({ changed, unchanged, claimed }) => {
+      claimed.push(job)
+      return [...changed.splice(0), ...unchanged.splice(0)]
+    })
+    expect(input).toEqual([1, 2])
+  }
+  expect(command).toEqual({ changed: [1, 9], unchanged: [], claimed: ['refund'] })
+})

@@ -114,15 +114,21 @@ function startCopy(value: object, isArgument: boolean): object {
   return withUnlisted(Object.create(Object.getPrototypeOf(value) as object | null) as object, value as Fields)
 }
 
+/**
+ * @param copies - Gets the copy of each object.
+ * @param substitutes - Objects that are not copied, each with the object that takes its place.
+ */
 export function copyAll<Value>(
   root: Value,
   shared?: readonly PropertyKey[],
   isLive = false,
   copies: Map<object, object> = new Map<object, object>(),
+  substitutes?: ReadonlyMap<object, object>,
 ): Value {
   if (typeof root !== 'object' || root === null) return root
   const copyOf: Copier = (value) => {
     if (typeof value !== 'object' || value === null) return value
+    if (substitutes?.has(value) === true) return substitutes.get(value)
     if (!copies.has(value)) copies.set(value, startCopy(value, value === root && shared !== undefined))
     return copies.get(value)
   }

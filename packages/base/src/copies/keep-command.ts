@@ -1,79 +1,9 @@
-import { equalBytes } from '../encoding/bytes.ts'
+// A command may wait for its turn, and `decide` runs again after a lost race with another server. Each run must see the
+// command as it was at the call, and the host must see what the last run has written into the command.
+
 import { isArrayBuffer, isBytes, plainClassOf } from '../realms.ts'
-import { copyAll, layersOf } from './copy-argument.ts'
-
-const isSet = (value: object): value is Set<unknown> => plainClassOf(value) === 'Set'
-const isMap = (value: object): value is Map<unknown, unknown> => plainClassOf(value) === 'Map'
-
-/** Lists the direct members of an object. For fields and for a map, keys and values alternate. */
-function membersOf(value: object): readonly unknown[] {
-  if (Array.isArray(value) || isSet(value)) return [...(value as Iterable<unknown>)]
-  if (plainClassOf(value) === 'Date') return [Number(value)]
-  const members: unknown[] = []
-  if (isMap(value)) {
-    for (const [key, item] of value) members.push(key, item)
-    return members
-  }
-  for (const layer of layersOf(value))
-    for (const key of Reflect.ownKeys(layer))
-      try {
-        members.push(key, Reflect.get(value, key))
-      } catch (error) {
-        members.push(key, error)
-      }
-  return members
-}
-
-/** Gives an object its earlier members, as far as it accepts them. */
-function restore(source: object, members: readonly unknown[]): void {
-  if (isSet(source)) {
-    source.clear()
-    for (const member of members) source.add(member)
-  } else if (isMap(source)) {
-    source.clear()
-    for (let at = 0; at < members.length; at += 2) source.set(members[at], members[at + 1])
-  } else if (Array.isArray(source)) {
-    Reflect.set(source, 'length', members.length)
-    for (const [at, member] of members.entries()) Reflect.set(source, at, member)
-  } else if (plainClassOf(source) !== 'Date') {
-    const keys = new Set(members.filter((_, at) => at % 2 === 0))
-    for (const key of Reflect.ownKeys(source)) if (!keys.has(key)) Reflect.deleteProperty(source, key)
-    for (let at = 0; at < members.length; at += 2) {
-      const key = members[at] as PropertyKey
-      const isInherited = key in source && !Object.hasOwn(source, key)
-      if (!isInherited) Reflect.set(source, key, members[at + 1])
-    }
-  }
-}
-
-/** Compares two results of a getter by their content. Dates and instances of classes do not count. */
-function isAlike(one: unknown, other: unknown, depth = 8, seen = new Map<unknown, [unknown, number]>()): boolean {
-  if (Object.is(one, other) || depth === 0) return true
-  if (Object(one) !== one || Object(other) !== other) return false
-  if (isArrayBuffer(one)) return isArrayBuffer(other) && equalBytes(new Uint8Array(one), new Uint8Array(other))
-  if (isBytes(one)) return isBytes(other) && equalBytes(one, other)
-  if (!Array.isArray(one) && (plainClassOf(one as object) ?? 'Date') === 'Date') return true
-  // With cycles, very many paths lead to the same pair.
-  const [partner, reach = 0] = seen.get(one) ?? []
-  if (partner === other && reach >= depth) return true
-  seen.set(one, [other, depth])
-  const left = membersOf(one as object)
-  const right = membersOf(other as object)
-  return left.length === right.length && left.every((member, at) => isAlike(member, right[at], depth - 1, seen))
-}
-
-/** Whether an object still has these members. A getter that gives new content at each read says nothing. */
-function hasMembers(source: object, before: readonly unknown[]): boolean {
-  const members = membersOf(source)
-  let again: readonly unknown[] | undefined
-  const isSame = (member: unknown, at: number): boolean => {
-    if (Object.is(member, before[at])) return true
-    again ??= membersOf(source)
-    const isFresh = !Object.is(member, again[at])
-    return isFresh && (isAlike(member, before[at]) || !isAlike(member, again[at]))
-  }
-  return members.length === before.length && members.every(isSame)
-}
+import { copyAll } from './copy-argument.ts'
+import { hasMembers, isAlike, membersOf, restoreMembers } from './members.ts'
 
 /** The members that an object has unless the host has changed it. */
 interface Note {
@@ -84,6 +14,7 @@ interface Note {
 }
 
 const latestNotes = /* @__PURE__ */ new WeakMap<object, Note>()
+const isBuffer = (value: object): boolean => isBytes(value) || isArrayBuffer(value)
 const isCurrent = ({ source, members }: Note): boolean => hasMembers(source, members)
 
 /** Commands that share an object share its note. So each of them knows what `decide` has written there. */
@@ -95,42 +26,82 @@ function takeNote(source: object): Note {
   return note
 }
 
+/** Notes what `run` writes into these objects, so that those writes do not pass for changes by the host. */
+function recordRun<Result>(notes: readonly Note[], id: symbol, run: () => Result): Result {
+  try {
+    return run()
+  } finally {
+    for (const note of notes) {
+      note.lastRun = { id, before: note.members }
+      note.members = membersOf(note.source)
+    }
+  }
+}
+
 /** A run that has lost a race may have used up its input. An object that another command has used since stays as it is. */
 function undoRun(note: Note, id: symbol): void {
   if (note.lastRun?.id !== id || !isCurrent(note)) return
   note.members = note.lastRun.before
-  if (!isCurrent(note)) restore(note.source, note.members)
+  if (!isCurrent(note)) restoreMembers(note.source, note.members)
+}
+
+/** The copies from the time of the call, by the host's objects. An object that has no copy stands for itself. */
+type Copies = ReadonlyMap<object, object>
+
+/** Returns the copies that directly contain each copy. */
+function findContainers(copies: Copies): ReadonlyMap<unknown, readonly object[]> {
+  const containers = new Map<unknown, object[]>()
+  for (const copy of copies.values()) containers.set(copy, [])
+  for (const [source, copy] of copies) {
+    if (copy === source || isBuffer(copy)) continue
+    const members: readonly unknown[] = Array.isArray(copy) ? Object.values(copy) : membersOf(copy)
+    for (const member of members) containers.get(member)?.push(copy)
+  }
+  return containers
+}
+
+/** Returns the host's objects that are unchanged and contain no changed object, by their copies. */
+function findIntactSources(copies: Copies, changedSources: readonly object[]): ReadonlyMap<object, object> {
+  const containers = findContainers(copies)
+  const neededCopies = new Set(changedSources.map((source) => copies.get(source)))
+  // The loop also visits the entries that it adds.
+  for (const copy of neededCopies) for (const container of containers.get(copy) ?? []) neededCopies.add(container)
+  const intactSources = new Map<object, object>()
+  for (const [source, copy] of copies) if (!neededCopies.has(copy)) intactSources.set(copy, source)
+  return intactSources
 }
 
 /** Calls `decide` with a kept command. */
 export type WithCommand<Command> = <Result>(decide: (command: Command) => Result) => Result
 
 /**
- * Keeps a command that is decided later. `decide` gets the host's own object, because it may know its parts by their
- * identity, or write into it. If the host has changed the command, `decide` gets a copy from the time of the call.
- * An instance of a class, such as a `Secret`, is never copied.
+ * Keeps a command that is decided later. `decide` gets the host's own objects, because it may know them by their
+ * identity, or write into them. If the host has changed an object, `decide` gets copies from the time of the call: of
+ * that object, and of those that contain it. An instance of a class, such as a `Secret`, is never copied.
  */
 export function keepCommand<Command>(command: Command): WithCommand<Command> {
   const copies = new Map<object, object>()
-  const copy = copyAll(command, plainClassOf(Object(command) as object) === 'Object' ? [] : undefined, false, copies)
+  const sharedFields = plainClassOf(Object(command) as object) === 'Object' ? [] : undefined
+  const commandAtCall = copyAll(command, sharedFields, false, copies)
   const notes: Note[] = []
   // Bytes get no note, because it would keep a secret for as long as the host has the wiped array.
   const buffers: object[] = []
-  for (const [source, made] of copies) {
-    if (isBytes(made) || isArrayBuffer(made)) buffers.push(source)
-    else if (made !== source) notes.push(takeNote(source))
+  for (const [source, copy] of copies) {
+    if (isBuffer(copy)) buffers.push(source)
+    else if (copy !== source) notes.push(takeNote(source))
   }
   const id = Symbol('command')
   return (decide) => {
     for (const note of notes) undoRun(note, id)
-    if (!notes.every(isCurrent) || !buffers.every((bytes) => isAlike(bytes, copies.get(bytes)))) return decide(copy)
-    try {
-      return decide(command)
-    } finally {
-      for (const note of notes) {
-        note.lastRun = { id, before: note.members }
-        note.members = membersOf(note.source)
-      }
-    }
+    const changedSources = buffers.filter((bytes) => !isAlike(bytes, copies.get(bytes)))
+    for (const note of notes) if (!isCurrent(note)) changedSources.push(note.source)
+    if (changedSources.length === 0) return recordRun(notes, id, () => decide(command))
+
+    const intactSources = findIntactSources(copies, changedSources)
+    // Each run gets new copies, because an earlier run may have used up its input.
+    const restoredCommand = copyAll(commandAtCall, sharedFields, false, new Map(), intactSources)
+    const givenSources = new Set(intactSources.values())
+    const givenNotes = notes.filter(({ source }) => givenSources.has(source))
+    return recordRun(givenNotes, id, () => decide(restoredCommand))
   }
 }

@@ -1,0 +1,83 @@
+// Lists, compares and restores the direct members of an object, an array, a map or a set.
+
+import { equalBytes } from '../encoding/bytes.ts'
+import { isArrayBuffer, isBytes, plainClassOf } from '../realms.ts'
+import { layersOf } from './copy-argument.ts'
+
+const isSet = (value: object): value is Set<unknown> => plainClassOf(value) === 'Set'
+const isMap = (value: object): value is Map<unknown, unknown> => plainClassOf(value) === 'Map'
+
+/** Lists the direct members of an object. For fields and for a map, keys and values alternate. */
+export function membersOf(value: object): readonly unknown[] {
+  if (Array.isArray(value) || isSet(value)) return [...(value as Iterable<unknown>)]
+  if (plainClassOf(value) === 'Date') return [Number(value)]
+  const members: unknown[] = []
+  if (isMap(value)) {
+    for (const [key, item] of value) members.push(key, item)
+    return members
+  }
+  for (const layer of layersOf(value))
+    for (const key of Reflect.ownKeys(layer))
+      try {
+        members.push(key, Reflect.get(value, key))
+      } catch (error) {
+        members.push(key, error)
+      }
+  return members
+}
+
+/** Gives an object its earlier members, as far as it accepts them. */
+export function restoreMembers(source: object, members: readonly unknown[]): void {
+  if (isSet(source)) {
+    source.clear()
+    for (const member of members) source.add(member)
+  } else if (isMap(source)) {
+    source.clear()
+    for (let at = 0; at < members.length; at += 2) source.set(members[at], members[at + 1])
+  } else if (Array.isArray(source)) {
+    Reflect.set(source, 'length', members.length)
+    for (const [at, member] of members.entries()) Reflect.set(source, at, member)
+  } else if (plainClassOf(source) !== 'Date') {
+    const keys = new Set(members.filter((_, at) => at % 2 === 0))
+    for (const key of Reflect.ownKeys(source)) if (!keys.has(key)) Reflect.deleteProperty(source, key)
+    for (let at = 0; at < members.length; at += 2) {
+      const key = members[at] as PropertyKey
+      const isInherited = key in source && !Object.hasOwn(source, key)
+      if (!isInherited) Reflect.set(source, key, members[at + 1])
+    }
+  }
+}
+
+/** Compares two results of a getter by their content. Dates and instances of classes do not count. */
+export function isAlike(
+  one: unknown,
+  other: unknown,
+  depth = 8,
+  seen: Map<unknown, [unknown, number]> = new Map<unknown, [unknown, number]>(),
+): boolean {
+  if (Object.is(one, other) || depth === 0) return true
+  if (Object(one) !== one || Object(other) !== other) return false
+  if (isArrayBuffer(one)) return isArrayBuffer(other) && equalBytes(new Uint8Array(one), new Uint8Array(other))
+  if (isBytes(one)) return isBytes(other) && equalBytes(one, other)
+  if (!Array.isArray(one) && (plainClassOf(one as object) ?? 'Date') === 'Date') return true
+  // With cycles, very many paths lead to the same pair.
+  const [partner, reach = 0] = seen.get(one) ?? []
+  if (partner === other && reach >= depth) return true
+  seen.set(one, [other, depth])
+  const left = membersOf(one as object)
+  const right = membersOf(other as object)
+  return left.length === right.length && left.every((member, at) => isAlike(member, right[at], depth - 1, seen))
+}
+
+/** Whether an object still has these members. A getter that gives new content at each read says nothing. */
+export function hasMembers(source: object, before: readonly unknown[]): boolean {
+  const members = membersOf(source)
+  let again: readonly unknown[] | undefined
+  const isSame = (member: unknown, at: number): boolean => {
+    if (Object.is(member, before[at])) return true
+    again ??= membersOf(source)
+    const isFresh = !Object.is(member, again[at])
+    return isFresh && (isAlike(member, before[at]) || !isAlike(member, again[at]))
+  }
+  return members.length === before.length && members.every(isSame)
+}
