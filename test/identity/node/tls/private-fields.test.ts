@@ -1,6 +1,8 @@
 import { once } from 'node:events'
+import { createSecureServer } from 'node:http2'
 import { Duplex } from 'node:stream'
 import { connect, createServer, type TLSSocket, type TlsOptions } from 'node:tls'
+import { format } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
 import {
   contextSettingsOf,
@@ -12,6 +14,7 @@ import {
 } from '@leastwise/identity/node/parts'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
+  hideKeyOf,
   serverOf,
   sessionIdContextOf,
   sessionOf,
@@ -149,4 +152,17 @@ it('the field _handle._parentWrap.stream of a TLS socket has the stream that the
     for (const end of [client, socket]) end.destroy()
   })
   expect(underlyingStreamOf(socket)).toBe(accepted)
+})
+
+it.each([
+  ['TLS', (options: TlsOptions) => createServer(options)],
+  ['HTTP/2', (options: TlsOptions) => createSecureServer(options)],
+])('the placeholder for hidden properties prints no key of a server of %s, also after a renewal', (_, create) => {
+  const options = secureContextOptions(node)
+  const server = create(options)
+  expect(format('%o', server)).toContain('PRIVATE KEY')
+  hideKeyOf(server)
+  server.setSecureContext(options)
+  expect(format('%o', server)).not.toContain('PRIVATE KEY')
+  expect(Reflect.get(server, 'key')).toBe(options.key)
 })
