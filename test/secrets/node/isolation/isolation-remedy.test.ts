@@ -6,6 +6,7 @@ import { failWith, mockFs } from '../mock-fs.ts'
 
 const APPARMOR = { '/proc/sys/kernel/apparmor_restrict_unprivileged_userns': '1\n' }
 const DOCKER = { '/.dockerenv': '', '/proc/self/status': 'Name:\tnode\nSeccomp:\t2\nSeccomp_filters:\t1\n' }
+const covering = (path: string) => ({ '/proc/self/mountinfo': `9 8 0:5 / ${path} ro - proc proc rw\n` })
 
 describe('the remedy for a machine that cannot isolate', requires('namespaces'), () => {
   it.each<[string, boolean, Readonly<Record<string, string>>]>([
@@ -14,6 +15,10 @@ describe('the remedy for a machine that cannot isolate', requires('namespaces'),
     ['sysctl setting user.max_user_namespaces', false, { '/proc/sys/user/max_user_namespaces': '0\n' }],
     ['sysctl setting kernel.unprivileged_userns_clone', false, { '/proc/sys/kernel/unprivileged_userns_clone': '0\n' }],
     ['allow user namespaces, which AppArmor', false, {}],
+    ['remove ProtectKernelTunables', false, covering('/proc/sys')],
+    ['ProtectKernelLogs', false, covering('/proc/kmsg')],
+    ['or run the worker as root', false, covering('/proc/sys')],
+    ['AppArmor restricts user namespaces', false, { ...APPARMOR, ...covering('/proc/sys') }],
     ['in Docker: --cap-add', true, { ...DOCKER, '/proc/self/uid_map': '    0    0 4294967295\n' }],
     ['a rootless container', true, { ...DOCKER, '/proc/self/uid_map': '0 1000 1\n1 100000 65536\n' }],
   ])('says "%s" where the settings show that cause', (remedy, isRoot, files) => {

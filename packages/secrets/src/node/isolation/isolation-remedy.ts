@@ -51,15 +51,20 @@ function remedyForRoot(): string {
   return `give root the capabilities CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID and SETUID${how}, and let each user enter the directory of the tmpfs`
 }
 
+function remedyWithoutSetting(): string {
+  const allowNamespaces = "allow user namespaces, which AppArmor or a container such as Docker's may forbid"
+  // The kernel refuses a new /proc while a part of the present one is covered. Each container covers such parts too.
+  const isProcCovered = / \/proc\/(?:sys|kmsg|sys\/kernel\/hostname) /.test(readSetting('self/mountinfo') ?? '')
+  if (!isProcCovered) return allowNamespaces
+  return `a part of /proc is covered, so under systemd remove ProtectKernelTunables, ProtectKernelLogs and ProtectHostname; otherwise ${allowNamespaces}`
+}
+
 function remedyForOthers(): string {
   const setting = SETTINGS.find(([name, value]) => readSetting(`sys/${name}`) === value)?.[2]
   // A container shows the settings of its host. Changing them does not lift its own filter of system calls.
   if (isContainer() && /^Seccomp:\s*2$/m.test(readSetting('self/status') ?? ''))
     return 'this container forbids user namespaces, so run the worker as root in it (in Docker: --user 0)'
-  // The kernel refuses a new /proc while a part of the present one is covered. Each container covers this part too.
-  const isCovered = setting === undefined && (readSetting('self/mountinfo') ?? '').includes(' /proc/sys ')
-  const unit = isCovered ? 'a part of /proc is covered, so under systemd remove ProtectKernelTunables; otherwise ' : ''
-  return `${unit}${setting ?? "allow user namespaces, which AppArmor or a container such as Docker's may forbid"}, or run the worker as root`
+  return `${setting ?? remedyWithoutSetting()}, or run the worker as root`
 }
 
 /** Says what to change on a machine that has only the isolation level `directory`. */
