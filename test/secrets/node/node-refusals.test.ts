@@ -170,6 +170,14 @@ it('a kernel without a list of swap areas has no swap', () => {
   expect(swapActive()).toBe(false)
 })
 
+it.each([
+  ['empty', () => ''],
+  ['unreadable', failWith('EACCES')],
+])('a list of swap areas that a sandbox has made %s counts as active swap', (_, read) => {
+  mockFs('readFileSync', '/proc/swaps', read)
+  expect(swapActive()).toBe(true)
+})
+
 describe('the start of a task', () => {
   const request = { deliveryRoot: '/root', taskId: 'task', command: '/bin/sh', args: [], env: {} }
   const programs = { unshare: '/unshare', setpriv: '/setpriv', mount: '/mount', sh: '/sh' }

@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { parseSwaps } from '../../linux/proc-text.ts'
+import { systemCode } from '../system-error.ts'
 
 /**
  * Whether this machine has an active swap area. The kernel can then write the files of a tmpfs to disk. An application
  * that must keep secrets off the disk can refuse to start, or use a ramfs or a tmpfs mounted with `noswap`.
  *
- * @returns `false` also on a kernel without swap support.
+ * @returns `false` also on a kernel without swap support. `true` also if a sandbox hides the list of swap areas.
  * @throws {@link SecretsError} `PROC_TEXT_INVALID` if `/proc/swaps` has an unknown format.
  */
 export function swapActive(): boolean {
@@ -13,9 +14,13 @@ export function swapActive(): boolean {
   try {
     text = readFileSync('/proc/swaps', 'utf8')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false
+    const code = systemCode(error)
+    if (code === 'ENOENT') return false
+    if (code === 'EACCES' || code === 'EPERM') return true
     throw error
   }
+  // The kernel always prints a heading. An empty file is a mask, which says nothing about the machine's swap.
+  if (text.trim() === '') return true
   return parseSwaps(text).length > 0
 }
 
