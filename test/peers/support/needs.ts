@@ -24,6 +24,7 @@ const PACKAGES = {
   git: 'git',
   haproxy: 'haproxy',
   initdb: 'postgresql-15',
+  inotifywait: 'inotify-tools',
   ip: 'iproute2',
   jq: 'jq',
   keytool: 'openjdk-17-jre-headless',

@@ -144,6 +144,55 @@ describe('exchanged files', requires('tmpfs'), () => {
     expect(steps).toBeGreaterThan(40)
   })
 
+  it('stay whole through updates that only unlink, whichever call fails', async () => {
+    let steps = 0
+    for (let failed: string | null = ''; steps < 2 || failed !== null; steps += 1) {
+      const { root, mount } = opened()
+      const task = join(root, 't1')
+      for (const values of [LAST, OLD]) await mount.place('t1', OWNER, filesOf(values), { signal, replace: true })
+      const look = (): void => expect([OLD, NEW]).toContainEqual(valuesIn(join(task, '..data')))
+      failed = await withFault(steps, look, async () => {
+        const wipeFormer = await mount.exchange('t1', filesOf(NEW), { signal }).catch(() => null)
+        await wipeFormer?.({ unlinkOnly: true }).catch(async () => await wipeFormer({ unlinkOnly: true }))
+      })
+      look()
+      // No set keeps a value that is not current.
+      for (const set of ['..1', '..2']) expect(valuesIn(task)).toMatchObject(valuesIn(join(task, set)))
+      await (await mount.exchange('t1', filesOf(LAST), { signal }))()
+      for (const set of ['..1', '..2']) expect(valuesIn(join(task, set))).toEqual(LAST)
+      await mount.withdraw('t1')
+    }
+    expect(steps).toBeGreaterThan(40)
+  })
+
+  it.each([{ unlinkOnly: true }, { keepOpenFiles: true }, {}])(
+    'give a watcher of each set an event after the swap, with %j',
+    async (options) => {
+      const { root, mount } = opened()
+      await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
+      for (const values of [NEW, LAST, OLD]) {
+        const wipeFormer = await mount.exchange('t1', filesOf(values), { signal })
+        const untoldSets = new Set(readdirSync(join(root, 't1')).filter((name) => /\d$/.test(name)))
+        const watchers = [...untoldSets].map((set) =>
+          real.watch(join(root, 't1', set), (_, name) => name === 'both' && untoldSets.delete(set)),
+        )
+        await wipeFormer(options)
+        await until('an event in each set', () => untoldSets.size === 0)
+        for (const watcher of watchers) watcher.close()
+      }
+    },
+  )
+
+  it('keep the newest values if an earlier exchange is retired last', async () => {
+    const { root, mount } = opened()
+    await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
+    const wipeFirst = await mount.exchange('t1', filesOf(NEW), { signal })
+    const wipeSecond = await mount.exchange('t1', filesOf(LAST), { signal })
+    await wipeSecond({ unlinkOnly: true })
+    await wipeFirst({ unlinkOnly: true })
+    for (const set of ['..1', '..2', '..3']) expect(valuesIn(join(root, 't1', set))).toEqual(LAST)
+  })
+
   it('are all old or all new after a kill at any step, and the next process wipes them', () => {
     const directory = compiled()
     writeFileSync(join(directory, 'main.js'), KILLED)
