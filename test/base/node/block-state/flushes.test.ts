@@ -1,5 +1,6 @@
 import { appendFileSync, statSync, writeFile } from 'node:fs'
-import { open } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as platform from '../../../../packages/base/src/node/platform.ts'
 import { mongoStore, postgresStore, sqliteStore } from '../../../../packages/base/src/node/stores/ready-stores.ts'
@@ -59,6 +60,55 @@ describe('a block in a directory', requires('Linux'), () => {
     })
     await expect(table.set('a')).rejects.toThrowCode('DISK_FULL')
     expect(flushes()).toEqual([`/tokens.state: ${before}`])
+  })
+})
+
+describe('after an append has failed with EIO', requires('Linux'), () => {
+  const diskError = (code = 'EIO'): Error => Object.assign(new Error('the disk has failed'), { code })
+
+  async function failOnce(method: 'truncate' | 'writeFile', code?: string): Promise<void> {
+    await using file = await open(import.meta.filename)
+    const spy = vi.spyOn(Object.getPrototypeOf(file) as FileHandle, method).mockRejectedValueOnce(diskError(code))
+    onTestFinished(() => spy.mockRestore())
+  }
+
+  /** The record stays readable, as it does in the page cache. */
+  async function failAppendAndClose({ canCut }: { readonly canCut: boolean }) {
+    const { table, path, flushes, size } = await openRecorded()
+    vi.mocked(writeFile).mockImplementationOnce((_file, text, done) => {
+      appendFileSync(path, text as string)
+      done(diskError())
+    })
+    if (!canCut) await failOnce('truncate')
+    await expect(table.set('failed')).rejects.toThrow()
+    await table.close()
+    flushes()
+    return { directory: dirname(path), size, flushes: () => flushes().filter((flush) => flush.startsWith('/tokens')) }
+  }
+
+  it('the record is cut off, and the next start writes nothing', async () => {
+    const { directory, flushes } = await failAppendAndClose({ canCut: true })
+    expect((await openTable({ directory })).keys()).toEqual([])
+    expect(flushes()).toEqual([])
+  })
+
+  it('and the cut has failed too, the next successful start copies the file, once', async () => {
+    const { directory, flushes, size } = await failAppendAndClose({ canCut: false })
+    await expect(openTable({ directory, unlockKey: newKey('A') })).rejects.toThrowCode('NOT_LOCKED')
+    await (await openTable({ directory })).close()
+    expect(flushes()).toEqual([`/tokens.state.tmp: ${size()}`])
+    await openTable({ directory })
+    expect(flushes()).toEqual([])
+  })
+
+  it.each([
+    ['EIO', 'tokens.state.tmp'],
+    ['ENOSPC', 'tokens.state'],
+  ])('and that copy fails with %s, the block opens, and its next change goes to %s', async (code, file) => {
+    const { directory, flushes, size } = await failAppendAndClose({ canCut: false })
+    await failOnce('writeFile', code)
+    await (await openTable({ directory })).set('evicted')
+    expect(flushes()).toEqual([`/${file}: ${size()}`])
   })
 })
 

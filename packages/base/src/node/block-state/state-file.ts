@@ -91,6 +91,22 @@ async function cutBack(path: string, { bytes }: FileEnd): Promise<boolean> {
   }
 }
 
+/**
+ * Replaces the file by a copy of itself, if the last process has died or could not cut back. A flush is not enough,
+ * because Linux takes the pages of a failed write for written. Returns whether records may be appended to the file.
+ */
+async function renewIfUnflushed(block: Block, content: Buffer): Promise<boolean> {
+  if (!block.stateFile.mayBeUnflushed) return true
+  try {
+    await replaceAtomically(block.pathOf('state'), block.pathOf('state.tmp'), [content])
+    block.stateFile.mayBeUnflushed = false
+    return true
+  } catch (error) {
+    // A disk without room for the copy may still have room for an eviction.
+    return isDiskFullError(error)
+  }
+}
+
 const endAfter = (header: FileHeader, records: number, bytes: number, snapshotBytes: number): FileEnd => ({
   header,
   records,
@@ -133,11 +149,13 @@ export async function openStateFile<State, Event>(
       end = null
       await steps.rename(from, to)
       isInDoubt = true
+      block.stateFile.mayBeUnflushed = true
     }
     await replaceAtomically(path, temporary, pieces, { ...steps, rename })
     const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
     end = endAfter(header, 1, bytes, bytes)
     isInDoubt = false
+    block.stateFile.mayBeUnflushed = false
     warnIfLarge(block, bytes)
   }
   const writeSnapshot = async (kept: State, wrapper = block.wrapper(), version = 1): Promise<void> => {
@@ -150,8 +168,10 @@ export async function openStateFile<State, Event>(
     end = null
     const line = encodeRecord(before.header, before.records, json)
     await appendDurably(path, line).catch(async (error: unknown) => {
+      const isCutBack = await cutBack(path, before)
+      if (!isCutBack) block.stateFile.mayBeUnflushed = true
       // The next change then needs room only for itself, and not for a snapshot.
-      if ((await cutBack(path, before)) && isDiskFullError(error)) end = before
+      if (isCutBack && isDiskFullError(error)) end = before
       isInDoubt = !isRefusedWrite(error)
       throw error
     })
@@ -185,7 +205,9 @@ export async function openStateFile<State, Event>(
     const { header, records, isComplete } = await decodeStateFile(block, bytes)
     state = await replay(rules, state, records.flat())
     await rm(temporary, { force: true })
-    if (isComplete) end = endAfter(header, records.length, bytes.length, bytes.indexOf('\n', header.line.length + 1))
+    const takesAppends = await renewIfUnflushed(block, bytes)
+    if (isComplete && takesAppends)
+      end = endAfter(header, records.length, bytes.length, bytes.indexOf('\n', header.line.length + 1))
     if (header.wrapper !== block.wrapper()) await writeSnapshot(state).then(block.keyChanged)
   })
 

@@ -9,7 +9,7 @@ import { withCallerStack } from '../caller-stack.ts'
 import { systemClock } from '../clock.ts'
 import { type DirectoryErrorClass, resolveDataDirectory } from '../directory/adopt-directory.ts'
 import { prepareDataDirectory, translateFileSystemError } from '../directory/data-directory.ts'
-import { holdDirectory } from '../directory/hold-directory.ts'
+import { holdDirectory, type StateFileStatus } from '../directory/hold-directory.ts'
 import { retryUntilDirectoryFree } from '../directory/wait-for-directory.ts'
 import type { Store } from '../stores/store.ts'
 import { emitWarning } from '../warning.ts'
@@ -104,6 +104,7 @@ export interface Block {
   readonly store: Store | null
   /** The directory, or `the store`, for messages. */
   readonly place: string
+  readonly stateFile: StateFileStatus
   /** Returns the path of the file `NAME.ENDING` in the directory, such as `ca.state`. */
   readonly pathOf: (ending: string, name?: BlockName) => string
   /**
@@ -163,7 +164,13 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
     for (const method of ['read', 'append'] as const)
       checkOption(CALLS[name], `store.${method}`, store[method], 'a function', OPTION_TYPES)
     const nothing = (): void => undefined
-    return { directory: 'the store', path: '', release: nothing, removeIfNew: nothing }
+    return {
+      directory: 'the store',
+      path: '',
+      stateFile: { mayBeUnflushed: false },
+      release: nothing,
+      removeIfNew: nothing,
+    }
   }
   const directory = resolve(resolveDataDirectory(options.directory))
   const removeIfNew = prepareDataDirectory(directory, 'block', Refusal)
@@ -273,6 +280,7 @@ export async function openBlock<Opened>(
       emit,
       store,
       place: directory,
+      stateFile: held.stateFile,
       pathOf: (ending, other = name) => join(held.path, `${other}.${ending}`),
       wrapper: () => wrapper,
       formerWrapper: () => formerWrapper,

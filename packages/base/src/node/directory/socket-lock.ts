@@ -2,8 +2,10 @@ import { createHash, randomBytes } from 'node:crypto'
 import { chmodSync, linkSync, lstatSync, rmSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
-import { type ErrorClass, errorCodeOf } from '../../errors/coded-errors.ts'
+import { errorCodeOf } from '../../errors/coded-errors.ts'
 import { isWindows, listenOnPipe, lockFile } from '../platform.ts'
+import type { DirectoryErrorClass } from './adopt-directory.ts'
+import { isDiskFullError, translateFileSystemError } from './data-directory.ts'
 
 /** These errors say nothing about the other process. */
 const OWN_SHORTAGES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']
@@ -109,11 +111,13 @@ export async function listenExclusively(server: Server, path: string): Promise<b
  * ends.
  *
  * @param onConnection - By default, connections are closed without an answer.
+ * @param leavesSocket - Whether the release leaves the socket's file behind, as the death of the process would.
  * @returns a function that releases the lock; null if a running process has it.
  */
 export async function acquireSocketLock(
   path: string,
   onConnection: (caller: Socket) => void = (caller) => caller.destroy(),
+  leavesSocket: () => boolean = () => false,
 ): Promise<(() => void) | null> {
   // On Windows a lock file is used, and no connection is served. A named pipe is not used, because every user may read
   // from one.
@@ -124,7 +128,7 @@ export async function acquireSocketLock(
   return () => {
     // The socket file is removed before the socket is closed. Once the socket stops answering, another process may
     // create its own socket at this path.
-    rmSync(path, { force: true })
+    if (!leavesSocket()) rmSync(path, { force: true })
     server.close()
   }
 }
@@ -132,13 +136,14 @@ export async function acquireSocketLock(
 /** How shared folders and gVisor refuse to create a socket, to set its mode, or to link it. */
 const NO_SOCKETS: readonly unknown[] = ['EBADF', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EXDEV']
 
-/** Explains the failure of a lock if the file system has no sockets. Returns any other error unchanged. */
+/** Explains the failure of a lock if the file system has no room or no sockets. Returns any other error unchanged. */
 export function translateSocketError(
   error: unknown,
   directory: string,
-  Refusal: ErrorClass<'DATA_DIRECTORY_UNWRITABLE'>,
+  Refusal: DirectoryErrorClass,
   alternative = 'a local disk',
 ): unknown {
+  if (isDiskFullError(error)) return translateFileSystemError(error, directory, Refusal)
   if (!NO_SOCKETS.includes(errorCodeOf(error))) return error
   return new Refusal(
     'DATA_DIRECTORY_UNWRITABLE',

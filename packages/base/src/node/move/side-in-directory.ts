@@ -7,7 +7,7 @@ import { createHeader, decodeStateFile, encodeStateFile, NEWEST_VERSIONS } from 
 import { replaceAtomically, syncDirectory } from '../directory/replace-atomically.ts'
 import type { Side } from './side.ts'
 
-/** A record is read as one string in base64, and a string has less than 512 MiB. */
+/** Release 0.12 reads a record as one string in base64, and a string has less than 512 MiB. */
 // Limit (Formats): events of one block that `moveBlocks` takes from or to a directory | $ | `STATE_TOO_LARGE`
 const MAX_SNAPSHOT_BYTES = 383 * 1024 * 1024
 
@@ -24,6 +24,7 @@ export async function sideInDirectory(block: Block): Promise<Side> {
     await block.inTurn(async () => {
       await rm(temporary, { force: true })
       await replaceAtomically(path, temporary, pieces)
+      block.stateFile.mayBeUnflushed = false
       bytes = await readIfPresent(block, path)
     })
   const status: Side['status'] = () =>

@@ -9,7 +9,7 @@ import { isSnapshot, openRecord, type Position, sealEvents, sealSnapshot } from 
 import type { Store, StoredRecord } from '../stores/store.ts'
 import type { Side } from './side.ts'
 
-/** A record is read as one string, and a string has less than 512 MiB. */
+/** Release 0.12 reads a record as one string, and a string has less than 512 MiB. */
 // Limit (Formats): events of one block that `moveBlocks` takes from a store to a store | $ | `STATE_TOO_LARGE`
 const MAX_SNAPSHOT_BYTES = 511 * 1024 * 1024
 

@@ -10,7 +10,7 @@ export interface Content {
 
 /** The source or the target of one block in a move. A write that loses a race only updates `status`. */
 export interface Side {
-  /** The JSON of a larger snapshot could be written, but never read again. */
+  /** Release 0.12 could not read the JSON of a larger snapshot. */
   readonly maxSnapshotBytes: number
   /** What the storage had at the last read or write. */
   readonly status: () => MoveMarker | { readonly kind: 'empty' | 'live' }
