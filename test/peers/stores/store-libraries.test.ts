@@ -101,6 +101,17 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
   afterAll(async () => await postgres.close())
   describeLibraries('postgres', async () => (await postgres.createDatabase()).url)
 
+  it('needs a schema in its prefix if Sequelize has prependSearchPath', async () => {
+    const { Sequelize } = load('sequelize') as {
+      readonly Sequelize: new (url: string, options: object) => SqlHandle & Pick<Library, 'close'>
+    }
+    const { url } = await postgres.createDatabase()
+    const sequelize = new Sequelize(url, { searchPath: 'tenant', dialectOptions: { prependSearchPath: true } })
+    onTestFinished(async () => await sequelize.close())
+    await expect(postgresStore(sequelize).read('a', 0)).rejects.toThrow(/prependSearchPath.*prefix must name a schema/)
+    await checkStore(postgresStore(sequelize, { prefix: 'public.' }))
+  })
+
   it('takes the entity manager of a data source of TypeORM', async () => {
     const { handle } = await openLibrary(LIBRARIES.postgres['TypeORM']!, (await postgres.createDatabase()).url)
     const { manager } = handle as SqlHandle & { readonly manager: SqlHandle }

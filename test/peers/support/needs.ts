@@ -53,7 +53,7 @@ const PACKAGES = {
 } as const
 
 /** Those that Debian has not; conda-forge has them. */
-const ELSEWHERE = ['cosign', 'kube-apiserver', 'kubectl', 'mongod', 'traefik', 'vault'] as const
+const ELSEWHERE = ['cosign', 'kube-apiserver', 'kubectl', 'mongod', 'traefik', 'valkey-server', 'vault'] as const
 
 export type Program = keyof typeof PACKAGES | (typeof ELSEWHERE)[number]
 export type Need = Program | 'root'

@@ -47,9 +47,12 @@ const onSqlite = (db) => ({
 const nodeSqlite = (load, path) => onSqlite(new (load('node:sqlite').DatabaseSync)(path))
 const betterSqlite = (load, path) => onSqlite(load('better-sqlite3')(path).defaultSafeIntegers())
 
-const knex = (client) => (load, place, log) => {
+/** A host's hook that turns bytes into objects, and gives the response another form. */
+const postProcessResponse = (response) => ({ data: JSON.parse(JSON.stringify(response)) })
+
+const knex = (client, options) => (load, place, log) => {
   const connection = client.includes('sqlite') ? { filename: place } : place
-  const db = load('knex')({ client, connection, useNullAsDefault: true }).on('query', ({ sql }) => log(sql))
+  const db = load('knex')({ client, connection, useNullAsDefault: true, ...options }).on('query', ({ sql }) => log(sql))
   return { handle: db, close: () => db.destroy(), inTransaction: (work) => db.transaction(work) }
 }
 
@@ -121,6 +124,7 @@ export const LIBRARIES = {
     pg,
     postgres,
     Knex: knex('pg'),
+    'Knex with postProcessResponse': knex('pg', { postProcessResponse }),
     Sequelize: sequelize,
     Drizzle: drizzle('node-postgres', pg),
     TypeORM: typeorm('postgres'),
@@ -131,6 +135,7 @@ export const LIBRARIES = {
   mysql: {
     mysql2,
     Knex: knex('mysql2'),
+    'Knex with postProcessResponse': knex('mysql2', { postProcessResponse }),
     Sequelize: sequelize,
     Drizzle: drizzle('mysql2', mysql2),
     TypeORM: typeorm('mysql'),
@@ -145,6 +150,7 @@ export const LIBRARIES = {
     'better-sqlite3': betterSqlite,
     'Knex on better-sqlite3': knex('better-sqlite3'),
     'Knex on sqlite3': knex('sqlite3'),
+    'Knex with postProcessResponse': knex('sqlite3', { postProcessResponse }),
     Sequelize: sequelize,
     Drizzle: drizzle('better-sqlite3', betterSqlite),
     TypeORM: typeorm('better-sqlite3'),

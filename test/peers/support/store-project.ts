@@ -15,10 +15,15 @@ export interface StoreProject {
   readonly pathOf: (file: string) => string
   /** Compiles the addon of `sqlite3` against the system's SQLite, because its prebuilt one is not in the registry. */
   readonly buildSqlite3: () => Promise<void>
+  /** Compiles the addon below `pg-native`. */
+  readonly buildLibpq: () => Promise<void>
 }
 
 export const lacksSqliteHeaders = (): string | null =>
   existsSync('/usr/include/sqlite3.h') ? null : 'no sqlite3.h (Debian package libsqlite3-dev)'
+
+export const lacksLibpqHeaders = (): string | null =>
+  existsSync('/usr/include/postgresql/libpq-fe.h') ? null : 'no libpq-fe.h (Debian package libpq-dev)'
 
 /** Installs packages into a temporary project, for the tests of the current file or suite. */
 export function useProject(packages: readonly string[]): StoreProject {
@@ -28,14 +33,16 @@ export function useProject(packages: readonly string[]): StoreProject {
     await installPackages(directory, [...packages, '--legacy-peer-deps'])
   }, BUILD_LIMIT_MS)
   afterAll(() => rmSync(directory, { recursive: true, force: true }))
+  const buildAddon = async (name: string, flags = ''): Promise<void> => {
+    await promisify(execFile)('npm', ['exec', '-c', `node-gyp rebuild ${flags}`], {
+      cwd: join(directory, 'node_modules', name),
+      env: { ...process.env, CXXFLAGS: '-O0', NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'] },
+    })
+  }
   return {
     load: (name): unknown => createRequire(join(directory, 'index.js'))(name),
     pathOf: (file) => join(directory, file),
-    buildSqlite3: async () => {
-      await promisify(execFile)('npm', ['exec', '-c', 'node-gyp rebuild --sqlite=/usr'], {
-        cwd: join(directory, 'node_modules/sqlite3'),
-        env: { ...process.env, CXXFLAGS: '-O0', NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'] },
-      })
-    },
+    buildSqlite3: async () => await buildAddon('sqlite3', '--sqlite=/usr'),
+    buildLibpq: async () => await buildAddon('libpq'),
   }
 }

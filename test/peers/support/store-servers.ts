@@ -19,6 +19,7 @@ export interface TestServer {
 
 const SERVERS = {
   mongod: { scheme: 'mongodb', flags: ['--dbpath', '.', '--bind_ip', '127.0.0.1', '--nounixsocket'] },
+  'valkey-server': { scheme: 'redis', flags: ['--bind', '127.0.0.1'] },
   'redis-server': {
     scheme: 'redis',
     flags: [
@@ -28,7 +29,7 @@ const SERVERS = {
   },
 }
 
-/** Starts MongoDB or Redis on loopback, without accounts. */
+/** Starts MongoDB, Redis or Valkey on loopback, without accounts. */
 export async function startServer(name: keyof typeof SERVERS, ...more: readonly string[]): Promise<TestServer> {
   const [cwd, port, { scheme, flags }] = [mkdtempSync(join(tmpdir(), 'lw-')), await freePort(), SERVERS[name]]
   const changed: string[] = []

@@ -3,11 +3,14 @@ import { isError } from '../realms.ts'
 /** The error class of a package. Shared code takes it as an argument, so that each package throws its own errors. */
 export type ErrorClass<Code extends string> = new (code: Code, message: string, options?: ErrorOptions) => Error
 
+/** Linux's number for a used-up disk quota. Node has no name for it. */
+const QUOTA_ERRNO = -122
+
 /** Returns the `code` of any error that has one, including errors of the operating system. */
 export function errorCodeOf(error: unknown): string | null {
-  // Node has no name for this number of Linux.
-  if (isError(error) && 'errno' in error && error.errno === -122) return 'EDQUOT'
-  return isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : null
+  if (!isError(error)) return null
+  if ('errno' in error && error.errno === QUOTA_ERRNO) return 'EDQUOT'
+  return 'code' in error && typeof error.code === 'string' ? error.code : null
 }
 
 /** Returns the thrown value if it is an `Error`, and a generic error otherwise. */

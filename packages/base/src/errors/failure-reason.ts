@@ -1,3 +1,5 @@
+import { errorCodeOf } from './coded-errors.ts'
+
 /** The limit for each of the two messages in a reason. */
 const MAX_MESSAGE_CHARS = 200
 /** A chain of causes may be a circle. */
@@ -8,7 +10,7 @@ const QUERY =
 
 /** The codes of PostgreSQL, MariaDB, MongoDB and the system for a lack of room. */
 const FULL_CODES = /^(?:53100|ER_RECORD_FILE_FULL|ER_DISK_FULL|14031|ENOSPC|EDQUOT)$/
-/** Redis and `node:sqlite` have no such code. */
+/** Redis and `node:sqlite` have no such code. `redisStore` adds the last phrase once it knows the server's role. */
 const FULL_PHRASES =
   /OOM command not allowed|database or disk is full|MISCONF Errors writing to the AOF file: No space left|the primary cannot persist: /
 /** PostgreSQL may translate its messages, so its codes for "read-only" and "denied" are listed too. */
@@ -66,7 +68,9 @@ export function withoutQuery(error: unknown): Error {
 
 /** Whether the database says that it has no room. The match is exact, because a read-only copy must not pass as full. */
 export const isStoreFull = (error: unknown): boolean =>
-  chainOf(error).some((each) => FULL_CODES.test(String((each as Failure).code)) || FULL_PHRASES.test(wordsOf(each)))
+  chainOf(error).some(
+    (each) => FULL_CODES.test(errorCodeOf(each) ?? String((each as Failure).code)) || FULL_PHRASES.test(wordsOf(each)),
+  )
 
 /** Whether the database has refused a write as full, read-only or denied. The record then cannot arrive later. */
 export function isRefusedWrite(error: unknown): boolean {

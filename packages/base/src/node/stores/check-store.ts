@@ -27,6 +27,13 @@ async function expectAppend(store: Store, name: string, index: number, record: U
   check(result === (rule === null), rule ?? 'append must store a record at the next index, and resolve with true')
 }
 
+function describeChange(written: Uint8Array, read: Uint8Array): string {
+  const isCut = written.length === LARGE_BYTES && read.length < written.length
+  return isCut
+    ? `the store cuts it to ${read.length} bytes, so use a larger type of column`
+    : 'the store changes its bytes, so check that neither the driver nor the column treats it as text'
+}
+
 /** @param records - The expected records from the index `from` on. */
 async function expectRead(store: Store, name: string, from: number, records: readonly Uint8Array[], rule: string) {
   const found = await store.read(name, from)
@@ -40,7 +47,10 @@ async function expectRead(store: Store, name: string, from: number, records: rea
   for (const [at, { index, record }] of found.entries()) {
     check(index === from + at, 'read must give the records in the order of their indexes')
     const wanted = records[at] ?? record
-    check(equalBytes(record, wanted), `read must give a record of ${wanted.length} bytes unchanged`)
+    check(
+      equalBytes(record, wanted),
+      `read must give a record of ${wanted.length} bytes unchanged; ${describeChange(wanted, record)}`,
+    )
   }
 }
 

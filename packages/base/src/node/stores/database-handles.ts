@@ -82,8 +82,8 @@ export function recognizeServer(call: string, given: unknown): SqlDatabase {
   if (isSequelize(handle)) return { library: 'sequelize', handle }
   if (isTypeorm(handle)) return { library: 'typeorm', handle }
   // Neon's HTTP driver has `query`, and an `unsafe` that runs nothing.
-  if (hasMethod(handle, 'unsafe') && (hasMethod(handle, 'begin') || !hasMethod(handle, 'query')))
-    return { library: 'postgres.js', handle }
+  const isLikeNeon = hasMethod(handle, 'query') && !hasMethod(handle, 'begin')
+  if (hasMethod(handle, 'unsafe') && !isLikeNeon) return { library: 'postgres.js', handle }
   if (hasMethod(handle, 'execute') && hasMethod(handle, 'getConnection')) return { library: 'mysql2', handle }
   if (hasMethod(handle, 'query')) return { library: 'query', handle }
   throw new TypeError(

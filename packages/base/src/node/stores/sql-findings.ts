@@ -73,14 +73,18 @@ export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix:
 
 const READ_ONLY_CHECK_MS = 1000
 
-/** A user with all privileges may write there on purpose, so the returned check only warns, and only once. */
+/**
+ * MariaDB lets a privileged user write to a read-only server, such as a demoted primary. That may be on purpose, so the
+ * returned function only warns, and only once.
+ */
 export function createReadOnlyWarning(run: RunStatement, question: Statement | undefined): () => Promise<void> {
   let nextCheckAt = 0
   return async () => {
     if (question === undefined || performance.now() < nextCheckAt) return
     nextCheckAt = performance.now() + READ_ONLY_CHECK_MS
     const ask = async (): Promise<boolean> => rowsOf(await run(question)).length > 0
-    if (!(await ask().catch(() => false))) return
+    const isReadOnly = await ask().catch(() => false)
+    if (!isReadOnly) return
     nextCheckAt = Infinity
     emitWarning(
       'the database has read_only on; if this user can still write, a stale replica serves evicted nodes; connect to the primary, with a user that has privileges only on its own database',
@@ -98,8 +102,12 @@ export async function explainSqliteFailure(run: RunStatement, prefix: string, er
     const schema = splitPrefix(prefix).schema ?? 'main'
     const [file] = valuesIn(await run(query('SELECT file FROM pragma_database_list WHERE lower(name) = ?', schema)))
     const { bavail, blocks, bsize, ffree, files } = await statfs(String(file))
-    const isFull = (blocks > 0 && bavail * bsize < MIN_FREE_BYTES) || (files > 0 && ffree === 0)
-    return isFull ? new Error('database or disk is full, so SQLite cannot create its journal') : error
+    // A file system without such a limit reports a total of 0.
+    const lacksBlocks = blocks > 0 && bavail * bsize < MIN_FREE_BYTES
+    const lacksInodes = files > 0 && ffree === 0
+    return lacksBlocks || lacksInodes
+      ? new Error('database or disk is full, so SQLite cannot create its journal')
+      : error
   } catch {
     return error
   }

@@ -1,6 +1,6 @@
 import { closeSync, constants, openSync, type Stats } from 'node:fs'
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
-import { isError } from '@leastwise/base'
+import { errorCodeOf } from '@leastwise/base'
 import { hasProcFile, type OpenFile, systemFileSteps } from '@leastwise/base/node'
 
 export type { OpenFile }
@@ -63,8 +63,7 @@ export interface Files {
 const DESCRIPTORS = '/proc/self/fd'
 
 /** Whether `error` is an error of the operating system with this `code`, such as `ENOENT`. */
-export const isSystemError = (error: unknown, code: string): boolean =>
-  isError(error) && 'code' in error && error.code === code
+export const isSystemError = (error: unknown, code: string): boolean => errorCodeOf(error) === code
 
 async function orNull<Value>(work: Promise<Value>): Promise<Value | null> {
   try {
