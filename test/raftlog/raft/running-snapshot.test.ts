@@ -1,0 +1,52 @@
+import { readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { openRaftStorage } from '@leastwise/raftlog/node'
+import { createRaftStorage, memoryLog } from '@leastwise/raftlog/parts'
+import { expect, it, vi } from 'vitest'
+import { tempDir } from '../../support/temp-dir.ts'
+
+const data = Uint8Array.of(1)
+const update = (index: number, commit: number) => ({
+  hardState: { term: 1, vote: null, commit },
+  entries: [{ index, term: 1, data }],
+})
+
+it.each([
+  ['passes the snapshot of a committed entry', 1, 2],
+  ['waits for the snapshot of an uncommitted entry', 0, 1],
+])('an entry %s, and a compaction waits', async (_name, commit, lastIndex) => {
+  const log = memoryLog()
+  const { saveSnapshot } = log
+  let finishSnapshot = (): void => undefined
+  vi.spyOn(log, 'saveSnapshot').mockImplementation(async (snapshot) => {
+    await new Promise<void>((resolve) => (finishSnapshot = resolve))
+    await saveSnapshot(snapshot)
+  })
+  await using storage = await createRaftStorage(log)
+  await storage.save(update(1, commit))
+  const calls = [storage.saveSnapshot({ index: 1, data }), storage.save(update(2, 1)), storage.compact(1)]
+  await nextTurn()
+  const meanwhile = { ...storage }
+  finishSnapshot()
+  await Promise.all(calls)
+  expect(meanwhile).toMatchObject({ snapshot: null, firstIndex: 1, lastIndex })
+  expect(storage).toMatchObject({ snapshot: { index: 1 }, firstIndex: 2, lastIndex: 2 })
+})
+
+it('a Raft storage goes on after an operator has removed its spare files', async () => {
+  const directory = tempDir()
+  const storage = await openRaftStorage({ directory })
+  for (const index of [1, 2]) {
+    await storage.save(update(index, index))
+    await storage.saveSnapshot({ index, data })
+    await storage.compact(index)
+    const spares = readdirSync(join(directory, 'log')).filter((name) => name.endsWith('.tmp'))
+    expect(spares).not.toEqual([])
+    for (const name of spares) rmSync(join(directory, 'log', name))
+  }
+  await storage.save(update(3, 3))
+  await storage.close()
+  await using reopened = await openRaftStorage({ directory })
+  expect(reopened.lastIndex).toBe(3)
+})
