@@ -5,6 +5,7 @@ import type { Block } from '../block/open-block.ts'
 import { DEFAULT_POLL_MS, pollMsOf } from '../stores/poll-interval.ts'
 import type { Store, StoredRecord } from '../stores/store.ts'
 import { outsideCallersContext } from './store-context.ts'
+import { withVerifiedTrim } from './verified-trim.ts'
 
 // Limit (Certificates): time for a call of a `store` | $ | `STORE_FAILED`
 const STORE_TIMEOUT_MS = 30_000
@@ -38,7 +39,8 @@ interface StoreCalls extends BlockStore {
 }
 
 export function callStore({ name, Refusal, inTurn }: Block, given: Store): StoreCalls {
-  const store = outsideCallersContext(given)
+  const detachedStore = outsideCallersContext(given)
+  const store = given.trim === undefined ? detachedStore : withVerifiedTrim(detachedStore)
   let limitMs = STORE_TIMEOUT_MS
   let silence: Error | null = null
   const failed = (method: string, problem: string, cause?: unknown): Error =>

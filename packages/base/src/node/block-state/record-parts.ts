@@ -13,8 +13,10 @@ import { isSnapshot } from './store-records.ts'
 // - whole record | as for a block, with `NUMBER` as its index. An event is `{ entry }`, or `{ name, snapshot }` in a
 //   snapshot. `entry` and `snapshot` are those of a directory, in base64
 
-// Limit (Formats): data in one record that a journal or `openSecrets` writes to a `store` | $ | more goes in parts; in other blocks only if the store refuses it
+// Limit (Formats): data in one record that a journal or `openSecrets` writes to a `store` | $ | more goes in parts; in other blocks only if the store refuses it, or above 128 MiB
 const PART_BYTES = 256 * 1024
+/** A driver reads a record as one string of hex or base64. So a larger record might be stored, and never be read. */
+const MAX_WHOLE_BYTES = 128 * 1024 * 1024
 /** Each read repeats the last part. So a record above this size ends with an empty part. */
 const MAX_LAST_PART_BYTES = 32 * 1024
 /** A write waits for the parts of another process, unless they have paused for this long. */
@@ -166,6 +168,7 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
       return wholes.filter(({ index }) => index >= from)
     },
     append: async ({ index, record }) => {
+      if (record.length > MAX_WHOLE_BYTES) writesParts = true
       if (!writesParts) return await appendAndTake({ index, record })
       const id = newId()
       const parts = split(record)

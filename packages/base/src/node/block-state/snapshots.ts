@@ -44,11 +44,12 @@ export async function stateOfSnapshot<State, Event>(
 
 // Limit (The log): snapshot of `openCa` or `openSecrets` | $ | a warning. Above 1 GiB, or without enough heap, the next start may fail
 const LARGE_BYTES = 128 * 1024 * 1024
-const warned = new WeakSet<Block>()
+const warnedBlocks = new WeakSet<Block>()
 
+/** Warns once for each block. A refusal would also stop its evictions. */
 export function warnIfLarge(block: Block, bytes: number): void {
-  if (bytes <= LARGE_BYTES || warned.has(block)) return
-  warned.add(block)
+  if (bytes <= LARGE_BYTES || warnedBlocks.has(block)) return
+  warnedBlocks.add(block)
   emitWarning(
     `"${block.name}" in ${block.place} has grown to ${Math.round(bytes / 2 ** 20)} MiB, and each start must hold it in memory; look for a machine that joins again and again, or for grants that never end`,
   )

@@ -71,29 +71,45 @@ export async function encodeStateFile({ line, key }: FileHeader, events: readonl
   return pieces
 }
 
-/** Decodes in pieces, because a snapshot may be longer than the longest string. */
-function decodeRecord({ line, key }: FileHeader, number: number, bytes: Buffer): readonly unknown[] | null {
-  const box = Buffer.allocUnsafe(Math.ceil(bytes.length / 4) * 3)
-  let length = 0
-  for (let at = 0; at < bytes.length; at += BASE64_STEP) {
-    const text = bytes.toString('latin1', at, at + BASE64_STEP)
-    const start = length
-    length += box.write(text, start, 'base64')
+/** Decodes in pieces, because a snapshot may be longer than the longest string. Returns null for any other text. */
+function decodeBase64(encoded: Buffer): Buffer | null {
+  const decoded = Buffer.allocUnsafe(Math.ceil(encoded.length / 4) * 3)
+  let end = 0
+  for (let offset = 0; offset < encoded.length; offset += BASE64_STEP) {
+    const piece = encoded.toString('latin1', offset, offset + BASE64_STEP)
+    const start = end
+    end += decoded.write(piece, start, 'base64')
     // Node's decoder ignores all text after the padding. That text could be the next record.
-    if (start % 3 !== 0 || box.toString('base64', start, length) !== text) return null
+    const followsPadding = start % 3 !== 0
+    const isCanonical = !followsPadding && decoded.toString('base64', start, end) === piece
+    if (!isCanonical) return null
   }
-  const plain = openBox(key, box.subarray(0, length), `${line} ${number}`)
+  return decoded.subarray(0, end)
+}
+
+/** Returns the events of a line, or null if it is not the authentic record with this number. */
+function decodeRecord({ line, key }: FileHeader, number: number, encoded: Buffer): readonly unknown[] | null {
+  const box = decodeBase64(encoded)
+  const plain = box && openBox(key, box, `${line} ${number}`)
   return plain === null ? null : (parseRecord(plain) as readonly unknown[])
+}
+
+function trimSpaces(bytes: Buffer): Buffer {
+  const isText = (byte: number): boolean => String.fromCharCode(byte).trim() !== ''
+  return bytes.subarray(bytes.findIndex(isText), bytes.findLastIndex(isText) + 1)
 }
 
 const labelOf = ({ name, store }: Block): string =>
   store === null ? `${name}.state` : `the state "${name}" in the store`
 
-export const damaged = (block: Block): Error =>
-  new block.Refusal(
-    'STATE_FILE_DAMAGED',
-    `${block.store === null ? 'the file ' : ''}${labelOf(block)} is damaged or was changed; restore it from a backup`,
-  )
+export function damaged(block: Block): Error {
+  const problem = `${labelOf(block)} is damaged or was changed`
+  const message =
+    block.store === null
+      ? `the file ${problem}; restore it from a backup`
+      : `${problem}, perhaps by a driver that changes bytes or a column that cuts long records; run checkStore, and then follow docs/operations/damaged-state.md or restore it from a backup`
+  return new block.Refusal('STATE_FILE_DAMAGED', message)
+}
 
 /**
  * Reads the first line of a state file, and decrypts its file key.
@@ -135,19 +151,18 @@ function* linesOf(bytes: Buffer): Generator<Buffer, void, void> {
 async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFile> {
   const [first, ...lines] = linesOf(bytes)
   const header = await decodeHeader(block, first?.toString('latin1') ?? '')
-  const tail = lines.pop()?.toString('latin1') ?? ''
+  const tail = lines.pop() ?? Buffer.of()
   const records = lines.map((line, number) => {
     const events = decodeRecord(header, number, line)
     if (events === null) throw damaged(block)
     return events
   })
   // A record that is complete except for its line end may have been confirmed, so it is kept.
-  const decodeLast = (text: string): readonly unknown[] | null =>
-    decodeRecord(header, records.length, Buffer.from(text, 'latin1'))
-  const last = decodeLast(tail.trim()) ?? decodeLast(tail.slice(0, -1))
+  const last =
+    decodeRecord(header, records.length, trimSpaces(tail)) ?? decodeRecord(header, records.length, tail.subarray(0, -1))
   if (last !== null) records.push(last)
   if (records.length === 0) throw damaged(block)
-  return { header, records, isComplete: tail === '' }
+  return { header, records, isComplete: tail.length === 0 }
 }
 
 /** Reads and authenticates a state file. */

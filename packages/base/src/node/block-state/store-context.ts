@@ -8,19 +8,21 @@ const MAX_REFUSAL_MS = 1000
 
 const inLoadingContext = keepLoadingContext()
 
+export type StoreMethods = Required<Omit<Store, 'pollMs'>>
+
 /** The result of a host's `read` is not checked yet. */
-const recordsIn = (result: unknown): readonly StoredRecord[] =>
+export const recordsIn = (result: unknown): readonly StoredRecord[] =>
   Array.isArray(result)
     ? (result as StoredRecord[]).filter((each) => isBytes((Object(each) as StoredRecord).record))
     : []
 
-const digestOf = ({ record }: StoredRecord): string => hash('sha256', record, 'base64')
+export const digestOf = ({ record }: StoredRecord): string => hash('sha256', record, 'base64')
 
 /**
  * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in the
  * present context, which may name a tenant. If that was a transaction and has ended, they go on outside any request.
  */
-export function outsideCallersContext(store: Store): Required<Omit<Store, 'pollMs'>> {
+export function outsideCallersContext(store: Store): StoreMethods {
   let inContext = keepAsyncContext()
   let last: { readonly index: number; readonly digest: string } | null = null
   const note = (stored: StoredRecord | undefined): void => {
@@ -54,28 +56,6 @@ export function outsideCallersContext(store: Store): Required<Omit<Store, 'pollM
     }
   }
 
-  /** The digests of the own records that are longer than any which the store has given back unchanged. */
-  const unproven = new Map<number, string>()
-  let provenBytes = 0
-  /** A driver may change bytes, and a column may cut a record. The older records are then the only whole state. */
-  const proveRecords = async (name: string, from: number): Promise<void> => {
-    for (const index of unproven.keys()) if (index < from) unproven.delete(index)
-    if (unproven.size === 0) return
-    const expected = new Map(unproven)
-    const own = recordsIn(await call(name, async () => await store.read(name, from))).filter(({ index }) =>
-      expected.has(index),
-    )
-    const changed = own.find((stored) => digestOf(stored) !== expected.get(stored.index))
-    if (changed !== undefined)
-      throw new Error(
-        `the store has changed record ${changed.index} of "${name}", so the older ones stay; run checkStore`,
-      )
-    for (const { index, record } of own) {
-      unproven.delete(index)
-      provenBytes = Math.max(provenBytes, record.length)
-    }
-  }
-
   return {
     read: async (name, from) => {
       const records = await call(name, async () => await store.read(name, from))
@@ -85,13 +65,8 @@ export function outsideCallersContext(store: Store): Required<Omit<Store, 'pollM
     append: async (name, index, record) => {
       const isStored = await call(name, async () => await store.append(name, index, record), index)
       if (isStored) note({ index, record })
-      if (isStored && last !== null && store.trim !== undefined && record.length > provenBytes)
-        unproven.set(index, last.digest)
       return isStored
     },
-    trim: async (name, before) => {
-      await proveRecords(name, before)
-      await call(name, async () => await store.trim?.(name, before))
-    },
+    trim: async (name, before) => await call(name, async () => await store.trim?.(name, before)),
   }
 }

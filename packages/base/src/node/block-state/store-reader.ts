@@ -60,7 +60,7 @@ export function createStoreReader<State, Event>(
   const rolledBack = (): Error =>
     (rollback ??= new Refusal(
       'STORE_ROLLED_BACK',
-      `the store has lost records of "${name}"; if you have restored it, open the block again and repeat the lost changes`,
+      `the store has lost records of "${name}"; if you have restored it, open the block again and repeat the lost changes; otherwise run checkStore, because a driver or a column may change or cut records`,
     ))
   const advance = ({ position, claimMs, record }: SealedRecord, next: State): void => {
     state = next

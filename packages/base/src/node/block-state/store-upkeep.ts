@@ -2,6 +2,7 @@ import { onAbort } from '../../async/signals.ts'
 import type { Block } from '../block/open-block.ts'
 import { pause } from '../pauses.ts'
 import type { BlockStore } from './call-store.ts'
+import { ChangedRecordError } from './verified-trim.ts'
 
 interface PolledState {
   readonly read: () => Promise<unknown>
@@ -29,6 +30,8 @@ export function poll(block: Block, pauseMs: number, polled: PolledState): void {
 interface Trim {
   readonly trim: (before: number) => Promise<void>
   readonly repeatTrim: () => Promise<void>
+  /** Returns the error of the last `trim`, if it has found that the store has damaged the snapshot. */
+  readonly snapshotDamage: () => ChangedRecordError | null
 }
 
 const TRIM_PAUSE_MS = 60_000
@@ -37,6 +40,7 @@ const TRIM_PAUSE_MS = 60_000
 export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
   let failed: { readonly before: number; readonly at: number } | null = null
   let trimmedBefore = 0
+  let damage: ChangedRecordError | null = null
   const attempt = async (before: number): Promise<void> => {
     if (before <= trimmedBefore) return
     failed = { before, at: clock.now() }
@@ -45,8 +49,17 @@ export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
     trimmedBefore = before
   }
   return {
-    trim: async (before: number): Promise<void> =>
-      await attempt(before).catch((error: unknown) => process.emitWarning(error as Error)),
+    snapshotDamage: () => damage,
+    trim: async (before) => {
+      damage = null
+      try {
+        await attempt(before)
+      } catch (error) {
+        const { cause } = error as Error
+        if (cause instanceof ChangedRecordError) damage = cause
+        process.emitWarning(error as Error)
+      }
+    },
     repeatTrim: async (): Promise<void> => {
       if (failed !== null && Math.abs(clock.now() - failed.at) >= TRIM_PAUSE_MS)
         await attempt(failed.before).catch(() => undefined)

@@ -37,8 +37,10 @@ export function sealBox(key: Uint8Array, data: Uint8Array, context: string): Buf
 }
 
 /**
- * Like {@link sealBox} for the JSON of a long list between two texts. Returns the box in pieces. An item of bytes is
- * the JSON of one or more items already, and is encrypted in place.
+ * Like {@link sealBox} for the JSON of a long list between two texts. Returns the box in pieces.
+ *
+ * An item that is a `Buffer` holds the JSON of one or more items already. It is encrypted in place, so the caller must
+ * not use it again.
  */
 export async function sealList(
   key: Uint8Array,
@@ -47,28 +49,29 @@ export async function sealList(
 ): Promise<Buffer[]> {
   const hash = beginNonce(context)
   const pieces: Buffer[] = []
-  const add = (piece: Buffer): void => {
+  const addPiece = (piece: Buffer): void => {
     hash.update(piece)
     pieces.push(piece)
   }
-  let text = `${before}[`
-  let comma = ''
-  const flushText = (): void => {
-    add(Buffer.from(text))
-    text = ''
+  let pendingText = `${before}[`
+  const addPendingText = (): void => {
+    addPiece(Buffer.from(pendingText))
+    pendingText = ''
   }
+  let separator = ''
   await inSlices(items, (item) => {
-    text += comma
-    comma = ','
+    pendingText += separator
+    separator = ','
     if (Buffer.isBuffer(item)) {
-      flushText()
-      add(item)
-    } else {
-      text += JSON.stringify(item)
-      if (text.length >= PIECE_LENGTH) flushText()
+      addPendingText()
+      addPiece(item)
+      return
     }
+    pendingText += JSON.stringify(item)
+    if (pendingText.length >= PIECE_LENGTH) addPendingText()
   })
-  add(Buffer.from(`${text}]${after}`))
+  pendingText += `]${after}`
+  addPendingText()
   const nonce = hash.digest().subarray(0, NONCE_BYTES)
   const cipher = createCipheriv(CIPHER, keyObjectOf(key), nonce).setAAD(Buffer.from(context))
   await inSlices(pieces, (piece) => piece.set(cipher.update(piece)))

@@ -1,0 +1,65 @@
+// A driver may change the bytes of a record, and a column may cut a long one, while `append` still reports success. The
+// older records are then the only whole state. So a trim first reads back the records that replace them.
+
+import type { StoredRecord } from '../stores/store.ts'
+import { digestOf, recordsIn, type StoreMethods } from './store-context.ts'
+
+/** Ciphertext of this length has each byte value. A shorter record can pass a faulty driver by chance. */
+const MIN_SAMPLE_BYTES = 4096
+
+/** The store has acknowledged a record, and does not return it unchanged. */
+export class ChangedRecordError extends Error {
+  constructor(name: string, index: number) {
+    super(
+      `the store has changed or cut record ${index} of "${name}", so the older ones stay; run checkStore, and read docs/operations/damaged-state.md before a restart`,
+    )
+  }
+}
+
+/**
+ * Returns the store of one block, journal or manager, whose `trim` deletes nothing if a later record is damaged. Once
+ * the store has returned a long record unchanged, it is trusted with records up to that length.
+ */
+export function withVerifiedTrim(store: StoreMethods): StoreMethods {
+  /** The digests of this process's records that no read has returned yet, by their index. */
+  const unverified = new Map<number, string>()
+  let trustedBytes = 0
+
+  const readAndCompare = async (name: string, from: number): Promise<readonly StoredRecord[]> => {
+    const records = await store.read(name, from)
+    for (const stored of recordsIn(records)) {
+      const expectedDigest = unverified.get(stored.index)
+      if (expectedDigest === undefined || digestOf(stored) !== expectedDigest) continue
+      unverified.delete(stored.index)
+      if (stored.record.length >= MIN_SAMPLE_BYTES) trustedBytes = Math.max(trustedBytes, stored.record.length)
+    }
+    return records
+  }
+
+  const checkRecordsFrom = async (name: string, from: number): Promise<void> => {
+    // A manager appends during its trim. The read may miss those records, so the list is made first.
+    const indexes = [...unverified.keys()].filter((index) => index >= from)
+    if (indexes.length === 0) return
+    await readAndCompare(name, from)
+    const changedIndex = indexes.find((index) => unverified.has(index))
+    if (changedIndex === undefined) return
+    // Another process may have trimmed the record, after a newer snapshot.
+    const [oldest] = recordsIn(await store.read(name, 0))
+    const isTrimmed = oldest !== undefined && oldest.index > changedIndex
+    if (!isTrimmed) throw new ChangedRecordError(name, changedIndex)
+  }
+
+  return {
+    read: readAndCompare,
+    append: async (name, index, record) => {
+      const isStored = await store.append(name, index, record)
+      if (isStored && record.length > trustedBytes) unverified.set(index, digestOf({ index, record }))
+      return isStored
+    },
+    trim: async (name, before) => {
+      await checkRecordsFrom(name, before)
+      for (const index of unverified.keys()) if (index < before) unverified.delete(index)
+      await store.trim(name, before)
+    },
+  }
+}

@@ -1,0 +1,58 @@
+import { randomBytes } from 'node:crypto'
+import { IdentityError } from '@leastwise/identity'
+import fc from 'fast-check'
+import { expect, it, vi } from 'vitest'
+import { openBox, sealList } from '../../../../packages/base/src/node/block/aes-box.ts'
+import { openBlock } from '../../../../packages/base/src/node/block/open-block.ts'
+import { parseRecord } from '../../../../packages/base/src/node/block-state/parse-record.ts'
+import { storeInParts } from '../../../../packages/base/src/node/block-state/record-parts.ts'
+import { warnIfLarge } from '../../../../packages/base/src/node/block-state/snapshots.ts'
+import { tempDir } from '../../../support/temp-dir.ts'
+import { catchWarnings, openTable, spiedStore } from './support.ts'
+
+const MIB = 1024 * 1024
+
+it('a record that is longer than the longest string is parsed as JSON.parse would', () => {
+  const syntax = fc.string({ unit: fc.constantFrom('"', '\\', ',', '[', ']', '{', '}', 'ü') })
+  const lists = fc.array(fc.oneof(syntax, fc.dictionary(syntax, syntax), fc.jsonValue({ maxDepth: 3 })))
+  fc.assert(
+    fc.property(lists, (events) => {
+      for (const content of [events, { id: 'a-1', events }, { id: 'a-1', events, claimMs: 5 }]) {
+        const json = JSON.stringify(content)
+        expect(JSON.stringify(parseRecord(Buffer.from(json), 1))).toBe(json)
+      }
+    }),
+  )
+})
+
+it('a state file opens with a snapshot of several pieces of base64', async () => {
+  const directory = tempDir()
+  const table = await openTable({ directory })
+  await table.set('large', 'x'.repeat(2 * MIB))
+  await table.close()
+  expect((await openTable({ directory })).state()['large']).toHaveLength(2 * MIB)
+})
+
+it('a snapshot takes items that are JSON already, at any place', async () => {
+  const key = randomBytes(32)
+  const items = [Buffer.from('1,2'), 'three', Buffer.from('4'), Buffer.from('5')]
+  const box = Buffer.concat(await sealList(key, ['<', items, '>'], ''))
+  expect(String(openBox(key, box, ''))).toBe('<[1,2,"three",4,5]>')
+})
+
+it('a record above 128 MiB goes to a store in parts', async () => {
+  const append = vi.fn(async (_stored: { readonly record: Uint8Array }) => false)
+  const store = storeInParts({ append, read: async () => [], trim: async () => undefined }, Error, 'mark ')
+  await store.append({ index: 0, record: new Uint8Array(128 * MIB + 1) })
+  expect(append.mock.lastCall?.[0].record.length).toBeLessThan(400_000)
+})
+
+it('a block warns once of a snapshot above 128 MiB', async () => {
+  const warnings = catchWarnings()
+  const block = await openBlock('ca', { store: spiedStore().store }, IdentityError, async (opened) => opened)
+  warnIfLarge(block, 128 * MIB)
+  expect(warnings()).toHaveLength(0)
+  warnIfLarge(block, 128 * MIB + 1)
+  warnIfLarge(block, 256 * MIB)
+  expect(warnings()).toHaveLength(1)
+})
