@@ -1,0 +1,46 @@
+// JSON over mutual TLS. Your web framework can replace this file.
+
+import type { IncomingMessage, RequestListener } from 'node:http'
+import https from 'node:https'
+import { json, text } from 'node:stream/consumers'
+import type { OpenIdentity } from 'leastwise/identity/node'
+
+const MAX_BODY_BYTES = 500_000
+
+export type Body = Record<string, unknown>
+export type Call = <Answer>(path: string, body?: Body) => Promise<Answer>
+
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return String(error)
+  return 'code' in error ? `${String(error.code)}: ${error.message}` : error.message
+}
+
+async function readBody(request: IncomingMessage): Promise<Body> {
+  // Node reads no more than the announced length.
+  const length = Number(request.headers['content-length'] ?? Infinity)
+  if (length > MAX_BODY_BYTES) throw new Error(`the body needs a length of at most ${MAX_BODY_BYTES} bytes`)
+  return (await json(request)) as Body
+}
+
+export function serveJson(route: (request: IncomingMessage, body: Body) => unknown): RequestListener {
+  return async (request, response) => {
+    try {
+      const answer = await route(request, await readBody(request))
+      response.end(JSON.stringify(answer ?? null))
+    } catch (error) {
+      response.writeHead(400).end(describeError(error))
+    }
+  }
+}
+
+/** Each call shows the node's certificate, and reaches only a server of the same CA. */
+export function createClient(identity: OpenIdentity, url: string): Call {
+  return async <Answer>(path: string, body: Body = {}) => {
+    const options = { ...identity.clientOptions(), method: 'POST', signal: AbortSignal.timeout(10_000) }
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      https.request(new URL(path, url), options, resolve).on('error', reject).end(JSON.stringify(body))
+    })
+    if (response.statusCode !== 200) throw new Error(await text(response))
+    return (await json(response)) as Answer
+  }
+}
