@@ -25,7 +25,7 @@ function snapshotOf({ snapshot }, voters) {
   return new Snapshot({ metadata, data: state })
 }
 
-/** The `storage` of the library's `RaftConfig`. `voters` are the ids of the first members. */
+/** The library's `storage`. `voters` are the ids of the first members. */
 export const readsOf = (storage, voters) => ({
   InitialState: () => [new HardState(storage.hardState), snapshotOf(storage, voters).metadata.confState, null],
   FirstIndex: () => [storage.firstIndex, null],
@@ -46,7 +46,7 @@ export const readsOf = (storage, voters) => ({
   },
 })
 
-/** Stores a `Ready`. Send its messages and apply its committed entries afterwards. */
+/** Stores a `Ready`. Send its messages and apply its entries only afterwards. */
 export async function saveReady(storage, { hardState, snapshot, entries }) {
   const { index, term, confState } = snapshot.metadata
   await storage.save({
@@ -56,7 +56,7 @@ export async function saveReady(storage, { hardState, snapshot, entries }) {
   })
 }
 
-/** Stores the state after the entry at `index`, and drops the entries up to there. */
+/** Stores the state at `index`, and drops the entries up to there. */
 export async function compactAt(storage, index, confState, state) {
   await storage.saveSnapshot({ index, data: encodeSnapshot(confState, state) })
   await storage.compact(index)

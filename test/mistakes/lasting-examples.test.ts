@@ -6,6 +6,7 @@ import { ROOT } from '../architecture/repository.ts'
 
 const PAGES = [
   'README.md',
+  'docs/reference/journals.md',
   ...['identity', 'raftlog', 'secrets', 'tokens'].map((name) => `packages/${name}/README.md`),
   ...['docs/blocks', 'docs/guides'].flatMap((folder) =>
     readdirSync(join(ROOT, folder)).map((name) => `${folder}/${name}`),
@@ -29,7 +30,7 @@ it.each([
   ['an own transport fetches lists', /renew: \(csr, options\)/, /updateEvictions|receiveSecrets/],
   ['a repeated gRPC call has a deadline', /makeUnaryRequest.*setInterval/s, /deadline/],
   ['a queue drops finished jobs', /new Queue\(/, /removeOnComplete.*removeOnFail/],
-  ['a journal with secrets is locked', /openJournal\(.*secretCatalogue/, /unlockKey/],
+  ['a journal with secrets is locked', /openJournal\(.*secretCatalogue/s, /unlockKey/],
   ['a stored identity has a stored CA', /shared = .*openIdentity\(\{ directory: '/s, /shared = \{ directory/],
 ])('%s', (_, use, need) => {
   const users = examples.filter(({ code }) => use.test(code))

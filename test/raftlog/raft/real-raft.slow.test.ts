@@ -34,7 +34,7 @@ function copyExample(): string {
 
 it('the manual shows the adapter of the Raft example', () => {
   const page = readFileSync(join(import.meta.dirname, '../../../docs/blocks/raft.md'), 'utf8')
-  const shown = blocks(page).find(({ language }) => language === 'js')!.text
+  const shown = blocks(page).find(({ text }) => text.includes('saveReady'))!.text
   const withoutLayout = (code: string): string => code.replaceAll(/[\s,]/g, '')
   expect(withoutLayout(shown)).toBe(withoutLayout(readFileSync(join(EXAMPLE, 'adapter.mjs'), 'utf8')))
 })
