@@ -49,7 +49,10 @@ export function createUnlockKey(random: RandomSource): UnlockKey {
   return key
 }
 
-/** Accepts only the canonical form, so that a caller may store or compare the text. Hosts get that of `parse.ts`. */
+/**
+ * Accepts only the canonical form, so that a caller may store or compare the text.
+ * The public function of this name, in `parse.ts`, also reads untidy files.
+ */
 export function parseUnlockKey(text: string): UnlockKey {
   const bytes = decodeUnlockKey(text, TokenError)
   const key = new UnlockKey(bytes)

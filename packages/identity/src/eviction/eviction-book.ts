@@ -1,3 +1,6 @@
+// The server's record of evicted nodes and certificates, from which it signs the lists for its peers. A command can
+// add or extend an eviction, but not withdraw it. The sequence number only grows, so peers can recognize an old list.
+
 import { checkNumberType, checkOneOf, concatBytes, copyArgument, equalBytes } from '@leastwise/base'
 import { type Buckets, bucketOf, emptyBuckets, occupied, withBuckets } from '../collections/buckets.ts'
 import { IdentityError } from '../errors.ts'
@@ -74,9 +77,9 @@ const entriesAt = (book: EvictionBook, bucket: number): Iterable<Uint8Array> =>
 /** Returns the book's entry for the same node or certificate as `eviction`, or `null` if there is none. */
 export function findEviction(book: EvictionBook, eviction: Eviction): Eviction | null {
   const { bucket } = placeOf(eviction)
-  const wanted = encodeEviction(eviction)
+  const wantedEntry = encodeEviction(eviction)
   for (const entry of entriesAt(book, bucket))
-    if (byTarget(entry, wanted) === 0 && targetOf(decode(entry)) === targetOf(eviction)) return decode(entry)
+    if (byTarget(entry, wantedEntry) === 0 && targetOf(decode(entry)) === targetOf(eviction)) return decode(entry)
   return null
 }
 
@@ -97,40 +100,42 @@ export function* packedIn(book: EvictionBook): Generator<Uint8Array, void, void>
  */
 export function* evictionsSince(before: EvictionBook, after: EvictionBook): Generator<Eviction, void, void> {
   for (const [bucket, packed] of occupied(after.details)) {
-    const old = bucketOf(before.details, bucket)
-    if (old === packed || (old !== null && equalBytes(old, packed))) continue
-    const known = [...entriesOf(old ?? NOTHING)]
+    const formerPacked = bucketOf(before.details, bucket)
+    if (formerPacked === packed || (formerPacked !== null && equalBytes(formerPacked, packed))) continue
+    const formerEntries = [...entriesOf(formerPacked ?? NOTHING)]
     let at = 0
     for (const entry of entriesOf(packed)) {
-      while (at < known.length && byTarget(known[at] ?? entry, entry) < 0) at += 1
-      const former = known[at]
-      if (former === undefined || byTarget(former, entry) !== 0 || untilOf(former) < untilOf(entry)) yield decode(entry)
+      while (at < formerEntries.length && byTarget(formerEntries[at] ?? entry, entry) < 0) at += 1
+      const formerEntry = formerEntries[at]
+      const isNewTarget = formerEntry === undefined || byTarget(formerEntry, entry) !== 0
+      if (isNewTarget || untilOf(formerEntry) < untilOf(entry)) yield decode(entry)
     }
   }
 }
 
-function add(book: EvictionBook, evictions: readonly Eviction[]): readonly EvictionEvent[] {
-  const fresh = new Map<string, Eviction>()
-  let added = 0
+function addEvictions(book: EvictionBook, evictions: readonly Eviction[]): readonly EvictionEvent[] {
+  const newByTarget = new Map<string, Eviction>()
+  let newTargets = 0
   for (const eviction of evictions) {
     checkEviction(eviction)
     const target = targetOf(eviction)
-    const known = findEviction(book, eviction)
-    if (eviction.until <= (fresh.get(target) ?? known ?? { until: 0 }).until) continue
-    if (known === null && !fresh.has(target)) added += 1
-    fresh.set(target, copyArgument(eviction))
+    const storedEviction = findEviction(book, eviction)
+    const latestEviction = newByTarget.get(target) ?? storedEviction
+    if (eviction.until <= (latestEviction?.until ?? 0)) continue
+    if (storedEviction === null && !newByTarget.has(target)) newTargets += 1
+    newByTarget.set(target, copyArgument(eviction))
   }
-  if (book.size + added > MAX_EVICTIONS) {
+  if (book.size + newTargets > MAX_EVICTIONS) {
     throw new IdentityError(
       'EVICTIONS_FULL',
       `there are ${MAX_EVICTIONS} evictions already; remove the expired ones, and evict nodes rather than certificates`,
     )
   }
-  const all = [...fresh.values()]
+  const newEvictions = [...newByTarget.values()]
   const events: EvictionEvent[] = []
-  for (let at = 0; at < all.length; at += MAX_PER_EVENT) {
+  for (let at = 0; at < newEvictions.length; at += MAX_PER_EVENT) {
     const sequence = book.sequence + events.length + 1
-    events.push({ type: 'evictions-added', evictions: all.slice(at, at + MAX_PER_EVENT), sequence })
+    events.push({ type: 'evictions-added', evictions: newEvictions.slice(at, at + MAX_PER_EVENT), sequence })
   }
   return events
 }
@@ -148,12 +153,12 @@ function decide(book: EvictionBook, command: EvictionCommand): readonly Eviction
   checkCommand(command, { add: {}, restored: {}, 'forget-ended': { now: checkNumberType } })
   switch (command.type) {
     case 'add':
-      return add(book, command.evictions)
+      return addEvictions(book, command.evictions)
     case 'restored': {
-      const { sequence: wanted = 0 } = command
-      if (!Number.isSafeInteger(wanted) || wanted >= 2 ** 48)
+      const { sequence: wantedSequence = 0 } = command
+      if (!Number.isSafeInteger(wantedSequence) || wantedSequence >= 2 ** 48)
         throw new RangeError('sequence must be a whole number under 2^48')
-      const sequence = wanted > book.sequence ? wanted : book.sequence + RESTORED_LEAP
+      const sequence = wantedSequence > book.sequence ? wantedSequence : book.sequence + RESTORED_LEAP
       return [{ type: 'evictions-added', evictions: [], sequence }]
     }
     case 'forget-ended':
@@ -172,39 +177,48 @@ function byBucket(evictions: readonly Eviction[]): ReadonlyMap<number, readonly 
   return buckets
 }
 
+/** Sorts the entries by target, and keeps the newest of each. The sort is stable, so that is the last one. */
+function newestPerTarget(entries: Uint8Array[]): readonly Uint8Array[] {
+  entries.sort(byTarget)
+  return entries.filter((entry, index) => {
+    const nextEntry = entries[index + 1]
+    return nextEntry === undefined || byTarget(entry, nextEntry) !== 0
+  })
+}
+
+type BucketChange = readonly [bucket: number, packedEntries: Uint8Array | null]
+
+function withAddedEntries(book: EvictionBook, evictions: readonly Eviction[], sequence: number): EvictionBook {
+  const changes: BucketChange[] = []
+  let { size } = book
+  for (const [bucket, addedEntries] of byBucket(evictions)) {
+    const formerEntries = [...entriesAt(book, bucket)]
+    const entries = newestPerTarget([...formerEntries, ...addedEntries])
+    size += entries.length - formerEntries.length
+    changes.push([bucket, pack(entries)])
+  }
+  const details = withBuckets(book.details, changes)
+  return { sequence: Math.max(book.sequence, sequence), set: withEvictions(book.set, evictions), size, details }
+}
+
+function withoutEndedEntries(book: EvictionBook, now: number): EvictionBook {
+  const changes: BucketChange[] = []
+  let { size } = book
+  for (const [bucket] of occupied(book.details)) {
+    const formerEntries = [...entriesAt(book, bucket)]
+    const entries = formerEntries.filter((entry) => !hasEnded(entry, now))
+    if (entries.length === formerEntries.length) continue
+    size -= formerEntries.length - entries.length
+    changes.push([bucket, pack(entries)])
+  }
+  const details = withBuckets(book.details, changes)
+  return { sequence: book.sequence, set: withoutEnded(book.set, now), size, details }
+}
+
 function evolve(book: EvictionBook, event: EvictionEvent): EvictionBook {
   checkOneOf('the type of the event', event.type, ['evictions-added', 'ended-forgotten'])
-  const changes: (readonly [number, Uint8Array | null])[] = []
-  let { size } = book
-  const change = (bucket: number, edit: (entries: readonly Uint8Array[]) => readonly Uint8Array[] | null): void => {
-    const before = [...entriesAt(book, bucket)]
-    const after = edit(before)
-    if (after === null) return
-    size += after.length - before.length
-    changes.push([bucket, pack(after)])
-  }
-  if (event.type === 'evictions-added')
-    for (const [bucket, added] of byBucket(event.evictions))
-      change(bucket, (entries) => {
-        // The sort is stable, so the last entry of a target is the newest.
-        const all = [...entries, ...added].sort(byTarget)
-        return all.filter((entry, at) => at === all.length - 1 || byTarget(entry, all[at + 1] ?? entry) !== 0)
-      })
-  else
-    for (const [bucket] of occupied(book.details))
-      change(bucket, (entries) => {
-        const kept = entries.filter((entry) => !hasEnded(entry, event.now))
-        return kept.length === entries.length ? null : kept
-      })
-  const details = withBuckets(book.details, changes)
-  return event.type === 'evictions-added'
-    ? {
-        sequence: Math.max(book.sequence, event.sequence),
-        set: withEvictions(book.set, event.evictions),
-        size,
-        details,
-      }
-    : { sequence: book.sequence, set: withoutEnded(book.set, event.now), size, details }
+  if (event.type === 'evictions-added') return withAddedEntries(book, event.evictions, event.sequence)
+  return withoutEndedEntries(book, event.now)
 }
 
 /**

@@ -1,6 +1,9 @@
+// Receives an eviction list that may come in several messages: a signed header with the hashes of the parts, and then
+// the parts. The view changes only when the whole list has arrived and is verified.
+
 import type { Digest } from '../ports.ts'
 import { unionOf } from './eviction-set.ts'
-import { checkFollows, type EvictionView, grown, withEvictionList } from './eviction-view.ts'
+import { advanceView, checkFollows, type EvictionView, withEvictionList } from './eviction-view.ts'
 import { type ListHead, readEntries } from './list-codec.ts'
 import { noParts, type PartDigests, type PartsSoFar, withPart } from './list-parts.ts'
 import { copyPiece, proveList, type VerifyEvictionListOptions } from './signed-list.ts'
@@ -27,9 +30,10 @@ export async function takeList(bytes: Uint8Array, options: VerifyEvictionListOpt
   const { head, content } = await proveList(bytes, options)
   const { view } = options
   checkFollows(view, head)
-  return content instanceof Uint8Array
-    ? { view: withEvictionList(view, { ...head, evictions: readEntries(content) }), head, open: null }
-    : { view: null, open: { bytes: bytes.slice(), parts: content, soFar: noParts } }
+  const hasAllEntries = content instanceof Uint8Array
+  if (!hasAllEntries) return { view: null, open: { bytes: bytes.slice(), parts: content, soFar: noParts } }
+  const list = { ...head, evictions: readEntries(content) }
+  return { view: withEvictionList(view, list), head, open: null }
 }
 
 /**
@@ -37,15 +41,15 @@ export async function takeList(bytes: Uint8Array, options: VerifyEvictionListOpt
  * expired or its signer may have been evicted meanwhile.
  */
 export async function takePart(
-  open: OpenList,
+  openList: OpenList,
   part: Uint8Array,
   options: VerifyEvictionListOptions & { readonly digest: Digest },
 ): Promise<Taken> {
-  const { bytes, parts } = open
+  const { bytes, parts } = openList
   const { view, digest } = options
-  const soFar = withPart(open.soFar, copyPiece(part), parts, digest)
+  const soFar = withPart(openList.soFar, copyPiece(part), parts, digest)
   if (soFar.parts < parts.digests.length) return { view: null, open: { bytes, parts, soFar } }
   const { head } = await proveList(bytes, options)
   checkFollows(view, head)
-  return { view: grown(view, head, unionOf(view.set, soFar.set)), head, open: null }
+  return { view: advanceView(view, head, unionOf(view.set, soFar.set)), head, open: null }
 }

@@ -1,3 +1,7 @@
+// Chooses and signs the eviction list that each peer needs: the updates (deltas) that it has missed, the whole list if
+// those are gone, or an empty heartbeat if it is up to date. Each list expires, so a peer notices when an attacker
+// blocks newer ones. Signed lists are cached, because thousands of peers need the same one.
+
 import type { ClusterId } from '../certificate/node-identity.ts'
 import type { Clock, Digest, RandomSource } from '../ports.ts'
 import type { Eviction } from './eviction.ts'
@@ -89,7 +93,7 @@ export interface EvictionPublisher {
   ) => AsyncGenerator<Uint8Array<ArrayBuffer>, void, void>
 }
 
-function* encoded(evictions: Iterable<Eviction>): Generator<Uint8Array, void, void> {
+function* encodeEach(evictions: Iterable<Eviction>): Generator<Uint8Array, void, void> {
   for (const eviction of evictions) yield encodeEviction(eviction)
 }
 
@@ -97,7 +101,7 @@ function* entriesIn(packed: Iterable<Uint8Array>): Generator<Uint8Array, void, v
   for (const bytes of packed) yield* entriesOf(bytes)
 }
 
-interface Made extends SignedPieces {
+interface CachedList extends SignedPieces {
   readonly base: number
   readonly issuedAt: number
 }
@@ -112,20 +116,22 @@ interface Made extends SignedPieces {
 async function signEvictionPieces(
   list: ListHead,
   entries: Iterable<Uint8Array>,
-  by: ListSigner,
+  listSigner: ListSigner,
   digest: Digest,
 ): Promise<readonly Uint8Array<ArrayBuffer>[]> {
   let count = 0
-  const counted = function* (): Generator<Uint8Array, void, void> {
+  const countedEntries = function* (): Generator<Uint8Array, void, void> {
     for (const entry of entries) {
       count += 1
       yield entry
     }
   }
-  const parts = cutIntoParts(counted())
-  const [only = new Uint8Array(0), ...more] = parts
-  if (more.length === 0) return [await signList(list, [...entriesOf(only)], by)]
-  return [await signList(list, { count, digests: parts.map((part) => digest.sha256(part)) }, by), ...parts]
+  const parts = cutIntoParts(countedEntries())
+  const [firstPart = new Uint8Array(0), ...otherParts] = parts
+  if (otherParts.length === 0) return [await signList(list, [...entriesOf(firstPart)], listSigner)]
+  const digests = parts.map((part) => digest.sha256(part))
+  const signedHeader = await signList(list, { count, digests }, listSigner)
+  return [signedHeader, ...parts]
 }
 
 /**
@@ -143,79 +149,85 @@ export function createEvictionPublisher(options: EvictionPublisherOptions): Evic
     throw new RangeError(`lifeMs must be whole seconds up to ${MAX_EVICTION_LIST_LIFETIME_MS} ms`)
   if (!(beatMs > 0 && beatMs <= lifeMs / 2))
     throw new RangeError('beatMs must be more than 0 and at most half of lifeMs')
+  /** Returns a random wait of up to `beatMs`, which spreads the heartbeats of the peers. */
   const drawSilence = (): number => {
     const [high = 0, low = 0] = random.bytes(2)
     return beatMs * (1 - (high * 256 + low) / 65_536)
   }
   let book = readBook()
-  let signer: ListSigner | null = null
-  let deltas: readonly Made[] = []
-  let whole: Made | null = null
-  let beat: Made | null = null
+  let cachedSigner: ListSigner | null = null
+  let deltas: readonly CachedList[] = []
+  let wholeList: CachedList | null = null
+  let heartbeat: CachedList | null = null
   let shortenedByMs = 0
 
-  const forget = (): void => {
+  const clearCache = (): void => {
     deltas = []
-    whole = null
-    beat = null
+    wholeList = null
+    heartbeat = null
   }
-  const make = (by: ListSigner, base: number, entries: Iterable<Uint8Array>): Made => {
+  const signFrom = (listSigner: ListSigner, base: number, entries: Iterable<Uint8Array>): CachedList => {
     const { sequence } = book
     const issuedAt = Math.floor(clock.now() / SECOND_MS) * SECOND_MS
     const list = { clusterId, sequence, base, issuedAt, validUntil: issuedAt + lifeMs - shortenedByMs }
-    const pieces = signEvictionPieces(list, entries, by, digest)
+    const pieces = signEvictionPieces(list, entries, listSigner, digest)
     // Signing fails if a remote key is unreachable. The cached lists are then cleared, so that the list is signed again
     // for the next peer.
-    pieces.catch(forget)
+    pieces.catch(clearCache)
     return { base, sequence, issuedAt, pieces }
   }
-  const isFresh = (made: Made | null, longestMs: number): made is Made => {
-    const age = made === null ? Infinity : clock.now() - made.issuedAt
-    return age >= 0 && age < longestMs
+  const isFresh = (cachedList: CachedList | null, longestMs: number): cachedList is CachedList => {
+    const ageMs = cachedList === null ? Infinity : clock.now() - cachedList.issuedAt
+    return ageMs >= 0 && ageMs < longestMs
   }
 
+  /** Reads the book and the signer again, drops the cached lists that are out of date, and signs what is new. */
   const catchUp = (): ListSigner => {
-    const by = signAs()
-    const lag = Math.min(Math.ceil(lagMs() / SECOND_MS) * SECOND_MS, lifeMs)
+    const listSigner = signAs()
+    const currentLagMs = Math.min(Math.ceil(lagMs() / SECOND_MS) * SECOND_MS, lifeMs)
     // A list with a shortened lifetime is not reused after the lag has ended, because the list may have expired.
-    if (by !== signer || lag < shortenedByMs) forget()
-    shortenedByMs = lag
-    signer = by
-    const before = book
+    if (listSigner !== cachedSigner || currentLagMs < shortenedByMs) clearCache()
+    shortenedByMs = currentLagMs
+    cachedSigner = listSigner
+    const formerBook = book
     book = readBook()
-    if (book.sequence < before.sequence) forget()
-    if (book.sequence !== before.sequence) {
-      whole = null
-      beat = null
+    if (book.sequence < formerBook.sequence) clearCache()
+    if (book.sequence !== formerBook.sequence) {
+      wholeList = null
+      heartbeat = null
     }
     // After a restore, peers may know other evictions under the same sequence numbers. So they get the whole list.
-    if (book.sequence - before.sequence >= RESTORED_LEAP) deltas = []
-    else if (book.sequence > before.sequence)
-      deltas = [...deltas, make(by, before.sequence, encoded(evictionsSince(before, book)))].slice(-MAX_DELTAS)
-    return by
-  }
-
-  /** Returns the lists that a peer at the sequence number `known` lacks, or a heartbeat. */
-  const owed = (known: number): readonly Made[] => {
-    const by = catchUp()
-    const { sequence } = book
-    if (known > sequence) return []
-    if (known === sequence) {
-      if (!isFresh(beat, beatMs / 2)) beat = make(by, sequence, [])
-      return [beat]
+    if (book.sequence - formerBook.sequence >= RESTORED_LEAP) deltas = []
+    else if (book.sequence > formerBook.sequence) {
+      const newEntries = encodeEach(evictionsSince(formerBook, book))
+      const delta = signFrom(listSigner, formerBook.sequence, newEntries)
+      deltas = [...deltas, delta].slice(-MAX_DELTAS)
     }
-    const from = deltas.findIndex((delta) => delta.base <= known && known < delta.sequence)
-    const missed = from < 0 ? [] : deltas.slice(from)
-    if (missed.length > 0 && missed.every((delta) => isFresh(delta, lifeMs / 2))) return missed
-    if (!isFresh(whole, beatMs)) whole = make(by, 0, entriesIn(packedIn(book)))
-    return [whole]
+    return listSigner
   }
 
-  const followers = new EvictionFollowers({ clock, owed, beatMs, drawSilence })
+  /** Returns the lists that a peer at this sequence number lacks, or a heartbeat. */
+  const listsFor = (peerSequence: number): readonly CachedList[] => {
+    const listSigner = catchUp()
+    const { sequence } = book
+    if (peerSequence > sequence) return []
+    if (peerSequence === sequence) {
+      if (!isFresh(heartbeat, beatMs / 2)) heartbeat = signFrom(listSigner, sequence, [])
+      return [heartbeat]
+    }
+    const firstMissed = deltas.findIndex((delta) => delta.base <= peerSequence && peerSequence < delta.sequence)
+    const missedDeltas = firstMissed < 0 ? [] : deltas.slice(firstMissed)
+    const canUseDeltas = missedDeltas.length > 0 && missedDeltas.every((delta) => isFresh(delta, lifeMs / 2))
+    if (canUseDeltas) return missedDeltas
+    if (!isFresh(wholeList, beatMs)) wholeList = signFrom(listSigner, 0, entriesIn(packedIn(book)))
+    return [wholeList]
+  }
+
+  const followers = new EvictionFollowers({ clock, owed: listsFor, beatMs, drawSilence })
   return {
     changed: () => {
       followers.wake()
     },
-    lists: (known, { signal }) => followers.follow(known, signal),
+    lists: (peerSequence, { signal }) => followers.follow(peerSequence, signal),
   }
 }

@@ -1,3 +1,6 @@
+// Decides which of a node's certificates still count: the one that it used last, and newer ones. So the copy of an old
+// key stops working once the real node uses its next certificate. The `roleEpoch` counts the node's changes of role.
+
 import { readField } from '@leastwise/base'
 import type { ShownCertificate } from './membership-events.ts'
 import {
@@ -11,10 +14,15 @@ import {
  * Whether a presented certificate is the recorded one. It compares the fingerprints. If one is missing, it compares the
  * serial numbers and the expiry times.
  */
-export const isSameCertificate = (known: ShownCertificate, shown: ShownCertificate): boolean =>
-  readField(known, 'fingerprint') === undefined || readField(shown, 'fingerprint') === undefined
-    ? known.serial === shown.serial && known.notAfter === shown.notAfter
-    : known.fingerprint === shown.fingerprint
+export function isSameCertificate(recordedCertificate: ShownCertificate, shownCertificate: ShownCertificate): boolean {
+  const hasFingerprints =
+    readField(recordedCertificate, 'fingerprint') !== undefined &&
+    readField(shownCertificate, 'fingerprint') !== undefined
+  if (hasFingerprints) return recordedCertificate.fingerprint === shownCertificate.fingerprint
+  return (
+    recordedCertificate.serial === shownCertificate.serial && recordedCertificate.notAfter === shownCertificate.notAfter
+  )
+}
 
 /** Returns only those fields of a presented certificate that an event stores. */
 export const shownBy = ({ serial, notAfter, fingerprint }: ShownCertificate): ShownCertificate => ({
@@ -27,21 +35,28 @@ export const shownBy = ({ serial, notAfter, fingerprint }: ShownCertificate): Sh
  * Looks up a presented certificate among the node's accepted certificates. Returns `null` if it is not among them, even
  * if its signature is valid.
  */
-export const acceptedCertificate = (node: NodeRecord, shown: ShownCertificate): AcceptedCertificate | null =>
-  readField(node, 'accepted')?.find((known) => isSameCertificate(known, shown)) ?? null
+export const acceptedCertificate = (node: NodeRecord, shownCertificate: ShownCertificate): AcceptedCertificate | null =>
+  readField(node, 'accepted')?.find((recordedCertificate) =>
+    isSameCertificate(recordedCertificate, shownCertificate),
+  ) ?? null
 
 /**
- * Returns the node's accepted certificates after the node has used `shown`. Only that certificate remains in the list.
+ * Returns the node's accepted certificates after the node has used one of them. Only that certificate remains in the list.
  */
-export const onlyAccepted = ({ accepted = [] }: NodeRecord, shown: ShownCertificate): readonly AcceptedCertificate[] =>
-  accepted.filter((known) => isSameCertificate(known, shown)).map((known) => ({ ...known, ...shownBy(shown) }))
+export const onlyAccepted = (
+  { accepted = [] }: NodeRecord,
+  shownCertificate: ShownCertificate,
+): readonly AcceptedCertificate[] =>
+  accepted
+    .filter((recordedCertificate) => isSameCertificate(recordedCertificate, shownCertificate))
+    .map((recordedCertificate) => ({ ...recordedCertificate, ...shownBy(shownCertificate) }))
 
 /**
  * Whether the node may authenticate a renewal with this certificate. A certificate of an earlier role is allowed until
  * the node is issued a certificate for its new role. After that, the real node has the new certificate.
  */
-export const asksWith = ({ accepted = [], roleEpoch }: NodeRecord, certificate: AcceptedCertificate): boolean =>
-  certificate.roleEpoch === roleEpoch || accepted.every((each) => each.roleEpoch !== roleEpoch)
+export const canRenewWith = ({ accepted = [], roleEpoch }: NodeRecord, certificate: AcceptedCertificate): boolean =>
+  certificate.roleEpoch === roleEpoch || accepted.every((otherCertificate) => otherCertificate.roleEpoch !== roleEpoch)
 
 const isInFirstHalf = ({ at, notAfter }: LiveCertificate, now: number): boolean =>
   at !== undefined && now < (at + notAfter) / 2
@@ -52,7 +67,7 @@ const isInFirstHalf = ({ at, notAfter }: LiveCertificate, now: number): boolean 
  * eviction by serial number can list all valid certificates of a node.
  */
 export const renewsTooOften = ({ certificates }: Pick<NodeRecord, 'certificates'>, now: number): boolean =>
-  certificates.filter((each) => isInFirstHalf(each, now)).length >= MAX_LIVE_CERTIFICATES
+  certificates.filter((certificate) => isInFirstHalf(certificate, now)).length >= MAX_LIVE_CERTIFICATES
 
 /**
  * Returns the accepted certificates of a node record, which an earlier release may have written without `accepted`. In
@@ -60,11 +75,15 @@ export const renewsTooOften = ({ certificates }: Pick<NodeRecord, 'certificates'
  */
 export function acceptedIn(node: NodeRecord): readonly AcceptedCertificate[] {
   const { accepted = [], serial, notAfter, roleEpoch, certificates } = node
-  if (serial === null || notAfter === null || accepted.some((each) => each.serial === serial)) return accepted
+  if (serial === null || notAfter === null || accepted.some((certificate) => certificate.serial === serial))
+    return accepted
+  // A change of role has emptied the list, so the last certificate is of the former role.
   if (certificates.length === 0) return [...accepted, { serial, notAfter, roleEpoch: roleEpoch - 1 }]
-  const known = new Set(accepted.map((each) => each.serial))
+  const acceptedSerials = new Set(accepted.map((certificate) => certificate.serial))
   return [
     ...accepted,
-    ...certificates.filter((each) => !known.has(each.serial)).map((each) => ({ ...each, roleEpoch })),
+    ...certificates
+      .filter((certificate) => !acceptedSerials.has(certificate.serial))
+      .map((certificate) => ({ ...certificate, roleEpoch })),
   ]
 }

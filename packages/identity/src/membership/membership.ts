@@ -1,3 +1,6 @@
+// The cluster's record of its nodes: who has joined, with which role, and who is evicted. An evicted id cannot return
+// while a certificate of it may be valid, and the last manager cannot be removed. `node-certificates.ts` has renewals.
+
 import {
   checkComparableTime,
   checkEpochMs,
@@ -20,7 +23,14 @@ import type { Decider } from '../ports.ts'
 import { evictedNode, knownNode } from './known-node.ts'
 import type { MembershipCommand, MembershipEvent } from './membership-events.ts'
 import { isEvicted, listEvictions, listNodes, type Membership, nodeOf, noMembers } from './membership-state.ts'
-import { received, record, recorded, renew, restored, useCertificate } from './node-certificates.ts'
+import {
+  completeStoredNode,
+  recordCertificate,
+  renew,
+  useCertificate,
+  withCertificate,
+  withRenewalRequest,
+} from './node-certificates.ts'
 import type { NodeRecord } from './node-record.ts'
 import { readStoredEvent } from './stored-event.ts'
 
@@ -68,31 +78,30 @@ const originOf = ({ zone, tokenId, removeAfterMs }: Origin): Origin => ({
 function admit(state: Membership, command: MembershipCommand & { type: 'admit' }): readonly MembershipEvent[] {
   const { nodeId, role, csr, publicKeyHash, availability = 'active', zone, now } = command
   if (isEvicted(state, nodeId)) throw evictedNode()
-  const present = nodeOf(state, nodeId)
-  if (present !== null) {
-    if (
-      present.role === role &&
-      present.csr === csr &&
-      present.publicKeyHash === publicKeyHash &&
-      present.zone === zone
-    )
-      return []
+  const existingNode = nodeOf(state, nodeId)
+  if (existingNode !== null) {
+    const hasSameRequest = existingNode.csr === csr && existingNode.publicKeyHash === publicKeyHash
+    const hasSameGrant = existingNode.role === role && existingNode.zone === zone
+    // A node whose answer was lost repeats its join.
+    if (hasSameRequest && hasSameGrant) return []
     throw new IdentityError('NODE_EXISTS', 'another node has that id; admit this one under a fresh node id')
   }
   if (state.nodes.size >= MAX_NODES) {
     throw new IdentityError('MEMBERSHIP_FULL', `the cluster has ${MAX_NODES} nodes already; remove nodes that are gone`)
   }
-  const admitted = { type: 'node-admitted', nodeId, role, csr, publicKeyHash, availability, at: now } as const
-  return [{ ...admitted, ...originOf(command) }]
+  const event = { type: 'node-admitted', nodeId, role, csr, publicKeyHash, availability, at: now } as const
+  return [{ ...event, ...originOf(command) }]
 }
 
 /**
  * Throws `LAST_MANAGER` unless another node is a manager with a certificate. Without a manager no node can be promoted,
  * admitted or renewed. The cluster would then stop working when its certificates expire.
  */
-function checkNotLast(state: Membership, nodeId: string): void {
-  for (const each of valuesOf(state.nodes))
-    if (each.role === 'manager' && each.nodeId !== nodeId && each.latestNotAfter !== null) return
+function checkNotLastManager(state: Membership, nodeId: string): void {
+  for (const node of valuesOf(state.nodes)) {
+    const isCertifiedManager = node.role === 'manager' && node.latestNotAfter !== null
+    if (isCertifiedManager && node.nodeId !== nodeId) return
+  }
   throw new IdentityError('LAST_MANAGER', 'no other node is a manager with a certificate; promote another one first')
 }
 
@@ -104,30 +113,41 @@ function evict(state: Membership, command: MembershipCommand & { type: 'evict' }
   if (command.mayBeUnknown === true && nodeOf(state, nodeId) === null)
     return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, now + EVICTION_MARGIN_MS) }]
   const { role, roleEpoch, latestNotAfter, removeAfterMs } = knownNode(state, nodeId)
-  if (role === 'manager') checkNotLast(state, nodeId)
+  if (role === 'manager') checkNotLastManager(state, nodeId)
   // A current or former manager may hold an intermediate CA. The membership does not record that intermediate, and it
   // can expire later than the node's certificate.
-  const issuesUntil = role === 'manager' || roleEpoch > 0 ? now + MAX_INTERMEDIATE_LIFETIME_MS : now
+  const wasEverManager = role === 'manager' || roleEpoch > 0
+  const issuesUntil = wasEverManager ? now + MAX_INTERMEDIATE_LIFETIME_MS : now
   const marginMs = removeAfterMs === undefined ? EVICTION_MARGIN_MS : TEMPORARY_MARGIN_MS
-  const earliest = Math.max(issuesUntil, latestNotAfter ?? 0) + marginMs
-  return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, earliest) }]
+  const earliestEnd = Math.max(issuesUntil, latestNotAfter ?? 0) + marginMs
+  return [{ type: 'node-evicted', nodeId, reason, at: now, until: Math.max(until, earliestEnd) }]
 }
 
 function setRole(state: Membership, command: MembershipCommand & { type: 'set-role' }): readonly MembershipEvent[] {
   const { nodeId, role, now } = command
   const node = knownNode(state, nodeId)
   if (node.role === role) return []
-  if (node.role === 'manager') checkNotLast(state, nodeId)
+  if (node.role === 'manager') checkNotLastManager(state, nodeId)
   return [{ type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: now }]
 }
 
+function requestRenewal(
+  state: Membership,
+  { nodeId, now }: MembershipCommand & { type: 'request-renewal' },
+): readonly MembershipEvent[] {
+  // A node whose CSR waits to be signed gets a fresh certificate anyway.
+  if (knownNode(state, nodeId).status !== 'issued') return []
+  return [{ type: 'renewal-requested', nodeId, ...(now !== undefined && { at: now }) }]
+}
+
 function prune(state: Membership, now: number): readonly MembershipEvent[] {
-  const due: string[] = []
-  // An end that a store has lost would count as 0.
-  for (const { nodeId, until } of valuesOf(state.evictions)) if (Number.isFinite(until) && until < now) due.push(nodeId)
+  const expiredIds: string[] = []
+  // If a store has lost the end of an eviction, the eviction stays. `null < now` alone would be true.
+  for (const { nodeId, until } of valuesOf(state.evictions))
+    if (Number.isFinite(until) && until < now) expiredIds.push(nodeId)
   const events: MembershipEvent[] = []
-  for (let at = 0; at < due.length; at += MAX_PRUNED_PER_EVENT) {
-    events.push({ type: 'evictions-pruned', nodeIds: due.slice(at, at + MAX_PRUNED_PER_EVENT) })
+  for (let start = 0; start < expiredIds.length; start += MAX_PRUNED_PER_EVENT) {
+    events.push({ type: 'evictions-pruned', nodeIds: expiredIds.slice(start, start + MAX_PRUNED_PER_EVENT) })
   }
   return events
 }
@@ -161,26 +181,17 @@ const CHECKS: CommandChecks<MembershipCommand> = {
   prune: { now: checkComparableTime },
 }
 
-function decide(state: Membership, given: MembershipCommand): readonly MembershipEvent[] {
-  const command = checkCommand(given, CHECKS)
+function decide(state: Membership, givenCommand: MembershipCommand): readonly MembershipEvent[] {
+  const command = checkCommand(givenCommand, CHECKS)
   switch (command.type) {
     case 'admit':
       return admit(state, command)
     case 'request-renewal':
-      // A node whose CSR waits to be signed gets a fresh certificate anyway.
-      return knownNode(state, command.nodeId).status === 'issued'
-        ? [
-            {
-              type: 'renewal-requested',
-              nodeId: command.nodeId,
-              ...(command.now === undefined ? {} : { at: command.now }),
-            },
-          ]
-        : []
+      return requestRenewal(state, command)
     case 'renew':
       return renew(state, command)
     case 'record-certificate':
-      return record(state, command)
+      return recordCertificate(state, command)
     case 'use-certificate':
       return useCertificate(state, command)
     case 'set-role':
@@ -197,8 +208,8 @@ const withNode = (state: Membership, nodeId: string, change: (node: NodeRecord) 
   evictions: state.evictions,
 })
 
-function evolve(state: Membership, stored: MembershipEvent): Membership {
-  const event = readStoredEvent(stored)
+function evolve(state: Membership, storedEvent: MembershipEvent): Membership {
+  const event = readStoredEvent(storedEvent)
   switch (event.type) {
     case 'node-admitted': {
       const { nodeId, role, csr, publicKeyHash, availability, at } = event
@@ -222,9 +233,9 @@ function evolve(state: Membership, stored: MembershipEvent): Membership {
         ...(event.at === undefined ? {} : { askedAt: event.at }),
       }))
     case 'renewal-received':
-      return withNode(state, event.nodeId, (node) => received(node, event))
+      return withNode(state, event.nodeId, (node) => withRenewalRequest(node, event))
     case 'certificate-recorded':
-      return withNode(state, event.nodeId, (node) => recorded(node, event))
+      return withNode(state, event.nodeId, (node) => withCertificate(node, event))
     case 'role-changed': {
       const { nodeId, role, roleEpoch } = event
       return withNode(state, nodeId, (node) => {
@@ -244,7 +255,7 @@ function evolve(state: Membership, stored: MembershipEvent): Membership {
     case 'evictions-pruned':
       return { nodes: state.nodes, evictions: event.nodeIds.reduce(withoutEntry, state.evictions) }
     case 'node-restored': {
-      const node = restored(event.node)
+      const node = completeStoredNode(event.node)
       return { nodes: withEntry(state.nodes, node.nodeId, node), evictions: state.evictions }
     }
   }

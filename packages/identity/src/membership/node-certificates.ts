@@ -1,10 +1,14 @@
+// The renewal of a node's certificate, in three steps. `renew` accepts a request with a new key from the holder of an
+// accepted certificate. `recordCertificate` stores the signed answer, so that an eviction covers it. `useCertificate`
+// notes that the node has used its newest certificate, which ends the older ones.
+
 import { isStoredTrue } from '@leastwise/base'
 import { perRow, valuesOf } from '../collections/sharded-map.ts'
 import { IdentityError } from '../errors.ts'
 import {
   acceptedCertificate,
   acceptedIn,
-  asksWith,
+  canRenewWith,
   isSameCertificate,
   onlyAccepted,
   renewsTooOften,
@@ -15,14 +19,14 @@ import type { MembershipCommand, MembershipEvent, ShownCertificate } from './mem
 import { type Membership, nodeOf } from './membership-state.ts'
 import { MAX_LIVE_CERTIFICATES, type NodeRecord } from './node-record.ts'
 
-function checkAsker(node: NodeRecord, by: ShownCertificate): void {
-  const certificate = acceptedCertificate(node, by)
+function checkCallerCertificate(node: NodeRecord, callerCertificate: ShownCertificate): void {
+  const certificate = acceptedCertificate(node, callerCertificate)
   if (certificate === null)
     throw new IdentityError(
       'PEER_UNKNOWN',
       'the certificate of the request is superseded or was never recorded; renew with the newest certificate of this node',
     )
-  if (asksWith(node, certificate)) return
+  if (canRenewWith(node, certificate)) return
   throw new IdentityError(
     'PEER_ROLE_STALE',
     'the node already has a certificate for its new role; renew with that certificate',
@@ -33,9 +37,17 @@ function checkAsker(node: NodeRecord, by: ShownCertificate): void {
  * Whether the cluster has requested this renewal, and the node asks with its newest certificate. Such a renewal is
  * exempt from the rate limit.
  */
-const isWanted = ({ status, accepted = [] }: NodeRecord, by: ShownCertificate | undefined): boolean => {
-  const newest = accepted.at(-1)
-  return status === 'rotate' && (by === undefined || newest === undefined || isSameCertificate(newest, by))
+const isRequestedRenewal = (
+  { status, accepted = [] }: NodeRecord,
+  callerCertificate: ShownCertificate | undefined,
+): boolean => {
+  const newestCertificate = accepted.at(-1)
+  return (
+    status === 'rotate' &&
+    (callerCertificate === undefined ||
+      newestCertificate === undefined ||
+      isSameCertificate(newestCertificate, callerCertificate))
+  )
 }
 
 export function renew(
@@ -45,12 +57,13 @@ export function renew(
   const node = knownNode(state, nodeId)
   // The node repeats its CSR because the answer was lost. The CSR is being signed, or its certificate waits to be
   // fetched.
-  if (node.csr === csr && node.status !== 'rotate') return []
-  if (by !== undefined) checkAsker(node, by)
+  const isRepeatedRequest = node.csr === csr && node.status !== 'rotate'
+  if (isRepeatedRequest) return []
+  if (by !== undefined) checkCallerCertificate(node, by)
   if (node.publicKeyHash === publicKeyHash && keepsKey !== true) {
     throw new IdentityError('NODE_KEY_REUSED', 'a renewal must use a new key; generate one and send its CSR')
   }
-  if (now !== undefined && !isWanted(node, by) && renewsTooOften(node, now)) {
+  if (now !== undefined && !isRequestedRenewal(node, by) && renewsTooOften(node, now)) {
     throw new IdentityError(
       'RENEWALS_TOO_MANY',
       `the node has ${MAX_LIVE_CERTIFICATES} certificates in the first half of their lifetime; use the last one, or remove the node`,
@@ -70,7 +83,7 @@ function serialsOf(nodes: readonly NodeRecord[]): ReadonlySet<string> {
 const serialsPerRow = perRow(serialsOf)
 
 /** Whether another node has a certificate with this serial number. */
-const isOfAnother = ({ nodes }: Membership, serial: string, nodeId: string): boolean =>
+const isSerialOfOtherNode = ({ nodes }: Membership, serial: string, nodeId: string): boolean =>
   serialsPerRow(nodes).some((row) => row.has(serial)) &&
   serialsOf([...valuesOf(nodes)].filter((node) => node.nodeId !== nodeId)).has(serial)
 
@@ -84,16 +97,16 @@ export const serialRepeated = (): IdentityError =>
     'the certificate has the serial number of another one; make sure that the CA never reuses a serial number, even after a restore',
   )
 
-export function record(
+export function recordCertificate(
   state: Membership,
   command: MembershipCommand & { type: 'record-certificate' },
 ): readonly MembershipEvent[] {
   const { nodeId, csr, certificate, serial, notAfter, roleEpoch = 0, fingerprint, now } = command
   const node = knownNode(state, nodeId)
-  const answers = node.csr === csr && node.roleEpoch === roleEpoch
-  if (answers && node.certificate === certificate) return []
+  const matchesPendingRequest = node.csr === csr && node.roleEpoch === roleEpoch
+  if (matchesPendingRequest && node.certificate === certificate) return []
   // A certificate for another role epoch has an outdated role, even if the node has got that role again since.
-  if (!answers || node.certificate !== null) {
+  if (!matchesPendingRequest || node.certificate !== null) {
     throw new IdentityError(
       'CSR_SUPERSEDED',
       'the certificate answers a CSR or a role epoch that is no longer the pending one; drop it and sign the pending CSR',
@@ -101,31 +114,37 @@ export function record(
   }
   // An application that was written for the first release passes no fingerprint. It may choose its own serial numbers,
   // so they are not checked.
-  if (fingerprint !== undefined && isOfAnother(state, serial, nodeId)) throw serialRepeated()
-  const facts = { ...(fingerprint === undefined ? {} : { fingerprint }), ...(now === undefined ? {} : { at: now }) }
-  return [{ type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, ...facts }]
+  if (fingerprint !== undefined && isSerialOfOtherNode(state, serial, nodeId)) throw serialRepeated()
+  const optionalFields = {
+    ...(fingerprint === undefined ? {} : { fingerprint }),
+    ...(now === undefined ? {} : { at: now }),
+  }
+  return [{ type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, ...optionalFields }]
 }
 
+/**
+ * With `exposed`, the node's other certificates are also evicted, so that peers without the membership refuse them.
+ */
 export function useCertificate(
   state: Membership,
-  { nodeId, certificate: shown, exposed = false }: MembershipCommand & { type: 'use-certificate' },
+  { nodeId, certificate: shownCertificate, exposed = false }: MembershipCommand & { type: 'use-certificate' },
 ): readonly MembershipEvent[] {
   const node = nodeOf(state, nodeId)
   const { accepted = [], certificate = null, certificates = [], status, csr } = node ?? {}
-  const newest = accepted.at(-1)
-  if (certificate === null || csr === undefined || newest === undefined || !isSameCertificate(newest, shown)) return []
+  const newestCertificate = accepted.at(-1)
+  if (certificate === null || csr === undefined || newestCertificate === undefined) return []
+  if (!isSameCertificate(newestCertificate, shownCertificate)) return []
   // A node that was asked to renew needs no event here. It authenticates the renewal with its certificate, and that
   // invalidates its other certificates.
-  const hasOthers = exposed
-    ? certificates.length > 1 || accepted.length > 1
-    : status === 'issued' && accepted.length > 1
-  if (!hasOthers) return []
-  const use = { inUse: true, ...(exposed ? { exposed } : {}) } as const
-  return [{ type: 'certificate-recorded', nodeId, csr, certificate, ...shownBy(shown), ...use }]
+  const supersedesOthers = accepted.length > 1 && (exposed || status === 'issued')
+  const revokesOthers = exposed && certificates.length > 1
+  if (!supersedesOthers && !revokesOthers) return []
+  const useFields = { inUse: true, ...(exposed ? { exposed } : {}) } as const
+  return [{ type: 'certificate-recorded', nodeId, csr, certificate, ...shownBy(shownCertificate), ...useFields }]
 }
 
 /** Completes a node record from a snapshot. Snapshots of earlier releases list only the node's last certificate. */
-export function restored(
+export function completeStoredNode(
   node: Omit<NodeRecord, 'certificates'> & Partial<Pick<NodeRecord, 'certificates'>>,
 ): NodeRecord {
   const { serial, notAfter } = node
@@ -134,7 +153,7 @@ export function restored(
   return { ...node, certificates, ...(accepted.length === 0 ? {} : { accepted }) }
 }
 
-export function received(
+export function withRenewalRequest(
   node: NodeRecord,
   { csr, publicKeyHash, by }: MembershipEvent & { type: 'renewal-received' },
 ): NodeRecord {
@@ -149,24 +168,32 @@ export function received(
   }
 }
 
-export function recorded(node: NodeRecord, event: MembershipEvent & { type: 'certificate-recorded' }): NodeRecord {
+export function withCertificate(
+  node: NodeRecord,
+  event: MembershipEvent & { type: 'certificate-recorded' },
+): NodeRecord {
   const { certificate, serial, notAfter, fingerprint, at, inUse, exposed } = event
   if (isStoredTrue(inUse)) {
     const certificates = isStoredTrue(exposed)
-      ? node.certificates.filter((each) => each.serial === serial)
+      ? node.certificates.filter((liveCertificate) => liveCertificate.serial === serial)
       : node.certificates
     return { ...node, certificates, accepted: onlyAccepted(node, event) }
   }
-  const live = at === undefined ? { serial, notAfter } : { serial, notAfter, at }
-  const newest = { serial, notAfter, roleEpoch: node.roleEpoch, ...(fingerprint === undefined ? {} : { fingerprint }) }
+  const issuedCertificate = at === undefined ? { serial, notAfter } : { serial, notAfter, at }
+  const newestCertificate = {
+    serial,
+    notAfter,
+    roleEpoch: node.roleEpoch,
+    ...(fingerprint === undefined ? {} : { fingerprint }),
+  }
   return {
     ...node,
     status: 'issued',
     certificate,
     serial,
     notAfter,
-    certificates: [...node.certificates, live].slice(-MAX_LIVE_CERTIFICATES),
-    accepted: [...(node.accepted ?? []), newest].slice(-MAX_LIVE_CERTIFICATES),
+    certificates: [...node.certificates, issuedCertificate].slice(-MAX_LIVE_CERTIFICATES),
+    accepted: [...(node.accepted ?? []), newestCertificate].slice(-MAX_LIVE_CERTIFICATES),
     latestNotAfter: Math.max(notAfter, node.latestNotAfter ?? notAfter),
   }
 }

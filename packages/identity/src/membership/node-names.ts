@@ -1,3 +1,6 @@
+// The DNS names in a node's certificate. They repeat the role and the id of its subject, and are the only place of its
+// zone. A zone is read only from names that match the subject exactly.
+
 import { type NodeSubject, roleName } from '../certificate/node-identity.ts'
 import { isZone, type Zone } from '../certificate/zone.ts'
 
@@ -39,16 +42,17 @@ export interface NamedDomain {
  * exactly those of {@link nodeNames} for this subject.
  */
 export function readNodeNames(names: readonly string[], subject: NodeSubject): NamedDomain | null {
-  const [role, name = '', ca] = names
-  if (role !== roleName(subject.role) || names.length !== (subject.role === 'manager' ? 3 : 2)) return null
-  if (subject.role === 'manager' && ca !== CA_NAME) return null
-  if (!name.startsWith(subject.nodeId)) return null
-  const domain = name.slice(subject.nodeId.length)
+  const [roleDnsName, nodeDnsName = '', caDnsName] = names
+  const expectedCount = subject.role === 'manager' ? 3 : 2
+  if (roleDnsName !== roleName(subject.role) || names.length !== expectedCount) return null
+  if (subject.role === 'manager' && caDnsName !== CA_NAME) return null
+  if (!nodeDnsName.startsWith(subject.nodeId)) return null
+  const domain = nodeDnsName.slice(subject.nodeId.length)
   if (domain === '') return { qualified: false, zone: null }
-  const end = `.${subject.clusterId}`
-  if (!domain.endsWith(end)) return null
-  const between = domain.slice(0, -end.length)
-  if (between === '') return { qualified: true, zone: null }
-  const zone = between.slice(1)
-  return between.startsWith('.') && isZone(zone) ? { qualified: true, zone } : null
+  const clusterSuffix = `.${subject.clusterId}`
+  if (!domain.endsWith(clusterSuffix)) return null
+  const zonePart = domain.slice(0, -clusterSuffix.length)
+  if (zonePart === '') return { qualified: true, zone: null }
+  const zone = zonePart.slice(1)
+  return zonePart.startsWith('.') && isZone(zone) ? { qualified: true, zone } : null
 }

@@ -1,3 +1,6 @@
+// The loop that renews a node's certificate before it expires. It never gives up, and it never runs without pauses,
+// whatever the clock or the server says. `renewal-schedule.ts` calculates the pauses.
+
 import { copyArgument } from '@leastwise/base'
 import type { Validity } from '../certificate/validity.ts'
 import type { Clock } from '../ports.ts'
@@ -119,7 +122,7 @@ async function* renewRepeatedly<Identity extends Validity>(
   let attempts = 0
   let lastError: unknown = null
   let clockSkew: ClockSkew | null = null
-  let requestedFrom = -Infinity
+  let lastAttemptEndedAt = -Infinity
   const report = (nextRenewalAt: number | null): void =>
     onState?.({ nextRenewalAt, lastError, attempts, clockSkew: clockSkew && { ...clockSkew } })
 
@@ -128,37 +131,42 @@ async function* renewRepeatedly<Identity extends Validity>(
   const pause = async (dueAt: number, longestMs: number): Promise<void> => {
     report(dueAt)
     const wasExpired = clock.now() >= identity.notAfter
-    let left = longestMs
+    let leftMs = longestMs
     for (;;) {
-      const ms = Math.min(dueAt - clock.now(), left, maxSleepMs)
-      if (ms <= 0) return
-      if ((await sleepOrWake(ms, options)) === 'woken' || options.isNeeded?.() === true) break
-      left -= ms
+      const sleepMs = Math.min(dueAt - clock.now(), leftMs, maxSleepMs)
+      if (sleepMs <= 0) return
+      const sleepResult = await sleepOrWake(sleepMs, options)
+      if (sleepResult === 'woken' || options.isNeeded?.() === true) break
+      leftMs -= sleepMs
       // The clock was ahead, and is corrected. The pause for an expired certificate could outlast the valid one.
-      if (wasExpired && clock.now() < identity.notAfter) left = Math.min(left, RENEWAL_BASE_MS)
+      if (wasExpired && clock.now() < identity.notAfter) leftMs = Math.min(leftMs, RENEWAL_BASE_MS)
     }
-    const spacing = Math.min(requestedFrom + MIN_RENEWAL_SPACING_MS - clock.now(), MIN_RENEWAL_SPACING_MS)
-    if (spacing > 0) await sleepOrWake(spacing, { clock: options.spacingClock ?? clock, signal })
+    // The renewal comes early, so it only keeps its distance from the last attempt.
+    const spacingMs = Math.min(lastAttemptEndedAt + MIN_RENEWAL_SPACING_MS - clock.now(), MIN_RENEWAL_SPACING_MS)
+    if (spacingMs > 0) await sleepOrWake(spacingMs, { clock: options.spacingClock ?? clock, signal })
   }
 
   let renewedAt: number | null = null
   // The number of consecutive renewals whose certificate was already due for renewal.
-  let fruitless = 0
+  let alreadyDueCount = 0
   const renewalPause = (now: number, unit: number): number => {
-    const delay = renewalDelay(identity, now, unit)
-    if (renewedAt === null) return delay
-    fruitless = renewalDelay(identity, renewedAt, unit) > 0 ? 0 : fruitless + 1
-    const floor = fruitless === 0 ? 0 : retryDelay({ failures: fruitless, remainingMs: identity.notAfter - now, unit })
-    return Math.max(RENEWAL_BASE_MS, floor, delay)
+    const delayMs = renewalDelay(identity, now, unit)
+    if (renewedAt === null) return delayMs
+    const arrivedFresh = renewalDelay(identity, renewedAt, unit) > 0
+    alreadyDueCount = arrivedFresh ? 0 : alreadyDueCount + 1
+    const backoffMs =
+      alreadyDueCount === 0 ? 0 : retryDelay({ failures: alreadyDueCount, remainingMs: identity.notAfter - now, unit })
+    return Math.max(RENEWAL_BASE_MS, backoffMs, delayMs)
   }
+
   for (;;) {
     signal.throwIfAborted()
     const now = clock.now()
-    const delay =
+    const delayMs =
       attempts === 0
         ? renewalPause(now, jitter())
         : retryDelay({ failures: attempts, remainingMs: identity.notAfter - now, unit: jitter() })
-    await pause(now + delay, delay)
+    await pause(now + delayMs, delayMs)
     report(null)
     const askedAt = clock.now()
     try {
@@ -171,10 +179,11 @@ async function* renewRepeatedly<Identity extends Validity>(
       attempts += 1
       lastError = error
     }
-    requestedFrom = clock.now()
+    lastAttemptEndedAt = clock.now()
     if (attempts > 0) continue
     if (options.issuerClock !== undefined)
-      clockSkew = measureSkew({ askedAt, answeredAt: requestedFrom, ...options.issuerClock(identity) }) ?? clockSkew
+      clockSkew =
+        measureSkew({ askedAt, answeredAt: lastAttemptEndedAt, ...options.issuerClock(identity) }) ?? clockSkew
     yield identity
   }
 }

@@ -1,3 +1,7 @@
+// Estimates how far a node's clock is from its issuer's, from the dates of a new certificate. A wrong clock makes
+// valid certificates look expired or not yet valid, so the host should learn of it. The estimate never moves a
+// renewal.
+
 import type { Validity } from '../certificate/validity.ts'
 import { MAX_BACKDATE_MS } from '../issuing/lifetime.ts'
 
@@ -36,12 +40,16 @@ const HOUR_MS = 3_600_000
  * For a validity period of two to five hours both rules are possible, so the tolerance covers both.
  */
 export function issuerClock({ notBefore, notAfter }: Validity): ClockReading {
-  const period = notAfter - notBefore
-  const ours = Math.min(MAX_BACKDATE_MS, period / 5)
+  const periodMs = notAfter - notBefore
+  // A quarter of the lifetime is a fifth of the whole period.
+  const ownBackdateMs = Math.min(MAX_BACKDATE_MS, periodMs / 5)
   // A standard Docker engine backdates by an hour, and grants at least an hour. So a period under two hours is not from
   // Docker.
-  const dockers = period < 2 * HOUR_MS ? ours : MAX_BACKDATE_MS
-  return { saidAt: notBefore + (ours + dockers) / 2 + 500, toleranceMs: (dockers - ours) / 2 + ROUNDING_MS }
+  const dockerBackdateMs = periodMs < 2 * HOUR_MS ? ownBackdateMs : MAX_BACKDATE_MS
+  // `notBefore` was rounded down, by half a second on average.
+  const saidAt = notBefore + (ownBackdateMs + dockerBackdateMs) / 2 + 500
+  const toleranceMs = (dockerBackdateMs - ownBackdateMs) / 2 + ROUNDING_MS
+  return { saidAt, toleranceMs }
 }
 
 /**

@@ -14,28 +14,28 @@ export interface Trigger {
  * asks for a renewal.
  */
 export function createTrigger(): Trigger {
-  let asked = false
-  let answer: (() => void) | null = null
+  let isRequested = false
+  let wakeWaiter: (() => void) | null = null
   return {
     request: () => {
-      asked = true
-      answer?.()
+      isRequested = true
+      wakeWaiter?.()
     },
     wake: async ({ signal }) => {
       signal.throwIfAborted()
-      if (!asked) {
-        let mine: () => void = () => undefined
+      if (!isRequested) {
+        let endThisWait: () => void = () => undefined
         await new Promise<void>((resolve) => {
-          mine = resolve
-          answer = mine
-          signal.addEventListener('abort', mine, { once: true })
+          endThisWait = resolve
+          wakeWaiter = endThisWait
+          signal.addEventListener('abort', endThisWait, { once: true })
         })
-        signal.removeEventListener('abort', mine)
-        // Another call of `wake` may already have replaced `answer`.
-        if (answer === mine) answer = null
+        signal.removeEventListener('abort', endThisWait)
+        // Another call of `wake` may already have replaced `wakeWaiter`.
+        if (wakeWaiter === endThisWait) wakeWaiter = null
         signal.throwIfAborted()
       }
-      asked = false
+      isRequested = false
     },
   }
 }

@@ -3,7 +3,7 @@ import { type Certificate, parseCertificate } from '../certificate/certificate.t
 import { authorityProblem, isFitIntermediate, NODE_RULES, rootProblem } from '../certificate/issuer-rules.ts'
 import { isWithin } from '../certificate/validity.ts'
 import { IdentityError } from '../errors.ts'
-import { names } from '../verifying/path.ts'
+import { namesIssuer } from '../verifying/path.ts'
 import type { FoundedAuthority } from './founded.ts'
 import { rootIdOf } from './root-id.ts'
 
@@ -73,7 +73,7 @@ function checkFit({ root, intermediates }: TargetParts, lifetimeMs: number, now:
   const chain = [...intermediates, root]
   for (const [depth, lower] of intermediates.entries()) {
     const upper = chain[depth + 1] ?? root
-    if (!isFitIntermediate(lower, now, NODE_RULES) || !names(lower, upper) || upper.nameConstraints !== null)
+    if (!isFitIntermediate(lower, now, NODE_RULES) || !namesIssuer(lower, upper) || upper.nameConstraints !== null)
       throw unfit('comes with an intermediate that it did not sign, or that may not issue for nodes')
   }
   if (!chain.every(({ pathLength }, depth) => pathLength === null || pathLength >= depth))
@@ -92,7 +92,8 @@ function checkVouched(state: FoundedAuthority, current: Certificate, parts: Targ
     equalBytes(crossSigned.publicKey, root.publicKey) &&
     crossSigned.subjectKeyId !== null &&
     rootIdOf(crossSigned) === rootIdOf(root)
-  const signed = crossSigned.authorityKeyId !== null && current.subjectKeyId !== null && names(crossSigned, current)
+  const signed =
+    crossSigned.authorityKeyId !== null && current.subjectKeyId !== null && namesIssuer(crossSigned, current)
   if (!twin || !signed)
     throw refused(
       'the cross-signed certificate is not the new root signed by the current root, or may not issue for nodes; let the current root sign it again',

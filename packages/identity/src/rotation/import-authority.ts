@@ -15,7 +15,7 @@ import { atTime, inWords } from '../helpers/duration.ts'
 import { isKeyOf } from '../issuing/authority.ts'
 import { keyMismatch } from '../issuing/signer-check.ts'
 import type { SignatureVerifier, Signer } from '../ports.ts'
-import { names } from '../verifying/path.ts'
+import { namesIssuer } from '../verifying/path.ts'
 import { parseTrustBundle, verifyTrustBundleRoots } from '../verifying/trust-bundle.ts'
 import type { AuthorityRoot } from './rotation-state.ts'
 
@@ -122,5 +122,7 @@ function checkProfile(certificate: Certificate, depth: number): void {
 }
 
 async function isSignedBy(lower: Certificate, upper: Certificate, verifier: SignatureVerifier): Promise<boolean> {
-  return names(lower, upper) && (await verifier.verify(upper, lower.signatureAlgorithm, lower.tbs, lower.signature))
+  return (
+    namesIssuer(lower, upper) && (await verifier.verify(upper, lower.signatureAlgorithm, lower.tbs, lower.signature))
+  )
 }

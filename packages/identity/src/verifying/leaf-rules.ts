@@ -1,3 +1,6 @@
+// The rules for the leaf, which is the peer's own certificate at the start of a chain. They keep a CA's certificate,
+// or one that was issued for another purpose or name, from passing as this peer.
+
 import { equalBytes } from '@leastwise/base'
 import type { AltName } from '../certificate/alt-names.ts'
 import type { Certificate } from '../certificate/certificate.ts'
@@ -47,8 +50,9 @@ export function checkLeaf(leaf: Certificate, rules: PathRules): void {
   }
   // RFC 5280 section 4.2.1.6: the alternative names are critical if, and only if, the subject is empty.
   const { altNames } = leaf
-  const asked = (leaf.subject.attributes.length === 0) === leaf.critical.includes(SUBJECT_ALT_NAME)
-  if (altNames.length > 0 && !(asked && altNames.every(isWellFormed)))
+  const hasEmptySubject = leaf.subject.attributes.length === 0
+  const hasRightCriticalFlag = hasEmptySubject === leaf.critical.includes(SUBJECT_ALT_NAME)
+  if (altNames.length > 0 && !(hasRightCriticalFlag && altNames.every(isWellFormed)))
     throw namesInvalid('has a subject alternative name that is malformed, or has a wrong critical flag')
 }
 
@@ -66,18 +70,19 @@ const namesInvalid = (problem: string): IdentityError =>
  */
 export function checkNames(leaf: Certificate, names: readonly AltName[]): void {
   const { altNames } = leaf
-  if (!names.every((name) => altNames.some((own) => isSameName(own, name))))
+  if (!names.every((name) => altNames.some((leafName) => isSameName(leafName, name))))
     throw namesInvalid('does not match the expected host name or address')
-  const common = leaf.subject.attributes.filter(({ type }) => type === COMMON_NAME)
-  if (!common.every(({ value }) => altNames.some((own) => textOf(own) === value)))
+  const commonNames = leaf.subject.attributes.filter(({ type }) => type === COMMON_NAME)
+  if (!commonNames.every(({ value }) => altNames.some((leafName) => textOf(leafName) === value)))
     throw namesInvalid('has a common name that is not among its subject alternative names')
 }
 
-function isSameName(own: AltName, wanted: AltName): boolean {
-  if (own.kind === 'ip' && wanted.kind === 'ip') return equalBytes(own.value, wanted.value)
-  if (own.kind === 'dns' && wanted.kind === 'dns') return own.value.toLowerCase() === wanted.value.toLowerCase()
-  const text = textOf(own)
-  return own.kind === wanted.kind && text !== null && text === textOf(wanted)
+function isSameName(leafName: AltName, wantedName: AltName): boolean {
+  if (leafName.kind === 'ip' && wantedName.kind === 'ip') return equalBytes(leafName.value, wantedName.value)
+  if (leafName.kind === 'dns' && wantedName.kind === 'dns')
+    return leafName.value.toLowerCase() === wantedName.value.toLowerCase()
+  const text = textOf(leafName)
+  return leafName.kind === wantedName.kind && text !== null && text === textOf(wantedName)
 }
 
 /** Returns the name as text. Returns `null` for names without a unique text form, such as IPv6 addresses. */
