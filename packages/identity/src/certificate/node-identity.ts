@@ -54,7 +54,7 @@ export function parseNodeId(text: string): NodeId {
   if (!NODE_ID.test(text))
     throw new IdentityError(
       'NODE_ID_MALFORMED',
-      'node id is not 25 characters of 0-9 and a-z; pass the id as it was issued',
+      'node id is not 25 characters of 0-9 and a-z; copy the whole id, or make a new one with createId',
     )
   // `RegExp.test` converts its argument to a string. So an array or a buffer that contains an id passes the test above.
   checkString('node id', text)
@@ -79,7 +79,7 @@ export function parseClusterId(text: string): ClusterId {
   if (!CLUSTER_ID.test(text)) {
     throw new IdentityError(
       'CLUSTER_ID_MALFORMED',
-      'cluster id is not 25 characters of 0-9 and a-z; pass the id as it was made',
+      'cluster id is not 25 characters of 0-9 and a-z; copy the whole id, or make a new one with createId',
     )
   }
   checkString('cluster id', text)

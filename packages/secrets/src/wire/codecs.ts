@@ -164,8 +164,8 @@ const withEncodedValues = (set: AssignmentSet<AssignedTask>): unknown => ({
 export const textOfOwnSet = (set: AssignmentSet<AssignedTask>): string => JSON.stringify(withEncodedValues(set))
 
 /**
- * Decodes a result of {@link encodeAssignmentSet}, as bytes or as text. The caller owns the values in the set. Of a
- * task, only `id` and `secretIds` are validated.
+ * Decodes a result of {@link encodeAssignmentSet}, as bytes or as text. Dispose the values of the set when you no
+ * longer need them. Only the fields `id` and `secretIds` of each task are validated, so check your own fields yourself.
  *
  * @throws {@link SecretsError} `ASSIGNMENT_INVALID` for other data.
  *
