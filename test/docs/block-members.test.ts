@@ -7,7 +7,16 @@ import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 
-it('each member of a block appears on its page of the manual', async () => {
+/** The further guides of a block, by its first page. */
+const FURTHER_PAGES: Readonly<Record<string, readonly string[]>> = {
+  ca: ['nodes', 'sign-requests', 'root-rotation', 'host-certificates', 'crl', '../guides/own-transport'],
+  identity: ['serve-https', 'grpc-and-fetch', 'host-certificates', '../guides/own-transport'],
+}
+
+const readGuide = (page: string): string =>
+  readFileSync(join(import.meta.dirname, `../../docs/blocks/${page}.md`), 'utf8')
+
+it('each member of a block appears on its pages of the manual', async () => {
   const unlockKey = generateUnlockKey()
   const shared = { store: memoryStore(), unlockKey }
   await using ca = await openCa(shared)
@@ -19,7 +28,7 @@ it('each member of a block appears on its page of the manual', async () => {
 
   const missing = Object.entries({ ca, 'join-tokens': tokens, secrets, identity, journal, raft }).flatMap(
     ([page, block]) => {
-      const text = readFileSync(join(import.meta.dirname, `../../docs/blocks/${page}.md`), 'utf8')
+      const text = [page, ...(FURTHER_PAGES[page] ?? [])].map(readGuide).join('\n')
       const members = Object.keys(block)
       expect(members).toContain('close')
       return members.filter((name) => !new RegExp(`[\`.]${name}\\b`).test(text)).map((name) => `${page}: ${name}`)

@@ -9,7 +9,7 @@ import { expect, it } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { blocks } from './blocks.ts'
 
-const GUIDE = readFileSync(resolve(import.meta.dirname, '../../docs/guides/own-orchestrator.md'), 'utf8')
+const GUIDE = readFileSync(resolve(import.meta.dirname, '../../docs/blocks/websockets.md'), 'utf8')
 const PATIENT = { timeout: 60_000 }
 
 /** Runs the guide's code with these variables, and returns a function that ends its WebSocket. */

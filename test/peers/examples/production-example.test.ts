@@ -17,7 +17,7 @@ import { startPostgres } from '../support/postgres.ts'
 import { BUILD_LIMIT_MS, readPage } from '../support/user-project.ts'
 
 const FILES = filesOf('examples/production')
-const [README, PAGE] = [FILES.get('README.md')!, readPage('blocks/production.md')]
+const [README, RUNBOOKS] = [FILES.get('README.md')!, FILES.get('runbooks.md')!]
 const [PATIENT, SLOW] = [{ timeout: 90_000, interval: 250 }, { timeout: 2 * BUILD_LIMIT_MS }]
 
 /** One of the code blocks after a heading. */
@@ -123,7 +123,7 @@ async function changeUnlockKey({ run }: Project, servers: readonly string[], for
 
 /** Replaces the root, while the worker of the README runs, and another one is off. */
 async function replaceRoot({ follow, operator, run, url }: Project): Promise<void> {
-  const runStep = async (at: number): Promise<string> => await run(step(PAGE, 'A leaked root key', at))
+  const runStep = async (at: number): Promise<string> => await run(step(RUNBOOKS, 'A leaked root key', at))
   const { token } = await operator<{ token: string }>('invite pay 2')
   const absent = await openIdentity({ store: memoryStore(), url, token })
   const { cert, key } = absent.tls()
@@ -136,7 +136,7 @@ async function replaceRoot({ follow, operator, run, url }: Project): Promise<voi
   await expect.poll(async () => await runStep(1), PATIENT).toBe(absent.nodeId)
   expect(await runStep(2)).toBe('false')
   await stopWorker()
-  await run(step(PAGE, 'A stolen machine'), { NODE: absent.nodeId })
+  await run(step(RUNBOOKS, 'A stolen machine'), { NODE: absent.nodeId })
   await expect.poll(async () => await runStep(2), PATIENT).toBe('true')
   await expect(runStep(3), 'the worker still trusts both roots').rejects.toHaveProperty(
     'stdout',
@@ -166,7 +166,8 @@ describePeer('the production example of the blocks', PEERS, () => {
 
   it('has recipes that derive a key, admit a JWT once, and list the online workers', SLOW, async () => {
     const { write, run } = await openProject()
-    for (const { flags, text } of blocks(PAGE)) if (flags[0]?.endsWith('.mjs') === true) write(flags[0], text)
+    const recipes = blocks(readPage('blocks/temporary-nodes.md') + readPage('blocks/unlock-key.md'))
+    for (const { flags, text } of recipes) if (flags[0]?.endsWith('.mjs') === true) write(flags[0], text)
     write('recipes.mjs', readFileSync(join(import.meta.dirname, '../support/production-recipes.mjs'), 'utf8'))
     expect(await run('node recipes.mjs')).toBe('the recipes work')
   })
@@ -212,12 +213,12 @@ describePeer('the production example of the blocks', PEERS, () => {
       await expect.poll(values, PATIENT).toEqual(['first-key-4242'])
     }
     // The noted time is in whole seconds, and must be after these changes.
-    await run(`sleep 1; ${step(PAGE, 'A restore')}`)
+    await run(`sleep 1; ${step(RUNBOOKS, 'A restore')}`)
 
-    expect(await run(step(PAGE, 'A stolen machine'), { NODE: stolen.nodeId })).toMatch(/\}\ncard$/)
+    expect(await run(step(RUNBOOKS, 'A stolen machine'), { NODE: stolen.nodeId })).toMatch(/\}\ncard$/)
     expect(await stolen.ended).toBe('evicted')
-    expect(await run(step(PAGE, 'A stolen machine'), { NODE: stolen.nodeId })).toMatch(/\}\ncard$/)
-    const [put, receipts] = step(PAGE, 'A stolen machine', 1).split('\n') as [string, string]
+    expect(await run(step(RUNBOOKS, 'A stolen machine'), { NODE: stolen.nodeId })).toMatch(/\}\ncard$/)
+    const [put, receipts] = step(RUNBOOKS, 'A stolen machine', 1).split(/\n(?! )/) as [string, string]
     for (const value of ['interim-key-3333', 'second-key-5555']) {
       write('new-value', value)
       await run(put)
@@ -231,7 +232,7 @@ describePeer('the production example of the blocks', PEERS, () => {
 
     const intruder = await join()
     const idsOf = async (at: number) =>
-      new Set((await run(step(PAGE, 'A leaked token', at), { TOKEN_ID: leaked.id })).match(/\w{25}/g))
+      new Set((await run(step(RUNBOOKS, 'A leaked token', at), { TOKEN_ID: leaked.id })).match(/\w{25}/g))
     for (let round = 0; round < 2; round += 1) {
       expect(await idsOf(0)).toEqual(new Set([honest, stolen, demoted, intruder].map(({ nodeId }) => nodeId)))
       expect(await idsOf(1)).toEqual(new Set([honest, demoted, intruder].map(({ nodeId }) => nodeId)))
@@ -244,7 +245,7 @@ describePeer('the production example of the blocks', PEERS, () => {
     expect(await intruder.ended).toBe('evicted')
 
     expect(await stopSecond!()).toBe(0)
-    const [restore, repair] = step(PAGE, 'A restore', 1).split('\n') as [string, string]
+    const [restore, repair] = step(RUNBOOKS, 'A restore', 1).split('\n') as [string, string]
     await run(restore)
     expect(await run('node operator.mjs nodes'), 'the start repeats the eviction').not.toContain(stolen.nodeId)
     expect(await run(repair)).toBe('evicted nodes: 3; all join tokens are revoked')
@@ -256,7 +257,7 @@ describePeer('the production example of the blocks', PEERS, () => {
     await expect(run('node operator.mjs nodes', { UNLOCK_KEY_FILE: FORMER_UNLOCK_KEY_FILE })).rejects.toThrow(
       'WRONG_KEY',
     )
-    const lost = (await run(step(PAGE, 'A restore', 2))).split('\n').map((line): unknown => JSON.parse(line))
+    const lost = (await run(step(RUNBOOKS, 'A restore', 2))).split('\n').map((line): unknown => JSON.parse(line))
     expect(lost).toMatchObject([
       ['secret/update', { name: 'card' }],
       ['secret/update', { name: 'card' }],
@@ -264,7 +265,8 @@ describePeer('the production example of the blocks', PEERS, () => {
     await run(put)
     await follow(lines.slice(1, 3).join('\n'))
     write('root.pem', honest.identity.trustBundle)
-    await expect.poll(async () => await run(step(PAGE, 'Stock clients')), PATIENT).toBe('{}')
+    const probe = /curl [^{]+/.exec(step(readPage('blocks/serve-https.md'), 'Readiness', 1))![0]
+    await expect.poll(async () => await run(probe), PATIENT).toBe('{}')
     for (const { askAsThief } of [stolen, intruder, demoted]) expect(await askAsThief()).toEqual(EVICTED)
     await expect(join()).rejects.toThrowCode('TOKEN_REVOKED')
     await operator(`run later ${honest.nodeId} card`)

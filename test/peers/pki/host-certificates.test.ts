@@ -208,7 +208,7 @@ describePeer('a host certificate at GnuTLS', needs('certtool', 'openssl'), () =>
   it("is accepted for only an address below a root with permitted domains, from the manual's request", async () => {
     const directory = tempDir()
     const run = runIn(directory)
-    await run('sh', ['-c', `${/openssl req .*/.exec(PAGE)![0]} > db.csr`])
+    await run('sh', ['-c', /openssl req -new [^`]+/.exec(PAGE)![0]])
     expect(statSync(join(directory, 'db.key')).mode & 0o777).toBe(0o600)
     const { root, cert } = await issueForAddress(readFileSync(join(directory, 'db.csr'), 'utf8'))
     writeFileSync(join(directory, 'root.pem'), root)

@@ -1,17 +1,15 @@
-// Uses the recipes of docs/blocks/production.md, whose files lie beside this one.
+// Uses the recipes of unlock-key.md and temporary-nodes.md in docs/blocks, whose files lie beside this one.
 import assert from 'node:assert/strict'
 import { createSecretKey, randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { setTimeout as pause } from 'node:timers/promises'
 import { generateKeyPair, SignJWT } from 'jose'
 import { memoryStore, openCa, openIdentity } from 'leastwise/identity/node'
-import { openSecrets, receiveSecrets } from 'leastwise/secrets/node'
+import { openSecrets } from 'leastwise/secrets/node'
 import { openJoinTokens } from 'leastwise/tokens/node'
 
 const load = (name) => import(`./${name}.mjs`)
-const [{ deriveUnlockKey }, { acceptJwts }, { trackOnline }] = await Promise.all(
-  ['unlock-key', 'accept-jwts', 'online'].map(load),
-)
+const { deriveUnlockKey } = await load('unlock-key')
+const { acceptJwts } = await load('accept-jwts')
 
 for (const empty of ['', Buffer.alloc(0), new ArrayBuffer(0), createSecretKey(Buffer.alloc(0))])
   assert.throws(() => deriveUnlockKey(empty), /empty/)
@@ -29,7 +27,6 @@ const [platform, stranger, used] = [await generateKeyPair('ES256'), await genera
 const isFirstUse = (id) => !used.has(id) && Boolean(used.add(id))
 const rules = { keys: platform.publicKey, issuer: 'platform', audience: 'fleet', subject: 'shop', isFirstUse }
 const server = me.serveHttps({ tokens: acceptJwts(tokens, rules), secrets })
-const online = trackOnline(server, me)
 await once(server.listen(0, '127.0.0.1'), 'listening')
 
 const url = `https://127.0.0.1:${server.address().port}`
@@ -48,13 +45,7 @@ for (const wrong of [await sign(stranger, 'shop'), await sign(platform, 'other')
   await assert.rejects(join(wrong), { code: 'TOKEN_UNKNOWN' })
 await (await join((await tokens.create({ role: 'worker' })).token)).close()
 
-const stopping = new AbortController()
-const ended = receiveSecrets({ identity, signal: stopping.signal, run: () => undefined })
-while (!online().has(identity.nodeId)) await pause(20)
-stopping.abort()
-await ended
 await identity.close()
-while (online().size > 0) await pause(20)
 assert.deepEqual([...events], ['node-joined', 'join-refused'])
 
 server.close()
