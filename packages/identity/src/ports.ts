@@ -1,4 +1,4 @@
-import type { KeyType, SignatureAlgorithm } from './algorithms.ts'
+import type { KeyType, SignatureAlgorithm } from './key-types.ts'
 
 export type { Clock, Decider, Digest, KeyWrapper, RandomSource } from '@leastwise/base'
 

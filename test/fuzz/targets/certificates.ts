@@ -2,7 +2,7 @@ import 'reflect-metadata'
 import { deepStrictEqual, ok } from 'node:assert'
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import * as peculiar from '@peculiar/x509'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
+import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { type Certificate, parseCertificate } from '../../../packages/identity/src/certificate/certificate.ts'
 import {
   encodeElement,
@@ -105,7 +105,7 @@ export const certificateTargets: Targets = {
     const own = [ROOT, ...(await constrainedChain())].map(({ certificate }) => certificate.der)
     const stored = [...OPENSSL.roots.accepted.map(({ pem }) => pem), forged.ENGINES[0]!.leaf].map(derOf)
     return {
-      files: /^identity\/src\/(der\/(reader|values)|certificate\/|algorithms)/,
+      files: /^identity\/src\/(der\/(reader|values)|certificate\/)/,
       seeds: [manager.der, ...own, ...stored],
       inputs: 1500,
       isDer: true,
@@ -169,7 +169,7 @@ export const certificateTargets: Targets = {
     const seeds = [own, ...OPENSSL.requests.accepted.map(({ pem }) => derOf(pem))]
     const signed = seeds.map((seed) => parseCsr(seed).tbs)
     return {
-      files: /^identity\/src\/(request\/csr|der\/reader|algorithms)/,
+      files: /^identity\/src\/(request\/csr|der\/reader|certificate\/algorithms)/,
       seeds,
       inputs: 1500,
       isDer: true,

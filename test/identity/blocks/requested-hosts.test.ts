@@ -1,6 +1,6 @@
 import { createNodeKey } from '@leastwise/identity/node'
 import { describe, expect, it } from 'vitest'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
+import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { BOOLEAN, explicit, implicit, OCTET_STRING, SET, UTF8_STRING } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeElement,

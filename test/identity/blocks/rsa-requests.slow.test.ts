@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { generateUnlockKey, memoryStore, openCa, openIdentity, systemVerifier } from '@leastwise/identity/node'
 import { IdentityError, openExternalAuthority, parseCsr } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
-import { encodeSignatureAlgorithm, type SignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
+import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { explicit, PRINTABLE_STRING, SET } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,
@@ -15,6 +15,7 @@ import {
   encodeSequence,
   encodeUnsigned,
 } from '../../../packages/identity/src/der/writer.ts'
+import type { SignatureAlgorithm } from '../../../packages/identity/src/key-types.ts'
 import { readRequest } from '../../../packages/identity/src/node/blocks/ca/read-request.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { askedOf, asking, fakeCa, fakeServer, goodAnswer, grantOf, URL_1 } from '../support/external-support.ts'

@@ -1,7 +1,7 @@
 import { createNodeKey, systemVerifier } from '@leastwise/identity/node'
 import { parseCsr, verifyCsr } from '@leastwise/identity/parts'
 import { expect, it } from 'vitest'
-import { encodeSignatureAlgorithm } from '../../../packages/identity/src/algorithms.ts'
+import { encodeSignatureAlgorithm } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { explicit, SET } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,

@@ -11,7 +11,7 @@ import {
   verifyEvictionList,
 } from '@leastwise/identity/parts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { signatureAlgorithmOf } from '../../../packages/identity/src/algorithms.ts'
+import { signatureAlgorithmOf } from '../../../packages/identity/src/certificate/algorithms.ts'
 import { type CertificateEviction, placeOfSerial } from '../../../packages/identity/src/eviction/eviction.ts'
 import { encodeEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'
 import {

@@ -1,6 +1,9 @@
 import { readFileSync } from 'node:fs'
 import type { Certificate, SignatureAlgorithm, Signer } from '@leastwise/identity/parts'
-import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../../../packages/identity/src/algorithms.ts'
+import {
+  encodeSignatureAlgorithm,
+  signatureAlgorithmOf,
+} from '../../../packages/identity/src/certificate/algorithms.ts'
 import { explicit, SET, UTF8_STRING } from '../../../packages/identity/src/der/tags.ts'
 import {
   encodeBitString,

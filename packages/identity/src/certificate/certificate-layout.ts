@@ -1,4 +1,3 @@
-import { type PublicKeyPlace, readSignatureAlgorithm, type SignatureAlgorithm, skipPublicKey } from '../algorithms.ts'
 import {
   ascend,
   type DerReader,
@@ -12,6 +11,8 @@ import {
 } from '../der/reader.ts'
 import { explicit, INTEGER, SEQUENCE } from '../der/tags.ts'
 import { readSmallInteger, readTime, skipBitString, skipInteger } from '../der/values.ts'
+import type { SignatureAlgorithm } from '../key-types.ts'
+import { type PublicKeyPlace, readSignatureAlgorithm, skipPublicKey } from './algorithms.ts'
 import type { AltName } from './alt-names.ts'
 import { type ExtensionsLayout, readExtensions } from './extensions.ts'
 import { type DistinguishedName, readName, skipName } from './name.ts'

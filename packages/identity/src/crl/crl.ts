@@ -1,5 +1,5 @@
 import { checkComparableTime, checkNumberType, concatBytes, formatHex } from '@leastwise/base'
-import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../algorithms.ts'
+import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import { AUTHORITY_KEY_ID } from '../certificate/extensions.ts'
 import { explicit, implicit, SEQUENCE } from '../der/tags.ts'
 import { encodeElement, encodeSequence, encodeSigned, encodeTime, encodeUnsigned } from '../der/writer.ts'

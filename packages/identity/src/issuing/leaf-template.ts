@@ -1,4 +1,3 @@
-import type { NodeKeyType } from '../algorithms.ts'
 import type { AltName } from '../certificate/alt-names.ts'
 import type { NameConstraints } from '../certificate/name-constraints.ts'
 import { encodeNodeSubject, type NodeSubject, nodeName } from '../certificate/node-identity.ts'
@@ -17,6 +16,7 @@ import {
   writeText,
 } from '../der/writer.ts'
 import { IdentityError } from '../errors.ts'
+import type { NodeKeyType } from '../key-types.ts'
 import { nodeDomain, nodeNames } from '../membership/node-names.ts'
 import type { SpiffeId } from '../spiffe/spiffe-id.ts'
 import { isNamePermitted } from '../verifying/name-constraints-match.ts'

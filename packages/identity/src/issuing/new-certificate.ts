@@ -1,5 +1,5 @@
 import { checkBytes } from '@leastwise/base'
-import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../algorithms.ts'
+import { encodeSignatureAlgorithm, signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { Validity } from '../certificate/validity.ts'
 import { BIT_STRING, explicit } from '../der/tags.ts'

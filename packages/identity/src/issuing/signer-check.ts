@@ -1,6 +1,7 @@
 import { equalBytes } from '@leastwise/base'
-import { type KeyType, signatureAlgorithmOf } from '../algorithms.ts'
+import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import { IdentityError } from '../errors.ts'
+import type { KeyType } from '../key-types.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
 /** A verifier cannot tell a wrong key from another encoding or hash, which are the defaults of some KMSs. */

@@ -1,8 +1,9 @@
 import { tagOf, toBytes } from '@leastwise/base'
-import { type KeyType, SCALAR_BYTES, skipPublicKey } from '../algorithms.ts'
+import { SCALAR_BYTES, skipPublicKey } from '../certificate/algorithms.ts'
 import { encodeEcdsaSignature } from '../certificate/ecdsa-signature.ts'
 import { finish, openDer } from '../der/reader.ts'
 import { IdentityError } from '../errors.ts'
+import type { KeyType } from '../key-types.ts'
 import type { Signer } from '../ports.ts'
 
 /** A signature algorithm in the form that Web Crypto's `sign` takes. */

@@ -1,5 +1,5 @@
 import { concatBytes, equalBytes, isVerified, toBytes } from '@leastwise/base'
-import { signatureAlgorithmOf } from '../algorithms.ts'
+import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
 // Table (key links):

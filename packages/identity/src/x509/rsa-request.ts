@@ -1,4 +1,4 @@
-import { canSign, readSignatureAlgorithm, skipPublicKey } from '../algorithms.ts'
+import { canSign, readSignatureAlgorithm, skipPublicKey } from '../certificate/algorithms.ts'
 import { descend, openDer, skipContent } from '../der/reader.ts'
 import { SEQUENCE } from '../der/tags.ts'
 import { IdentityError } from '../errors.ts'

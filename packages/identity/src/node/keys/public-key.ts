@@ -1,5 +1,5 @@
 import { createPublicKey, type JsonWebKey, type JsonWebKeyInput, KeyObject, webcrypto } from 'node:crypto'
-import type { NodeKeyType } from '../../algorithms.ts'
+import type { NodeKeyType } from '../../key-types.ts'
 import type { VerificationKey } from '../../ports.ts'
 
 const CURVES = { p256: ['P-256', 32], p384: ['P-384', 48], p521: ['P-521', 66] } as const
