@@ -46,7 +46,7 @@ export const readsOf = (storage, voters) => ({
   },
 })
 
-/** Stores a `Ready`. Send its messages and apply its entries only afterwards. */
+/** Stores a `Ready`. Send its messages and apply its entries afterwards. */
 export async function saveReady(storage, { hardState, snapshot, entries }) {
   const { index, term, confState } = snapshot.metadata
   await storage.save({
