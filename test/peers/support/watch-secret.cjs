@@ -12,7 +12,8 @@ async function watchSecret(load, directory, report) {
   for (const library of ['chokidar3', 'chokidar6'])
     for (const [place, path] of Object.entries(paths)) {
       const name = `${library} on the ${place}`
-      const watcher = load(library).watch(path, { ignoreInitial: true })
+      // The watchers of one copy of chokidar 3 share their watch of a file, and then cannot follow a replaced file.
+      const watcher = load(`${library}-${place}`).watch(path, { ignoreInitial: true })
       watcher.on('all', reloadFor(name)).on('error', (error) => report(`error of ${name}: ${error.message}`))
       watchers.push(watcher)
       await once(watcher, 'ready')

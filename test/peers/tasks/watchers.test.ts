@@ -32,7 +32,12 @@ async function startTask() {
 }
 
 describePeer('a service that watches its secrets', needs('root', 'inotifywait'), () => {
-  const { load, pathOf } = useProject(['chokidar3@npm:chokidar@3.6.0', 'chokidar6@npm:chokidar@6.0.1'])
+  const { load, pathOf } = useProject(
+    ['directory', 'parent'].flatMap((place) => [
+      `chokidar3-${place}@npm:chokidar@3.6.0`,
+      `chokidar6-${place}@npm:chokidar@6.0.1`,
+    ]),
+  )
   beforeAll(() => {
     // An isolated program has a user of its own.
     chmodSync(pathOf('.'), 0o755)

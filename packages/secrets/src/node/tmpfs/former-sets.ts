@@ -2,7 +2,7 @@
 // its working directory. So the set stays, and each of its names leads to the current value.
 //
 // The links are symbolic. Replacing a hard link would give a watcher of the current file an event just before the next
-// swap, and chokidar 3 would then drop the real event as a repetition.
+// swap, and chokidar 3 could then drop the real event as a repetition.
 
 import { linkSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { inTurns } from './in-turns.ts'
