@@ -1,3 +1,6 @@
+// The bytes of a signed eviction list: a header, the signer's chain, the entries, and the signature. The reader gets
+// untrusted input, so it bounds each length and accepts only one encoding. `signed-list.ts` verifies the signature.
+
 import { concatBytes } from '@leastwise/base'
 import { MAX_CERTIFICATE_BYTES } from '../certificate/certificate.ts'
 import { type ClusterId, parseClusterId } from '../certificate/node-identity.ts'
@@ -90,8 +93,8 @@ const ALGORITHMS: readonly SignatureAlgorithm[] = [
  * Compares two byte strings by their first differing byte. If one is a prefix of the other, the shorter comes first.
  */
 function byBytes(a: Uint8Array, b: Uint8Array): number {
-  const shared = Math.min(a.length, b.length)
-  for (let at = 0; at < shared; at += 1) {
+  const commonLength = Math.min(a.length, b.length)
+  for (let at = 0; at < commonLength; at += 1) {
     const difference = (a[at] ?? 0) - (b[at] ?? 0)
     if (difference !== 0) return difference
   }
@@ -99,19 +102,21 @@ function byBytes(a: Uint8Array, b: Uint8Array): number {
 }
 
 const numberBytes = (value: number, length: number): Uint8Array => {
-  const out: number[] = []
-  pushNumber(out, value, length)
-  return Uint8Array.from(out)
+  const bytes: number[] = []
+  pushNumber(bytes, value, length)
+  return Uint8Array.from(bytes)
 }
 
 /**
  * Returns the body of a single-part list: its length, then the entries, sorted by their bytes and without duplicates.
  */
 function entireBody(entries: readonly Uint8Array[]): readonly Uint8Array[] {
-  const sorted = [...entries].sort(byBytes)
-  const single = sorted.filter((entry, at) => at === 0 || byBytes(sorted[at - 1] ?? entry, entry) !== 0)
-  const bytes = single.reduce((sum, entry) => sum + entry.length, 0)
-  return [numberBytes(bytes, 4), concatBytes(single)]
+  const sortedEntries = [...entries].sort(byBytes)
+  const uniqueEntries = sortedEntries.filter(
+    (entry, at) => at === 0 || byBytes(sortedEntries[at - 1] ?? entry, entry) !== 0,
+  )
+  const totalBytes = uniqueEntries.reduce((sum, entry) => sum + entry.length, 0)
+  return [numberBytes(totalBytes, 4), concatBytes(uniqueEntries)]
 }
 
 /**
@@ -142,11 +147,11 @@ export function encodeUnsigned(
 }
 
 /** Returns the bytes to sign: a fixed prefix, followed by the result of {@link encodeUnsigned}. */
-export const signedBytes = (unsigned: Uint8Array): Uint8Array<ArrayBuffer> => concatBytes([CONTEXT, unsigned])
+export const signedBytes = (unsignedList: Uint8Array): Uint8Array<ArrayBuffer> => concatBytes([CONTEXT, unsignedList])
 
 /** Appends the signature to an encoded eviction list, and returns the complete list. */
-export const appendSignature = (unsigned: Uint8Array, signature: Uint8Array): Uint8Array<ArrayBuffer> =>
-  concatBytes([unsigned, numberBytes(signature.length, 2), signature])
+export const appendSignature = (unsignedList: Uint8Array, signature: Uint8Array): Uint8Array<ArrayBuffer> =>
+  concatBytes([unsignedList, numberBytes(signature.length, 2), signature])
 
 function readClusterId(cursor: Cursor): ClusterId {
   const length = readNumber(cursor, 1)
@@ -197,14 +202,15 @@ function readEntire(cursor: Cursor): Uint8Array {
 export function readEntries(bytes: Uint8Array): readonly Eviction[] {
   const cursor: Cursor = { bytes, at: 0 }
   const evictions: Eviction[] = []
-  let last: Uint8Array | null = null
+  let previousEntry: Uint8Array | null = null
   while (cursor.at < bytes.length) {
     const start = cursor.at
     if (evictions.length === MAX_EVICTIONS) throw malformed('has too many entries')
     evictions.push(readEviction(cursor))
-    const encoded = bytes.subarray(start, cursor.at)
-    if (last !== null && byBytes(last, encoded) >= 0) throw malformed('has unsorted or duplicate entries')
-    last = encoded
+    const entry = bytes.subarray(start, cursor.at)
+    if (previousEntry !== null && byBytes(previousEntry, entry) >= 0)
+      throw malformed('has unsorted or duplicate entries')
+    previousEntry = entry
   }
   return evictions
 }
@@ -229,7 +235,7 @@ export function readSignedList(bytes: Uint8Array): SignedParts {
   const content = form === IN_PARTS ? readPartDigests(cursor) : readEntire(cursor)
   const algorithm = ALGORITHMS[readNumber(cursor, 1)]
   if (algorithm === undefined) throw malformed('names a signature algorithm that does not exist')
-  const end = cursor.at
+  const signedLength = cursor.at
   const signatureLength = readNumber(cursor, 2)
   if (signatureLength > MAX_SIGNATURE_BYTES) throw malformed('has a signature that is too long')
   const signatureAt = skip(cursor, signatureLength)
@@ -238,7 +244,7 @@ export function readSignedList(bytes: Uint8Array): SignedParts {
     head,
     signerChain,
     algorithm,
-    signed: signedBytes(bytes.subarray(0, end)),
+    signed: signedBytes(bytes.subarray(0, signedLength)),
     signature: new Uint8Array(bytes.subarray(signatureAt, cursor.at)),
     content,
   }

@@ -1,3 +1,7 @@
+// Splits a large eviction list into parts, and checks each part that arrives. Only the header is signed, but it has
+// the hash of each part. So nobody can change, drop or reorder a part, and a peer decodes only bytes that the signer
+// wrote.
+
 import type { Digest } from '../ports.ts'
 import { type Eviction, placeOf, targetOf } from './eviction.ts'
 import { MAX_EVICTIONS } from './eviction-book.ts'
@@ -103,10 +107,10 @@ function isBehind(entry: Eviction, before: Eviction): boolean {
  */
 export function withPart(soFar: PartsSoFar, bytes: Uint8Array, expected: PartDigests, digest: Digest): PartsSoFar {
   if (bytes.length === 0 || bytes.length > MAX_PART_BYTES) throw malformed('has a part that is empty or too large')
-  const sum = digest.sha256(bytes)
-  const named = expected.digests[soFar.parts]
-  if (named?.some((byte, at) => sum[at] !== byte) !== false)
-    throw malformed('has a part that does not match its header')
+  const partDigest = digest.sha256(bytes)
+  const signedDigest = expected.digests[soFar.parts]
+  const hasSignedDigest = signedDigest?.every((byte, index) => partDigest[index] === byte) === true
+  if (!hasSignedDigest) throw malformed('has a part that does not match its header')
   const cursor: Cursor = { bytes, at: 0 }
   const entries: Eviction[] = []
   let { last } = soFar

@@ -1,3 +1,5 @@
+// The state of the membership, and the queries on it. An evicted node loses its record, and only its eviction stays.
+
 import { checkStringOrNumber } from '@leastwise/base'
 import { changedKeys, emptyShardedMap, lookUp, perRow, type ShardedMap, valuesOf } from '../collections/sharded-map.ts'
 import type { EvictionRecord, NodeRecord } from './node-record.ts'
@@ -21,19 +23,19 @@ export const nodeOf = (state: Membership, nodeId: string): NodeRecord | null => 
 
 const byAge = (a: NodeRecord, b: NodeRecord): number => a.admittedAt - b.admittedAt || byText(a.nodeId, b.nodeId)
 
-const sorted = new WeakMap<Membership['nodes'], readonly NodeRecord[]>()
+const sortedNodeLists = new WeakMap<Membership['nodes'], readonly NodeRecord[]>()
 
 /**
  * Returns all nodes in the order of their admission. It reads and sorts all nodes, so use it only if you need all of
  * them.
  */
 export function listNodes({ nodes }: Membership): readonly NodeRecord[] {
-  const list = sorted.get(nodes) ?? [...valuesOf(nodes)].sort(byAge)
-  sorted.set(nodes, list)
+  const list = sortedNodeLists.get(nodes) ?? [...valuesOf(nodes)].sort(byAge)
+  sortedNodeLists.set(nodes, list)
   return [...list]
 }
 
-const unsigned = perRow((nodes: readonly NodeRecord[]) =>
+const unsignedNodesPerRow = perRow((nodes: readonly NodeRecord[]) =>
   nodes.filter(({ status }) => status === 'pending' || status === 'renew'),
 )
 
@@ -41,7 +43,8 @@ const unsigned = perRow((nodes: readonly NodeRecord[]) =>
  * Returns the nodes whose CSR waits to be signed, in the order of their admission. Results are cached, so a later call
  * reads only the parts of the state that have changed.
  */
-export const unsignedNodes = (state: Membership): readonly NodeRecord[] => unsigned(state.nodes).flat().sort(byAge)
+export const unsignedNodes = (state: Membership): readonly NodeRecord[] =>
+  unsignedNodesPerRow(state.nodes).flat().sort(byAge)
 
 /**
  * Yields the ids of the nodes whose records differ between two states, in no guaranteed order. The cost is proportional
