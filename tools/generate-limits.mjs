@@ -100,7 +100,7 @@ ${describeSections(sdkLimits, SDK_TITLES)}
 ## Limits of the machine
 
 - **Open files.** Leaked connections can use up the file descriptors that an eviction needs. Set your server's \`maxConnections\` at least 100 below the process's limit of open files.
-- **Memory.** A block keeps its whole state in the heap. \`openSecrets\` also keeps an encoded copy of each value, which takes about 90 MB at its limit.
+- **Memory.** A block keeps its whole state in the heap. [A large fleet](delivery.md#a-large-fleet) has the further costs of delivering secrets.
 - **File size.** A state file above 2 GiB does not open. A snapshot of 1 GiB can make the file that large.
 - **A failing disk.** After a crash or a failed write, a block may copy its state file at the next start. If the disk has no room for that copy, the block goes on. A reboot after an I/O error can then still damage the file.
 `,

@@ -27,8 +27,8 @@ function scoreWord({ url, page, heading, text }, word) {
   // A long section needs more matches for the same score.
   let score = (3 * count) / (count + 1 + text.length / 1000)
   if (countIn(heading, stem) > 0) score += 3
-  if (heading.toLowerCase().split(' ').includes(word)) score += 2
-  if (countIn(topic, stem) > 0) score += page === heading ? 4 : 2
+  if (heading.toLowerCase().split(' ').includes(word)) score += 4
+  if (countIn(topic, stem) > 0) score += page === heading ? 3 : 2
   return score
 }
 
