@@ -39,36 +39,36 @@ const MAX_PARTS = Math.ceil((MAX_EVICTIONS * MAX_ENTRY_BYTES) / (MAX_PART_BYTES 
 export function cutIntoParts(entries: Iterable<Uint8Array>): readonly Uint8Array<ArrayBuffer>[] {
   const parts: Uint8Array<ArrayBuffer>[] = []
   const part = new Uint8Array(MAX_PART_BYTES)
-  let at = 0
+  let filledBytes = 0
   for (const entry of entries) {
-    if (at + entry.length > MAX_PART_BYTES) {
-      parts.push(part.slice(0, at))
-      at = 0
+    if (filledBytes + entry.length > MAX_PART_BYTES) {
+      parts.push(part.slice(0, filledBytes))
+      filledBytes = 0
     }
-    part.set(entry, at)
-    at += entry.length
+    part.set(entry, filledBytes)
+    filledBytes += entry.length
   }
-  if (at > 0) parts.push(part.slice(0, at))
+  if (filledBytes > 0) parts.push(part.slice(0, filledBytes))
   return parts
 }
 
 /** Encodes the number of entries and the digests of the parts, for the signed header of a list. */
 export function encodePartDigests({ count, digests }: PartDigests): Uint8Array<ArrayBuffer> {
-  const out: number[] = []
-  pushNumber(out, count, 4)
-  pushNumber(out, digests.length, 2)
-  for (const digest of digests) out.push(...digest)
-  return Uint8Array.from(out)
+  const bytes: number[] = []
+  pushNumber(bytes, count, 4)
+  pushNumber(bytes, digests.length, 2)
+  for (const digest of digests) bytes.push(...digest)
+  return Uint8Array.from(bytes)
 }
 
 /** Reads the output of {@link encodePartDigests}. */
 export function readPartDigests(cursor: Cursor): PartDigests {
   const count = readNumber(cursor, 4)
-  const parts = readNumber(cursor, 2)
-  if (count > MAX_EVICTIONS || parts > MAX_PARTS) throw malformed('has too many entries')
+  const partCount = readNumber(cursor, 2)
+  if (count > MAX_EVICTIONS || partCount > MAX_PARTS) throw malformed('has too many entries')
   // A list that fits into one part must contain its entries directly.
-  if (parts < 2 || parts > count) throw malformed('has fewer than two parts, or fewer entries than parts')
-  const digests = Array.from({ length: parts }, () => {
+  if (partCount < 2 || partCount > count) throw malformed('has fewer than two parts, or fewer entries than parts')
+  const digests = Array.from({ length: partCount }, () => {
     const start = skip(cursor, DIGEST_BYTES)
     return new Uint8Array(cursor.bytes.subarray(start, cursor.at))
   })
@@ -91,9 +91,9 @@ export interface PartsSoFar {
 export const noParts: PartsSoFar = { parts: 0, entries: 0, set: emptyEvictionSet, last: null, room: 0 }
 
 /** Whether one entry sorts after another in a book: by bucket, then by target. No target appears twice. */
-function isBehind(entry: Eviction, before: Eviction): boolean {
-  const difference = placeOf(entry).bucket - placeOf(before).bucket
-  return difference > 0 || (difference === 0 && targetOf(entry) > targetOf(before))
+function sortsAfter(entry: Eviction, previousEntry: Eviction): boolean {
+  const difference = placeOf(entry).bucket - placeOf(previousEntry).bucket
+  return difference > 0 || (difference === 0 && targetOf(entry) > targetOf(previousEntry))
 }
 
 /**
@@ -113,23 +113,23 @@ export function withPart(soFar: PartsSoFar, bytes: Uint8Array, expected: PartDig
   if (!hasSignedDigest) throw malformed('has a part that does not match its header')
   const cursor: Cursor = { bytes, at: 0 }
   const entries: Eviction[] = []
-  let { last } = soFar
+  let { last: lastEntry } = soFar
   while (cursor.at < bytes.length) {
     const entry = readEviction(cursor)
     if (entries.length === 0 && cursor.at <= soFar.room) throw malformed('has a part that is not full')
-    if (last !== null && !isBehind(entry, last)) throw malformed('has unsorted or duplicate entries')
+    if (lastEntry !== null && !sortsAfter(entry, lastEntry)) throw malformed('has unsorted or duplicate entries')
     entries.push(entry)
-    last = entry
+    lastEntry = entry
   }
-  const taken: PartsSoFar = {
+  const progress: PartsSoFar = {
     parts: soFar.parts + 1,
     entries: soFar.entries + entries.length,
     set: withEvictions(soFar.set, entries),
-    last,
+    last: lastEntry,
     room: MAX_PART_BYTES - bytes.length,
   }
-  const isOver = taken.parts === expected.digests.length
-  if (isOver ? taken.entries !== expected.count : taken.entries >= expected.count)
+  const isLastPart = progress.parts === expected.digests.length
+  if (isLastPart ? progress.entries !== expected.count : progress.entries >= expected.count)
     throw malformed('has a wrong entry count')
-  return taken
+  return progress
 }
