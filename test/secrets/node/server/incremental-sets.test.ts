@@ -51,3 +51,14 @@ it.each(['', 'other'])('a worker with the cursor %j refuses the changes since an
   const answer = await send('a', { cursor })
   expect(() => decodeAnswer(answer, 'a', ownCursor)).toThrowCode('ASSIGNMENT_INVALID')
 })
+
+it('a remembered view follows the zones of its node and of its secrets', async () => {
+  const { ca, secrets, grant, poll } = await openBesideMockCa()
+  await secrets.setZones('db', ['pay'])
+  await grant('job', 'pay-1')
+  expect((await poll('pay-1')).values).toBe(1)
+  ca.node.mockResolvedValue({ zone: 'web' })
+  expect((await poll('pay-1')).values).toBe(0)
+  await secrets.setZones('db', ['web'])
+  expect((await poll('pay-1')).values).toBe(1)
+})
