@@ -1,3 +1,5 @@
+// Ends tasks that the host has not released itself: those that a worker reports as finished, and those of a lost node.
+
 import type { BlockState, Emit, EventFacts } from '@leastwise/base/node'
 import { decideSecrets, type SecretsState, type StoredEvent } from './secrets-state.ts'
 
@@ -9,8 +11,9 @@ export const orphaned = (task: Task): TaskEnd => ({ event: 'task-ended', ...task
 /** Reads one of a worker's `exitCodes`. A worker of release 0.8 sends none, and that is no success. */
 export function endedWith(task: Task, code: unknown): TaskEnd {
   const exitCode = typeof code === 'number' && Number.isSafeInteger(code) ? code : null
-  const known = exitCode === 0 ? 'complete' : 'failed'
-  return { event: 'task-ended', ...task, state: code === exitCode ? known : 'unknown', exitCode }
+  const isValidCode = code === exitCode
+  if (!isValidCode) return { event: 'task-ended', ...task, state: 'unknown', exitCode }
+  return { event: 'task-ended', ...task, state: exitCode === 0 ? 'complete' : 'failed', exitCode }
 }
 
 /** Releases tasks, and then reports them. So only one process reports a task, and its listener may grant it again. */

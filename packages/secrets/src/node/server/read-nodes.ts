@@ -1,0 +1,12 @@
+import type { SecretsCa } from './secrets-types.ts'
+
+/** Returns null for a node that the CA does not have, and undefined if the CA was not asked for it. */
+export type FindNode = (nodeId: string) => { readonly zone?: string | undefined } | null | undefined
+
+/** Asks the CA for the nodes of these tasks, so that a decision can look them up without waiting. */
+export async function readNodes(ca: SecretsCa, tasks: readonly { readonly nodeId: string }[]): Promise<FindNode> {
+  const nodeIds = [...new Set(tasks.map(({ nodeId }) => nodeId))]
+  const entries = await Promise.all(nodeIds.map(async (nodeId) => [nodeId, await ca.node(nodeId)] as const))
+  const nodesById = new Map(entries)
+  return (nodeId) => nodesById.get(nodeId)
+}
