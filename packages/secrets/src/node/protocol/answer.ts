@@ -1,4 +1,5 @@
-// The message from `secrets.assignments` to `receiveSecrets`.
+// The message from `secrets.assignments` to `receiveSecrets`. A worker refuses an answer that is for another node, has
+// an unsafe task id, or continues another cursor than its own.
 
 import { isBytes } from '@leastwise/base'
 import type { AssignmentSet } from '../../assignments/assignment-set.ts'
@@ -62,11 +63,11 @@ function readSet(text: string, cursor: string): AssignmentSet<SentTask> {
  *
  * @throws {@link SecretsError} `ASSIGNMENT_INVALID` for other data.
  */
-export function decodeAnswer(encoded: unknown, ownId: string, cursor = ''): Answer {
+export function decodeAnswer(encoded: unknown, ownNodeId: string, cursor = ''): Answer {
   try {
     const text = isBytes(encoded) ? new TextDecoder('utf-8', { fatal: true }).decode(encoded) : (encoded as string)
     const { nodeId, tag, held, evictions, set } = JSON.parse(text) as Readonly<Record<string, unknown>>
-    if (nodeId === ownId && (tag === null || isString(tag)) && isString(evictions)) {
+    if (nodeId === ownNodeId && (tag === null || isString(tag)) && isString(evictions)) {
       const head = { tag, evictions, ...(isString(held) && { held }) }
       if (set === undefined) return head
       if (isString(set)) return { ...head, set: readSet(set, cursor) }

@@ -59,13 +59,11 @@ export function createPollPosition(clock: Clock, countEvictedServers: (() => num
       needsCompleteSet = true
     },
     advance: ({ tag, held }, continuesList) => {
-      if (tag === null) {
-        if (!continuesList) after = lastTag
-        return false
-      }
-      const hasChanged = tag !== lastTag
-      lastTag = tag
-      after = continuesList ? (held ?? tag) : tag
+      const hasChanged = tag !== null && tag !== lastTag
+      // A CA that does not know the node sends no tag. The worker then keeps its position.
+      lastTag = tag ?? lastTag
+      if (!continuesList) after = lastTag
+      else if (tag !== null) after = held ?? tag
       return hasChanged
     },
   }

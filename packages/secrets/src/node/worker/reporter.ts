@@ -10,12 +10,12 @@ export interface Reporter {
 
 /** An `onError` that throws or rejects must not stop the worker. Without `onError`, errors become warnings. */
 export function createReporter(onError: ((error: Error, taskId?: string) => void) | undefined): Reporter {
-  let former = new Set<string>()
-  let current = new Set<string>()
+  let lastRoundWarnings = new Set<string>()
+  let thisRoundWarnings = new Set<string>()
   const warn = (error: unknown, taskId: string | undefined): void => {
     const text = `receiveSecrets: ${taskId === undefined ? '' : `task ${taskId}: `}${asError(error).message}`
-    if (!former.has(text) && !current.has(text)) emitWarning(text)
-    current.add(text)
+    if (!lastRoundWarnings.has(text) && !thisRoundWarnings.has(text)) emitWarning(text)
+    thisRoundWarnings.add(text)
   }
   return {
     report: (error, taskId) => {
@@ -23,12 +23,12 @@ export function createReporter(onError: ((error: Error, taskId?: string) => void
       else
         void Promise.resolve(asError(error))
           // `console.error` would print a second argument that is undefined.
-          .then((given) => (taskId === undefined ? onError(given) : onError(given, taskId)))
+          .then((hostError) => (taskId === undefined ? onError(hostError) : onError(hostError, taskId)))
           .catch((thrown: unknown) => warn(thrown, taskId))
     },
     endRound: () => {
-      former = current
-      current = new Set()
+      lastRoundWarnings = thisRoundWarnings
+      thisRoundWarnings = new Set()
     },
   }
 }

@@ -1,3 +1,5 @@
+// Derives the exit code that a worker reports for a task. The first failure counts, whether of `run` or of a program.
+
 /**
  * How a task has ended. It is 0 if `run` and all programs have succeeded. Otherwise it is the exit code of the first
  * failure, or null if that has none. A task is `blocked` if a fault of the machine has kept it from starting.
@@ -6,6 +8,7 @@ export type Outcome = number | null | 'blocked'
 
 /** Derives the outcome of one task from what happens in it. */
 export interface OutcomeRecord {
+  /** The test of this machine's isolation has failed. */
   readonly probeFailed: (error: unknown) => void
   readonly startFailed: (error: unknown) => void
   readonly started: () => void
@@ -32,16 +35,16 @@ function chainOf(error: unknown): readonly unknown[] {
 export function createOutcomeRecord(): OutcomeRecord {
   // The error itself decides, because a wrong request has the code `ISOLATION_UNAVAILABLE` too.
   const probeErrors = new Set<unknown>()
-  let starts = 0
-  let failedSetups = 0
+  let startCount = 0
+  let failedSetupCount = 0
   let hasAdopted = false
   let isInterrupted = false
-  let firstFailed: object | undefined
+  let firstFailedProgram: object | undefined
   let outcome: Outcome = 0
   const exited = (code: number | null, program?: object): void => {
     if (outcome === 0) {
       outcome = code
-      firstFailed = program
+      firstFailedProgram = program
     }
   }
   return {
@@ -50,21 +53,27 @@ export function createOutcomeRecord(): OutcomeRecord {
     startFailed: (error) => {
       if (!probeErrors.has(error)) exited(null)
     },
-    started: () => void (starts += 1),
+    started: () => void (startCount += 1),
     setupFailed: (program) => {
-      failedSetups += 1
-      if (program === firstFailed) outcome = null
+      failedSetupCount += 1
+      if (program === firstFailedProgram) outcome = null
     },
     interrupted: () => void (isInterrupted ||= outcome === 0),
     doubt: () => {
       if (isInterrupted) return 'interrupted'
-      return starts > 0 && failedSetups === starts && !hasAdopted ? 'unstarted' : undefined
+      const hasEachSetupFailed = startCount > 0 && failedSetupCount === startCount
+      return hasEachSetupFailed && !hasAdopted ? 'unstarted' : undefined
     },
     adopted: () => void (hasAdopted = true),
     runFailed: (error) => {
-      if (starts === 0 && chainOf(error).some((link) => probeErrors.has(link))) outcome = 'blocked'
+      const isBlockedByMachine = startCount === 0 && chainOf(error).some((link) => probeErrors.has(link))
+      if (isBlockedByMachine) outcome = 'blocked'
       else exited(null)
     },
-    read: () => (outcome === 0 && probeErrors.size > 0 && !hasAdopted ? null : outcome),
+    read: () => {
+      // A `run` that only catches the error of `start` has not done its work.
+      const hasSkippedProgram = probeErrors.size > 0 && !hasAdopted
+      return outcome === 0 && hasSkippedProgram ? null : outcome
+    },
   }
 }

@@ -1,3 +1,6 @@
+// Finds out how this machine can isolate programs. If it cannot keep one task from the files of another, `task.start`
+// fails: it never falls back to a program without isolation.
+
 import { asError, errorCodeOf } from '@leastwise/base'
 import { type IsolationCapabilities, NO_ISOLATION_CAPABILITIES } from '../isolation/isolation-capabilities.ts'
 import { describeIsolationRemedy } from '../isolation/isolation-remedy.ts'
@@ -47,7 +50,8 @@ async function probeMachine(tmpfs: string | undefined, signal: AbortSignal): Pro
     // The files of the probe are no secrets, so the first error matters more.
     await root.release().catch(() => undefined)
     // Root with only some capabilities can give a file away, and then cannot change it.
-    throw ['EACCES', 'EPERM'].includes(systemCode(asError(error).cause) ?? '') ? cannotIsolate(isRoot) : error
+    const lacksPermission = ['EACCES', 'EPERM'].includes(systemCode(asError(error).cause) ?? '')
+    throw lacksPermission ? cannotIsolate(isRoot) : error
   }
 }
 
@@ -79,15 +83,22 @@ export function createWorkerIsolation(home: string | undefined, tmpfs: string | 
   let retest: Promise<boolean> | undefined
   return {
     home,
-    isBroken: async () => (await (retest ??= probed?.then(failsNow).finally(() => (retest = undefined)))) === true,
-    probe: async () =>
-      await (probed ??= probeMachine(tmpfs, closing.signal).catch((error: unknown) => {
+    isBroken: async () => {
+      // Calls at the same time share one test.
+      retest ??= probed?.then(failsNow).finally(() => (retest = undefined))
+      return (await retest) === true
+    },
+    probe: async () => {
+      probed ??= probeMachine(tmpfs, closing.signal).catch((error: unknown) => {
         probed = undefined
         throw error
-      })),
+      })
+      return await probed
+    },
     close: async () => {
       closing.abort()
-      await (await probed?.catch(() => undefined))?.root.release()
+      const result = await probed?.catch(() => undefined)
+      await result?.root.release()
     },
   }
 }
