@@ -77,6 +77,6 @@ export function decodeAnswer(encoded: unknown, ownNodeId: string, cursor = ''): 
   }
   throw new SecretsError(
     'ASSIGNMENT_INVALID',
-    'the result of ask is not an answer for this node; return the text of secrets.assignments, and do not parse it',
+    'the response is not a valid answer for this node; check the server. If you give ask, return the text of secrets.assignments, and do not parse it',
   )
 }
