@@ -13,9 +13,7 @@ export type Message = Readonly<Record<string, unknown>>
 
 /** A sleep that only its signal ends. */
 export const sleepForEver: Clock['sleep'] = async (_ms, options) =>
-  await new Promise((_resolve, reject) =>
-    options?.signal?.addEventListener('abort', () => reject(new Error('aborted'))),
-  )
+  await new Promise((_resolve, reject) => options.signal.addEventListener('abort', () => reject(new Error('aborted'))))
 
 /** The pauses between polls take no time, and no poll times out. */
 const clock: Clock = {
