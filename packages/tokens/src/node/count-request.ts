@@ -1,3 +1,5 @@
+// Decides whether a request repeats an earlier one, or costs a further use of its token.
+//
 // Each key that gets a grant costs a use of the token. A request usually counts by its text. But a host with one route
 // for joins and renewals also redeems the renewals of an expired machine, which writes many requests for one key. They
 // count by that key, so they cost one use together with the machine's later join.
@@ -30,12 +32,14 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
     return { isRenewal: false, hashFor: () => hash }
   }
   const request = readRequest(csr)
-  const ofText = formatHex(systemDigest.sha256(Buffer.from(csr)))
-  const isRenewal = RETURN_CLAIM.test((request?.subject ?? decodeFirstBlock(csr)).toString('latin1'))
-  if (request === null) return { isRenewal, hashFor: () => ofText }
+  const textHash = formatHex(systemDigest.sha256(Buffer.from(csr)))
+  const subject = request?.subject ?? decodeFirstBlock(csr)
+  const isRenewal = RETURN_CLAIM.test(subject.toString('latin1'))
+  if (request === null) return { isRenewal, hashFor: () => textHash }
   // The digest is another one, so that no text has the hash of a key.
-  const ofKey = formatHex(createHash('sha512').update(request.key).digest(), 0, HASH_BYTES)
-  return { isRenewal, hashFor: (isRecorded) => [ofText, ofKey].find(isRecorded) ?? (isRenewal ? ofKey : ofText) }
+  const keyHash = formatHex(createHash('sha512').update(request.key).digest(), 0, HASH_BYTES)
+  const hashOfNewUse = isRenewal ? keyHash : textHash
+  return { isRenewal, hashFor: (isRecorded) => [textHash, keyHash].find(isRecorded) ?? hashOfNewUse }
 }
 
 /**

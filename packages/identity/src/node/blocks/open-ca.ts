@@ -1,3 +1,5 @@
+// `openCa` checks its options, opens or bootstraps the stored state, and connects the parts in `ca/`, which have the rules.
+
 import { existsSync } from 'node:fs'
 import { checkOptions, encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
 import { BLOCK_OPTION_TYPES, type Block, openBlock, systemRandom, type WithStorage } from '@leastwise/base/node'
@@ -47,7 +49,7 @@ const OPTIONS = /* @__PURE__ */ (() =>
   }) as const)()
 
 /** Creates or imports the root of a new CA, and returns its first event. */
-async function foundCa(block: Block, options: CaRootOptions, lifetimeMs: number): Promise<CaEvent> {
+async function bootstrapCa(block: Block, options: CaRootOptions, lifetimeMs: number): Promise<CaEvent> {
   if (options.external !== undefined && options.root === undefined) throw new TypeError('openCa: external needs root')
   const { certificate, privateKey, signer } = await prepareRoot(options, { now: block.clock.now(), lifetimeMs })
   if (signer === null) await tryExternalCa(options, certificate, lifetimeMs, block.clock.now())
@@ -99,33 +101,33 @@ export type OpenCaOptions = WithStorage<CaOptions>
 export function openCa(options: OpenCaOptions): Promise<OpenCa>
 /** The same call. `ReturnType<typeof openCa>` takes the last signature, and must keep the types of release 0.7. */
 export function openCa(options: OpenCaOptions): Promise<Ca>
-export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
-  const options = copyRootOptions(passed)
+export async function openCa(givenOptions: OpenCaOptions): Promise<OpenCa> {
+  const options = copyRootOptions(givenOptions)
   const { lifetimeMs = DEFAULT_LIFETIME_MS } = checkOptions('openCa', options, OPTIONS, TYPES)
   checkLifetime(lifetimeMs)
   if (options.hosts !== undefined && options.external !== undefined)
     throw new TypeError('openCa: hosts cannot be combined with external; get host certificates from that CA')
   const graceMs = graceOf(options)
   const temporary = readTemporary(options)
-  const expected = expectCluster(options)
+  const expectedCluster = expectCluster(options)
 
   return await openBlock('ca', options, IdentityError, async (block) => {
     let isNew = false
     const log = await openCaLog(block, async () => {
-      expected.checkMayBootstrap(block.place)
+      expectedCluster.checkMayBootstrap(block.place)
       isNew = true
-      return await foundCa(block, options, lifetimeMs)
+      return await bootstrapCa(block, options, lifetimeMs)
     })
-    expected.checkStored(block.place, authorityOf(log.state()).clusterId)
+    expectedCluster.checkStored(block.place, authorityOf(log.state()).clusterId)
     const { emit } = block
     if (emit !== undefined) reportChanges(log, emit)
     const issuers = await openIssuers(options, log.state(), lifetimeMs)
     const publisher = createCaPublisher(log, issuers)
-    const restored = createRestoreWarning(log)
+    const restoreWarning = createRestoreWarning(log)
     const joins = trackRunningJoins()
-    const sign = createSign(log, issuers, restored, { rsa: options.rsa === true, temporary, joins, emit })
+    const sign = createSign(log, issuers, restoreWarning, { rsa: options.rsa === true, temporary, joins, emit })
     const renewPeer = createRenewPeer(sign, emit)
-    const renew = createRenew(log, sign, restored, { ...options, graceMs, lifetimeMs, renewPeer, joins })
+    const renew = createRenew(log, sign, restoreWarning, { ...options, graceMs, lifetimeMs, renewPeer, joins })
     const { signHost, signHostOf } = createHostSigning(log, issuers, options, emit)
     const warnOfRoots = createRootWarnings(log, issuers)
     await warnOfRoots()
@@ -142,7 +144,9 @@ export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
         const grant = copyGrant(given)
         block.checkOpen()
         void warnOfRoots()
-        return isPeer(grant) ? await renewPeer(await parseRequest(csr, options), grant) : await sign(csr, grant)
+        if (!isPeer(grant)) return await sign(csr, grant)
+        // With a result of `peerOf`, this call is a renewal, and gets the checks of one.
+        return await renewPeer(await parseRequest(csr, options), grant)
       },
       renew: async (csr, peerOf) => {
         block.checkOpen()
@@ -153,8 +157,8 @@ export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
       ...createNodeMethods(log, lifetimeMs, emit),
       rotateRoot: async (given = {}) => {
         const rotation = checkOptions('ca.rotateRoot', copyRootOptions(given), ROTATION_OPTIONS, TYPES)
-        if (await rotateRoot(log, issuers, options, rotation))
-          emit?.({ event: 'changed', operation: 'root/rotate', targets: [] })
+        const hasStarted = await rotateRoot(log, issuers, options, rotation)
+        if (hasStarted) emit?.({ event: 'changed', operation: 'root/rotate', targets: [] })
         await warnOfRoots()
       },
       finishRotation: async () => {
@@ -173,14 +177,14 @@ export async function openCa(passed: OpenCaOptions): Promise<OpenCa> {
       },
       ...block.methods(log.rewrap),
     }
-    const since: typeof publisher.since = async (held) => {
+    const since: typeof publisher.since = async (heldMark) => {
       void warnOfRoots()
-      return await publisher.since(held)
+      return await publisher.since(heldMark)
     }
     const isExpired = createExpiryTest(log, temporary)
     linkCa(ca, block, log, {
       isNew,
-      notice: restored.notice,
+      notice: restoreWarning.notice,
       since,
       isFresh: publisher.isFresh,
       isExpired,

@@ -1,5 +1,6 @@
 // The stored events of `openCa`. They feed the state machines that a manager has too: `clusterAuthority`, `membership`
-// and `evictionBook`.
+// and `evictionBook`. `evolveCa` applies one event, and must never refuse it, because it is stored already.
+// `snapshotOfCa` drops the nodes that expired long ago, but never an evicted id.
 
 import { parseCertificate } from '../../../certificate/certificate.ts'
 import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
@@ -91,6 +92,7 @@ export interface CaState extends Counters {
   readonly listKey: ListKey | null
   /** Its evictions are never pruned, so the CA never signs for those ids again. */
   readonly members: Membership
+  /** The revoked nodes and certificates that the signed lists and the CRL name, until those have expired. */
   readonly book: EvictionBook
 }
 
@@ -127,16 +129,19 @@ export const isNeedless = ({ reason, at, until }: Eviction): boolean =>
   reason === 'superseded' && until - EVICTION_MARGIN_MS < at
 
 /** The event is durable already, so the size of the book must not refuse it. */
-const withEvictions = (state: CaState, evictions: readonly Eviction[]): CaState =>
-  evictionBook.decide({ ...state.book, size: 0 }, { type: 'add', evictions }).reduce(evolveCa, state)
+function withEvictions(state: CaState, evictions: readonly Eviction[]): CaState {
+  const bookWithRoom = { ...state.book, size: 0 }
+  const events = evictionBook.decide(bookWithRoom, { type: 'add', evictions })
+  return events.reduce(evolveCa, state)
+}
 
 /** Applies an event of the membership, and evicts the certificates that the event withdraws. */
 function withMembership(state: CaState, event: MembershipEvent, at: number): CaState {
-  const withdrawn = evictionsFrom(state.members, event, at).filter(
+  const withdrawals = evictionsFrom(state.members, event, at).filter(
     ({ until }) => until - EVICTION_MARGIN_MS >= state.past,
   )
-  const next = { ...state, members: membership.evolve(state.members, event) }
-  return withdrawn.length === 0 ? next : withEvictions(next, withdrawn)
+  const nextState = { ...state, members: membership.evolve(state.members, event) }
+  return withdrawals.length === 0 ? nextState : withEvictions(nextState, withdrawals)
 }
 
 function withCertificate(state: CaState, event: CertificateIssued): CaState {
@@ -144,20 +149,20 @@ function withCertificate(state: CaState, event: CertificateIssued): CaState {
   const request = { nodeId, csr, publicKeyHash: '' }
   const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
   // A node that was forgotten may return with another role.
-  const received: MembershipEvent =
+  const requestEvent: MembershipEvent =
     nodeOf(state.members, nodeId)?.role === role
       ? { type: 'renewal-received', ...request }
       : { type: 'node-admitted', ...request, role, availability: 'active', ...origin }
-  const recorded = { type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, at } as const
-  return withMembership({ ...state, members: membership.evolve(state.members, received) }, recorded, at)
+  const certificateEvent = { type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, at } as const
+  return withMembership({ ...state, members: membership.evolve(state.members, requestEvent) }, certificateEvent, at)
 }
 
 function withRotationEvent(state: CaState, event: RotationEvent): CaState {
-  const next = { ...state, authority: clusterAuthority.evolve(state.authority, event) }
-  if (event.type === 'rotation-started') return { ...next, listNumber: state.listNumber + 1 }
-  if (event.type !== 'rotation-finished') return next
+  const nextState = { ...state, authority: clusterAuthority.evolve(state.authority, event) }
+  if (event.type === 'rotation-started') return { ...nextState, listNumber: state.listNumber + 1 }
+  if (event.type !== 'rotation-finished') return nextState
   const formerRoots = [...state.formerRoots, authorityOf(state).roots[0].certificate]
-  return { ...next, roots: state.roots.slice(1), formerRoots, listKey: null, listNumber: state.listNumber + 1 }
+  return { ...nextState, roots: state.roots.slice(1), formerRoots, listKey: null, listNumber: state.listNumber + 1 }
 }
 
 export function evolveCa(state: CaState, event: CaEvent): CaState {
@@ -179,8 +184,8 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
     case 'certificate-issued':
       return withCertificate(state, event)
     case 'node-evicted': {
-      const evicted = { type: 'node-evicted', nodeId: event.nodeId, reason: '', at: 0, until: 0 } as const
-      return { ...state, members: membership.evolve(state.members, evicted) }
+      const evictionEvent = { type: 'node-evicted', nodeId: event.nodeId, reason: '', at: 0, until: 0 } as const
+      return { ...state, members: membership.evolve(state.members, evictionEvent) }
     }
     case 'role-changed':
       // The snapshot before this event may have dropped the node as expired.
@@ -189,8 +194,8 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
       return withMembership(state, event, 0)
     case 'evictions-added':
     case 'ended-forgotten': {
-      const kept = event.dropsNeedless === true ? withoutEvictions(state.book, isNeedless) : state.book
-      return { ...state, book: evictionBook.evolve(kept, event), listNumber: state.listNumber + 1 }
+      const keptBook = event.dropsNeedless === true ? withoutEvictions(state.book, isNeedless) : state.book
+      return { ...state, book: evictionBook.evolve(keptBook, event), listNumber: state.listNumber + 1 }
     }
     case 'rotation-planned':
     case 'rotation-started':
@@ -211,6 +216,7 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
 export const needsVersion2 = ({ type }: CaEvent): boolean =>
   type === 'role-changed' || type === 'node-restored' || type === 'next-key-stored' || type === 'list-key-stored'
 
+/** Returns the events that rebuild one node in a snapshot, or none if the CA may forget it. */
 function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
   const { nodeId, role, admittedAt } = node
   // The last certificate holds the node's zone, so it stays even if an earlier one lasts longer.
@@ -219,9 +225,9 @@ function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
   )
   if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < past) return []
   if (node.roleEpoch > 0) return [{ type: 'node-restored', node }]
-  return certificates.map(({ serial, notAfter, at = admittedAt }, place) => ({
+  return certificates.map(({ serial, notAfter, at = admittedAt }, index) => ({
     ...({ type: 'certificate-issued', nodeId, role, serial, notAfter, at } as const),
-    ...(place === 0 ? originOf(node) : {}),
+    ...(index === 0 ? originOf(node) : {}),
     ...(serial === node.serial ? { request: node.csr, chain: node.certificate ?? '' } : {}),
   }))
 }
@@ -230,14 +236,12 @@ function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
 export function* snapshotOfCa(state: CaState): Generator<CaEvent, void, void> {
   const { roots, formerRoots, listKey, members, past, listNumber, crlNumber } = state
   const { clusterId } = authorityOf(state)
-  yield* [
-    ...roots.map(
-      (root, at): CaEvent =>
-        at === 0 ? { type: 'ca-founded', clusterId, ...root, formerRoots } : { type: 'next-key-stored', ...root },
-    ),
-    ...(authorityEvents(state.authority).slice(1) as readonly RotationEvent[]),
-    ...(listKey === null ? [] : [{ type: 'list-key-stored', ...listKey } as const]),
-  ]
+  const [currentRoot, ...newRoots] = roots
+  if (currentRoot !== undefined) yield { type: 'ca-founded', clusterId, ...currentRoot, formerRoots }
+  for (const newRoot of newRoots) yield { type: 'next-key-stored', ...newRoot }
+  // `ca-founded` stands for the first event of the authority.
+  yield* authorityEvents(state.authority).slice(1) as readonly RotationEvent[]
+  if (listKey !== null) yield { type: 'list-key-stored', ...listKey }
   for (const node of valuesOf(members.nodes)) yield* eventsOfNode(node, past)
   for (const { nodeId } of valuesOf(members.evictions)) yield { type: 'node-evicted', nodeId }
   yield* evictionBookEvents(state.book)

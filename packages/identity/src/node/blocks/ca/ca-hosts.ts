@@ -16,8 +16,7 @@ import type { CaState, CaTimes } from './ca-events.ts'
 import type { Issuers } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { describeNode } from './ca-nodes.ts'
-import { targetOf } from './ca-rotation.ts'
-import { issuingRootOf } from './ca-sign.ts'
+import { issuingRootOf, targetOf } from './ca-rotation.ts'
 import type { CaOptions, OpenCa } from './ca-types.ts'
 import { copyAnswer } from './copy-answer.ts'
 import { checkLifetime, copyGrant, MIN_CA_LIFETIME_MS } from './grant.ts'
@@ -67,14 +66,19 @@ export function createHostSigning(
     const lifetimeMs = Math.max(MIN_CA_LIFETIME_MS, Math.min(grant.lifetimeMs, longestMs))
     return await issueHostCertificate(local, csr, { ...grant, lifetimeMs }, ports)
   }
-  const sign = async (before: CaState, csr: Csr, grant: HostGrant, requester?: Requester): Promise<string> => {
+  const sign = async (
+    stateBeforeSigning: CaState,
+    csr: Csr,
+    grant: HostGrant,
+    requester?: Requester,
+  ): Promise<string> => {
     // The expiry of the node comes from its certificate, because the one in a restored record may be over.
-    const { pem, serial, notAfter } = await issue(before, csr, grant, requester?.notAfter)
+    const { pem, serial, notAfter } = await issue(stateBeforeSigning, csr, grant, requester?.notAfter)
     // The option `hosts` and a key service take time. After an eviction, a change of role or a rotation in that time,
     // the certificate never leaves this function.
     const state = await log.sync()
     if (requester !== undefined) checkRequester(state, requester, csr, log.times())
-    if (issuingRootOf(state) !== issuingRootOf(before)) return await sign(state, csr, grant, requester)
+    if (issuingRootOf(state) !== issuingRootOf(stateBeforeSigning)) return await sign(state, csr, grant, requester)
     emit?.({ event: 'host-certificate-issued', nodeId: requester?.nodeId, hosts: [...grant.hosts], serial, notAfter })
     return pem + crossSignedFor(state, requester)
   }

@@ -1,4 +1,5 @@
-// The decisions of `openCa` about its nodes.
+// The decisions of `openCa` about its nodes: who gets a certificate, with which role and zone, and what an eviction or
+// a change of role revokes. An evicted id never gets a certificate again. These functions store nothing.
 
 import { withoutPrototype } from '@leastwise/base'
 import type { NodeId, Role } from '../../../certificate/node-identity.ts'
@@ -36,7 +37,7 @@ interface CertificatePlan extends Pick<WantedCertificate, 'role' | 'zone'> {
   readonly repeated: string | null
 }
 
-const zones = new WeakMap<NodeRecord, Zone | undefined>()
+const zoneCache = new WeakMap<NodeRecord, Zone | undefined>()
 
 /** A name with a zone has a dot after the id. This search is much quicker than parsing the certificate. */
 const mayHaveZone = (chain: string, nodeId: string): boolean =>
@@ -44,16 +45,32 @@ const mayHaveZone = (chain: string, nodeId: string): boolean =>
 
 /** Reads the zone from the node's last certificate. A field of an event would be lost in a snapshot of release 0.6. */
 export function zoneOf(node: NodeRecord): Zone | undefined {
-  if (!zones.has(node)) {
+  if (!zoneCache.has(node)) {
     const chain = node.certificate ?? ''
     const [leaf] = mayHaveZone(chain, node.nodeId) ? parseCertificateChain(chain) : []
-    zones.set(node, leaf && withoutPrototype(certifiedZone(leaf)).zone)
+    zoneCache.set(node, leaf && withoutPrototype(certifiedZone(leaf)).zone)
   }
-  return zones.get(node)
+  return zoneCache.get(node)
 }
 
+/** The CA forgets a node a week after its last certificate has expired. Its id may then join as a new node. */
 export const isRemembered = ({ latestNotAfter }: NodeRecord, { past }: CaTimes): boolean =>
   (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= past
+
+/** A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted. */
+const begunCertificatesOf = (node: NodeRecord, now: number): NodeRecord['certificates'] =>
+  node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
+
+/** Whether the request is a retry that the node's last certificate still answers. */
+function isRetry(state: CaState, node: NodeRecord, request: string, { now, past }: CaTimes): boolean {
+  if (node.csr !== request) return false
+  const lastCertificate = begunCertificatesOf(node, now).at(-1)
+  if (lastCertificate?.serial !== node.serial) return false
+  const { serial, at: issuedAt = 0, notAfter } = lastCertificate
+  const isInFirstHalf = now < (issuedAt + notAfter) / 2
+  // A join revokes a certificate that it withholds.
+  return isInFirstHalf && !isSerialEvicted(state.book.set, serial, past)
+}
 
 /**
  * Plans the node's next certificate. A node that the CA knows keeps its zone.
@@ -64,28 +81,25 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   const { nodeId, role, request } = wanted
   const { now } = times
   if (isEvicted(state.members, nodeId)) throw evictedNode()
-  const repeats = wanted.check?.(state, times)
+  const mustRepeat = wanted.check?.(state, times)
   const node = nodeOf(state.members, nodeId)
   if (node === null || !isRemembered(node, times)) return { role, zone: wanted.zone, repeated: null }
-  const kept = { role: node.role, zone: zoneOf(node) }
-  if (wanted.zone !== undefined && wanted.zone !== kept.zone)
+  const roleAndZone = { role: node.role, zone: zoneOf(node) }
+  if (wanted.zone !== undefined && wanted.zone !== roleAndZone.zone)
     throw new IdentityError('NODE_EXISTS', 'this node is not in that zone; let the machine join as a new node')
+  // After a call of `setRole`, the epoch is above 0, and the stored role replaces that of the grant.
   if (node.roleEpoch === 0 && node.role !== role)
     throw new IdentityError('NODE_EXISTS', 'this node has another role; change it with setRole')
-  if (repeats === true) return { ...kept, repeated: node.certificate }
-  if (!hasCurrentIssuer(state, node)) return { ...kept, repeated: null }
-  // A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted.
-  const certificates = node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
-  const { serial, at = 0, notAfter = 0 } = certificates.at(-1) ?? {}
-  const isWithheld = serial !== undefined && isSerialEvicted(state.book.set, serial, times.past)
-  if (node.csr === request && serial === node.serial && now < (at + notAfter) / 2 && !isWithheld)
-    return { ...kept, repeated: node.certificate }
-  if (renewsTooOften({ certificates }, now))
+  if (mustRepeat === true) return { ...roleAndZone, repeated: node.certificate }
+  // No limit on renewals may keep a node from following a root rotation.
+  if (!hasCurrentIssuer(state, node)) return { ...roleAndZone, repeated: null }
+  if (isRetry(state, node, request, times)) return { ...roleAndZone, repeated: node.certificate }
+  if (renewsTooOften({ certificates: begunCertificatesOf(node, now) }, now))
     throw new IdentityError(
       'RENEWALS_TOO_MANY',
       `the node has ${MAX_LIVE_CERTIFICATES} certificates in the first half of their lifetime; use the last one, or evict the node`,
     )
-  return { ...kept, repeated: null }
+  return { ...roleAndZone, repeated: null }
 }
 
 const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
@@ -104,27 +118,33 @@ export function decideEviction(
 ): { readonly events: readonly CaEvent[]; readonly revoked: number } {
   if (isEvicted(state.members, nodeId)) return { events: [], revoked: 0 }
   const node = nodeOf(state.members, nodeId)
+  // A certificate needs no revocation if it had certainly expired when the last one was issued.
   const lastIssuedAt = Math.min(past, node?.certificates.at(-1)?.at ?? 0)
   const certificates = node?.certificates.filter(({ notAfter }) => notAfter >= lastIssuedAt) ?? []
   const at = wholeSeconds(now)
   const reason = 'privilege-withdrawn'
-  const end = wholeSeconds(Math.max(Math.max(now, state.past) + lifetimeMs + 999, node?.latestNotAfter ?? 0))
+  // The eviction must outlast each certificate of the node, also one that was just issued and is missing here.
+  const unrecordedExpiry = Math.max(now, state.past) + lifetimeMs + 999
+  const lastExpiry = wholeSeconds(Math.max(unrecordedExpiry, node?.latestNotAfter ?? 0))
   const evictions: Eviction[] = [
-    { kind: 'node', nodeId, reason, at, until: end + EVICTION_MARGIN_MS },
+    { kind: 'node', nodeId, reason, at, until: lastExpiry + EVICTION_MARGIN_MS },
     ...ofCertificates(certificates, reason, at),
   ]
   const events = evictionBook.decide(state.book, { type: 'add', evictions })
   return { events: [{ type: 'node-evicted', nodeId }, ...events], revoked: certificates.length }
 }
 
+/** Returns the events of `setRole`. A change revokes the node's certificates, because they name the former role. */
 export function decideRole(state: CaState, nodeId: NodeId, role: Role, times: CaTimes): readonly CaEvent[] {
   const node = knownNode(state.members, nodeId)
-  const changed = { type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: times.now } as const
-  if (node.role !== role) return [...decideWithdrawal(state, node.certificates, 'affiliation-changed', times), changed]
+  const roleChange = { type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: times.now } as const
+  if (node.role !== role)
+    return [...decideWithdrawal(state, node.certificates, 'affiliation-changed', times), roleChange]
   // After a restore, the node may have another role than the CA knows. The epoch lets this role replace its grant.
   return node.roleEpoch > 0 ? [] : [{ type: 'node-restored', node: { ...node, roleEpoch: 1 } }]
 }
 
+/** Returns an entry of `ca.nodes()`, or null for a node that the CA does not know any more. */
 export function describeNode(state: CaState, node: NodeRecord | null, times: CaTimes): CaNode | null {
   if (node === null || !isRemembered(node, times)) return null
   const zone = zoneOf(node)

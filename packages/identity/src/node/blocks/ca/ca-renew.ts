@@ -1,3 +1,7 @@
+// `ca.renew` has two kinds of caller. A peer has a valid certificate, which TLS has verified. A returning worker has none,
+// usually because it has expired. It proves by signatures that it holds the key of its last recorded certificate.
+// A manager never returns that way, and a worker only within the grace period.
+
 import { checkOption, equalBytes } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -32,9 +36,10 @@ export function graceOf({ graceMs = recoveries.initial.graceMs }: Pick<CaOptions
   return graceMs
 }
 
-function lastCertified({ members, book }: CaState, nodeId: string): { node: NodeRecord; last: Certificate } {
+/** Returns a node with its last certificate. It throws if the node is unknown, or if either of them is evicted. */
+function findReturningNode({ members, book }: CaState, nodeId: string): { node: NodeRecord; certificate: Certificate } {
   const node = recoverableNode(members, nodeId)
-  return { node, last: lastCertificateOf(node, node.serial ?? '', book) }
+  return { node, certificate: lastCertificateOf(node, node.serial ?? '', book) }
 }
 
 /** The checked options of `openCa` that a renewal needs. */
@@ -57,18 +62,21 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
         'the time in the request of an expired node is over an hour off; check the clocks of the node and the CA',
       )
     await verifyCsr(csr, systemVerifier)
-    const { node: proven, last: from } = lastCertified(await log.sync(), nodeId)
-    if (!(await isLinked(keyLinks, { clusterId, nodeId, from, to: csr }, systemVerifier))) throw superseded()
-    if (hasOlderKeyLink(keyLinks, from.publicKey)) restored.warn(nodeId)
+    const { node: provenNode, certificate: provenCertificate } = findReturningNode(await log.sync(), nodeId)
+    const keyPath = { clusterId, nodeId, from: provenCertificate, to: csr }
+    if (!(await isLinked(keyLinks, keyPath, systemVerifier))) throw superseded()
+    // The node has renewed more often than the CA knows, so the CA was restored.
+    if (hasOlderKeyLink(keyLinks, provenCertificate.publicKey)) restored.warn(nodeId)
     // The node's join may still be running, and may yet withhold the certificate of this key.
-    const join = options.joins.find(from.publicKey, nodeId)
+    const join = options.joins.find(provenCertificate.publicKey, nodeId)
     await join?.syncTokens()
     join?.checkToken()
 
     // An eviction, a promotion or a renewal by another key may happen before the certificate is stored.
-    const check = (state: CaState, { now }: CaTimes): undefined => {
-      const { node, last } = lastCertified(state, nodeId)
-      if (![from, csr].some(({ publicKey }) => equalBytes(publicKey, last.publicKey))) throw superseded()
+    const checkStillAllowed = (state: CaState, { now }: CaTimes): undefined => {
+      const { node, certificate: lastCertificate } = findReturningNode(state, nodeId)
+      const provenKeys = [provenCertificate.publicKey, csr.publicKey]
+      if (!provenKeys.some((key) => equalBytes(key, lastCertificate.publicKey))) throw superseded()
       if (!withinGrace(node, options, now))
         throw new IdentityError(
           'IDENTITY_EXPIRED',
@@ -76,16 +84,20 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
         )
     }
     // The host may have granted this node less than the default.
-    const lifetimeMs = Math.min(options.lifetimeMs, grantedLifetimeOf(proven))
-    return await sign(csr, { nodeId, role: 'worker', lifetimeMs, ...certifiedZone(from) }, check)
+    const lifetimeMs = Math.min(options.lifetimeMs, grantedLifetimeOf(provenNode))
+    return await sign(
+      csr,
+      { nodeId, role: 'worker', lifetimeMs, ...certifiedZone(provenCertificate) },
+      checkStillAllowed,
+    )
   }
 
-  return async (given, peerOf) => {
+  return async (givenCsr, peerOf) => {
     checkOption('ca.renew', 'peerOf', peerOf, 'a function', TYPES)
-    const csr = await parseRequest(given, options)
+    const csr = await parseRequest(givenCsr, options)
     const claim = returnClaimOf(csr)
-    return claim === null
-      ? await options.renewPeer(csr, await copyAnswer(peerOf(), copyGrant))
-      : await admitReturn(csr, claim)
+    if (claim !== null) return await admitReturn(csr, claim)
+    const peer = await copyAnswer(peerOf(), copyGrant)
+    return await options.renewPeer(csr, peer)
   }
 }

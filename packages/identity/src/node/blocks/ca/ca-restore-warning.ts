@@ -1,3 +1,6 @@
+// Notices that the CA was restored: a node shows a valid certificate that the CA has no record of. A restore also undoes
+// evictions, so the operator gets a warning. Nobody is refused.
+
 import { isSerialEvicted } from '../../../eviction/eviction-set.ts'
 import { viewOf } from '../../../eviction/eviction-view.ts'
 import { MAX_BACKDATE_MS } from '../../../issuing/lifetime.ts'
@@ -14,7 +17,7 @@ export type ShownToCa = Pick<PeerIdentity, 'nodeId' | 'notAfter' | 'notBefore' |
 /** Tells the operator that the CA's state has gone back in time. It warns once. */
 export interface RestoreWarning {
   /** Warns if the CA has no record of this certificate. It never rejects. */
-  readonly notice: (shown: ShownToCa) => Promise<void>
+  readonly notice: (shownCertificate: ShownToCa) => Promise<void>
   /** Warns of a node that has proven a renewal which the CA lacks. */
   readonly warn: (nodeId: string) => void
 }
@@ -24,14 +27,16 @@ const issuedAt = ({ notBefore, notAfter }: ShownToCa): number =>
   notBefore + Math.min(MAX_BACKDATE_MS, (notAfter - notBefore) / 5) + 1000
 
 /** Whether the state lacks a certificate that it would still hold without a restore. */
-function hasLost({ members, book }: CaState, shown: ShownToCa, { past }: CaTimes): boolean {
-  const { nodeId, serial, notAfter } = shown
+function hasLost({ members, book }: CaState, shownCertificate: ShownToCa, { past }: CaTimes): boolean {
+  const { nodeId, serial, notAfter } = shownCertificate
   if (notAfter + EVICTION_MARGIN_MS < past || isEvicted(members, nodeId)) return false
   const { certificates = [] } = nodeOf(members, nodeId) ?? {}
-  if (certificates.some((each) => each.serial === serial)) return false
+  if (certificates.some((certificate) => certificate.serial === serial)) return false
   // A change of role moves a node's certificates into the evictions, and newer certificates push older ones out.
   if (isSerialEvicted(viewOf(book).set, serial, past)) return false
-  return certificates.length < MAX_LIVE_CERTIFICATES || issuedAt(shown) > (certificates.at(-1)?.at ?? 0)
+  if (certificates.length < MAX_LIVE_CERTIFICATES) return true
+  // A full record may have dropped an older certificate, but not a newer one.
+  return issuedAt(shownCertificate) > (certificates.at(-1)?.at ?? 0)
 }
 
 export function createRestoreWarning(log: CaLog): RestoreWarning {
@@ -46,11 +51,11 @@ export function createRestoreWarning(log: CaLog): RestoreWarning {
   }
   return {
     warn,
-    notice: async (shown) => {
-      if (hasWarned || !hasLost(log.state(), shown, log.times())) return
+    notice: async (shownCertificate) => {
+      if (hasWarned || !hasLost(log.state(), shownCertificate, log.times())) return
       // Another process on the same store may have signed it.
-      const newest = await log.sync().catch(() => null)
-      if (newest !== null && hasLost(newest, shown, log.times())) warn(shown.nodeId)
+      const newestState = await log.sync().catch(() => null)
+      if (newestState !== null && hasLost(newestState, shownCertificate, log.times())) warn(shownCertificate.nodeId)
     },
   }
 }

@@ -14,7 +14,14 @@ import type { RotationCommand, RotationEvent } from '../../../rotation/rotation-
 import type { RotationTarget } from '../../../rotation/rotation-state.ts'
 import { authorityOf, type CaEvent, type CaState, type CaTimes, type StoredRoot } from './ca-events.ts'
 
+/** Returns the new root of a running rotation, or null. */
 export const targetOf = (state: CaState): RotationTarget | null => authorityOf(state).rotation?.target ?? null
+
+/** Returns the root that signs new certificates, in PEM. During a rotation, that is the new root. */
+export const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate ?? ''
+
+/** This also changes when a rotation ends. A later cross-signed chain would admit a machine that lacks the new root. */
+export const issuingPathOf = (state: CaState): string => issuingRootOf(state) + (targetOf(state)?.crossSigned ?? '')
 
 /** Whether a rotation with the option `exposed` is under way. */
 export const isExposed = (state: CaState): boolean => authorityOf(state).rotation?.policy.isExposed === true
@@ -66,7 +73,7 @@ export function delaysRotation(state: CaState, node: NodeRecord, { past }: CaTim
 }
 
 /** No node needs the cross-signed root after the end, because each node trusts the new root. */
-const ending = (state: CaState, at: number): readonly CaEvent[] => [
+const eventsOfEnd = (state: CaState, at: number): readonly CaEvent[] => [
   // An identity that has not heard of the end accepts the old root until its list is stale.
   ...(isExposed(state) ? [{ type: 'counters-raised', exposedUntil: at + EVICTION_LIST_LIFETIME_MS } as const] : []),
   { type: 'rotation-finished', at, bridgeUntil: 0, tokensUntil: 0 },
@@ -80,25 +87,25 @@ const stragglers = new WeakMap<RotationTarget, string>()
 export function decideRotationEnd(state: CaState, times: CaTimes): readonly CaEvent[] {
   const target = targetOf(state)
   if (target === null) return []
-  const known = nodeOf(state.members, stragglers.get(target) ?? '')
-  if (known !== null && delaysRotation(state, known, times)) return []
+  const lastStraggler = nodeOf(state.members, stragglers.get(target) ?? '')
+  if (lastStraggler !== null && delaysRotation(state, lastStraggler, times)) return []
   for (const node of valuesOf(state.members.nodes))
     if (delaysRotation(state, node, times)) {
       stragglers.set(target, node.nodeId)
       return []
     }
-  return ending(state, times.past)
+  return eventsOfEnd(state, times.past)
 }
 
 /** Ends the rotation if the CA has signed a new certificate for each node. */
 export function decideManualEnd(state: CaState, times: CaTimes): readonly CaEvent[] {
   if (targetOf(state) === null) return []
-  const late = [...valuesOf(state.members.nodes)].filter(
+  const lateNodes = [...valuesOf(state.members.nodes)].filter(
     (node) => delaysRotation(state, node, times) && !hasCurrentIssuer(state, node),
   )
-  if (late.length === 0) return ending(state, times.past)
+  if (lateNodes.length === 0) return eventsOfEnd(state, times.past)
   throw new IdentityError(
     'ROTATION_INCOMPLETE',
-    `${late.length} of the nodes have no certificate from the new root, such as ${late[0]?.nodeId}; let them renew, or evict them`,
+    `${lateNodes.length} of the nodes have no certificate from the new root, such as ${lateNodes[0]?.nodeId}; let them renew, or evict them`,
   )
 }

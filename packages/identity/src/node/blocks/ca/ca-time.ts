@@ -1,5 +1,6 @@
 // The time by which `openCa` forgets evictions and nodes. An outage looks like a step of the clock, so this time falls
-// behind with each long outage, and catches up later.
+// behind with each long outage, and catches up later. The lead is the amount by which the clock is ahead of it.
+// A clock that jumps ahead must never end an eviction early.
 
 import type { Clock } from '@leastwise/base'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -13,29 +14,31 @@ export const STORE_TIME_EVERY_MS = 3_600_000
 
 /** Returns a function that reads the clock and the trusted time. */
 export function createCaTimes(clock: Clock, readState: () => CaState): () => CaTimes {
-  let stored = readState().past
-  let proven = { time: stored > 0 ? stored : latestRecordedTime(readState()), uptime: performance.now() }
+  let storedTime = readState().past
+  let lastReading = { time: storedTime > 0 ? storedTime : latestRecordedTime(readState()), uptime: performance.now() }
   return () => {
     const now = clock.now()
     const uptime = performance.now()
-    const before = stored
-    stored = readState().past
-    const elapsed = stored < before ? stored : Math.max(stored, proven.time + uptime - proven.uptime)
-    const past = trustedTime(elapsed, now)
-    proven = { time: Math.max(past, elapsed), uptime }
+    const formerStoredTime = storedTime
+    storedTime = readState().past
+    const timeByUptime = lastReading.time + uptime - lastReading.uptime
+    const wasTakenBack = storedTime < formerStoredTime
+    const provenTime = wasTakenBack ? storedTime : Math.max(storedTime, timeByUptime)
+    const past = trustedTime(provenTime, now)
+    lastReading = { time: Math.max(past, provenTime), uptime }
     return { now, past: Math.floor(past) }
   }
 }
 
 /** Returns the longest time for which the state has to keep one of its evictions or nodes. */
 function longestStayOf({ book, members }: CaState): number {
-  let longest = 0
-  for (const { at, until } of evictionsIn(book)) longest = Math.max(longest, until - at)
+  let longestMs = 0
+  for (const { at, until } of evictionsIn(book)) longestMs = Math.max(longestMs, until - at)
   for (const node of valuesOf(members.nodes)) {
     const lifetimes = node.certificates.map(({ at = node.admittedAt, notAfter }) => notAfter - at)
-    longest = Math.max(longest, Math.max(grantedLifetimeOf(node) || 0, ...lifetimes) + EVICTION_MARGIN_MS)
+    longestMs = Math.max(longestMs, Math.max(grantedLifetimeOf(node) || 0, ...lifetimes) + EVICTION_MARGIN_MS)
   }
-  return longest
+  return longestMs
 }
 
 /**
@@ -48,9 +51,10 @@ export function decideStoredTime(state: CaState, { now, past }: CaTimes): CaEven
   if (leadMs < STORE_TIME_EVERY_MS) return { type, past }
   const { ms, since } = state.lead ?? { ms: leadMs, since: past }
   const hasRunFor = (spanMs: number): boolean => past - since >= spanMs
-  return leadMs > ms - STORE_TIME_EVERY_MS && hasRunFor(EVICTION_MARGIN_MS) && hasRunFor(longestStayOf(state))
-    ? { type, past: past + Math.min(ms, leadMs), lead: null }
-    : { type, past, lead: { ms, since } }
+  const hasKeptLead = leadMs > ms - STORE_TIME_EVERY_MS
+  const isLeadBelieved = hasKeptLead && hasRunFor(EVICTION_MARGIN_MS) && hasRunFor(longestStayOf(state))
+  if (isLeadBelieved) return { type, past: past + Math.min(ms, leadMs), lead: null }
+  return { type, past, lead: { ms, since } }
 }
 
 /** Shortens the stored lead at once if the clock was set back, because new entries have that earlier time. */

@@ -7,6 +7,7 @@ import {
   copyArgument,
   hideCredentials,
   RENEWAL_ID_PREFIX,
+  readField,
 } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import { checkNodeId, checkRole, checkZone } from '../../../helpers/argument-checks.ts'
@@ -21,6 +22,14 @@ export function checkLifetime(lifetimeMs: number): void {
   checkWholeNumber('lifetimeMs', lifetimeMs)
   if (lifetimeMs < MIN_CA_LIFETIME_MS)
     throw new IdentityError('LIFETIME_TOO_SHORT', 'lifetimeMs is under 10 seconds; give the lifetime in milliseconds')
+}
+
+/** Returns the checked lifetime of a grant, or the default if it has none. */
+export function readLifetime(grant: CaGrant, defaultMs: number): number {
+  const lifetimeMs = readField(grant, 'lifetimeMs')
+  if (lifetimeMs === undefined) return defaultMs
+  checkLifetime(lifetimeMs)
+  return lifetimeMs
 }
 
 /** The fields of a grant, and the other fields of the results of `tokens.redeem` and `identity.peerOf`. */

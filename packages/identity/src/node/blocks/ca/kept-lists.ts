@@ -1,4 +1,5 @@
 // Each signature of a KMS costs money, and may fail. So a server keeps its last lists for the requests of its machines.
+// A kept list is given only while it lacks no eviction and no root. Without such a list, the request fails.
 
 import { asError } from '@leastwise/base'
 import { emitWarning, waitAtMost } from '@leastwise/base/node'
@@ -25,7 +26,7 @@ interface KeptList extends MarkedList {
   readonly turn: number
 }
 
-type Since = (held: string) => Promise<MarkedList>
+type Since = (heldMark: string) => Promise<MarkedList>
 
 interface KeptLists {
   /** Answers the request of a machine. */
@@ -34,11 +35,11 @@ interface KeptLists {
   readonly signWhole: () => Promise<MarkedList>
 }
 
-async function inTime(signing: Promise<MarkedList>): Promise<MarkedList> {
-  const ended: { list?: MarkedList } = {}
-  const noted = signing.then((list) => (ended.list = list))
-  await waitAtMost(noted, WAIT_MS)
-  if (ended.list !== undefined) return ended.list
+async function withTimeLimit(signing: Promise<MarkedList>): Promise<MarkedList> {
+  const outcome: { list?: MarkedList } = {}
+  const settled = signing.then((list) => (outcome.list = list))
+  await waitAtMost(settled, WAIT_MS)
+  if (outcome.list !== undefined) return outcome.list
   throw new DOMException(`the signer of the root has had no result in ${WAIT_MS / 1000} seconds`, 'TimeoutError')
 }
 
@@ -53,54 +54,64 @@ export function keepLists(
   current: () => { readonly step: ListStep; readonly now: number },
 ): KeptLists {
   /** The last list for each base. The whole list has none. */
-  const kept = new Map<ListStep | undefined, KeptList>()
-  let turns = 0
-  let failure = { error: undefined as unknown, at: -Infinity }
+  const listsByBase = new Map<ListStep | undefined, KeptList>()
+  let lastTurn = 0
+  let lastFailure = { error: undefined as unknown, at: -Infinity }
 
   /** Returns the kept list for this base, if its holder would lack no eviction and no root. */
-  const stillTrue = (base?: ListStep): MarkedList | undefined => {
+  const completeList = (base?: ListStep): MarkedList | undefined => {
     const { now } = current()
-    const list = kept.get(base)
-    if (list === undefined || now < list.at || now - list.at >= MAX_AGE_MS) return undefined
+    const list = listsByBase.get(base)
+    if (list === undefined) return undefined
+    const ageMs = now - list.at
+    if (ageMs < 0 || ageMs >= MAX_AGE_MS) return undefined
     const step = history.baseOf(list.mark, now)
-    return step !== undefined && history.entries(step).length === 0 ? list : undefined
+    const lacksNothing = step !== undefined && history.entries(step).length === 0
+    return lacksNothing ? list : undefined
   }
-  const ofThisHour = (base?: ListStep): MarkedList | undefined => {
+  const listOfThisHour = (base?: ListStep): MarkedList | undefined => {
     const { step, now } = current()
-    const list = stillTrue(base)
+    const list = completeList(base)
     return list?.mark === markOf(step, now) ? list : undefined
   }
-  const signAndKeep = async (held: string, base?: ListStep): Promise<MarkedList> => {
+  const dropContinuations = (): void => {
+    for (const base of listsByBase.keys()) if (base !== undefined) listsByBase.delete(base)
+  }
+  const signAndKeep = async (heldMark: string, base?: ListStep): Promise<MarkedList> => {
     const at = current().now
-    const turn = ++turns
-    const list = await sign(held)
+    lastTurn += 1
+    const turn = lastTurn
+    const list = await sign(heldMark)
     // A late signature must not replace a newer list.
-    if (turn < (kept.get(base)?.turn ?? 0)) return list
-    if (kept.size >= MAX_REUSED) for (const other of kept.keys()) if (other !== undefined) kept.delete(other)
-    kept.set(base, { ...list, at, turn })
+    if (turn < (listsByBase.get(base)?.turn ?? 0)) return list
+    if (listsByBase.size >= MAX_REUSED) dropContinuations()
+    listsByBase.set(base, { ...list, at, turn })
     // A machine that restarts during an outage needs the whole list.
-    if (base !== undefined && ofThisHour() === undefined) signAndKeep('').catch(() => undefined)
+    if (base !== undefined && listOfThisHour() === undefined) signAndKeep('').catch(() => undefined)
     return list
   }
 
-  const since: Since = async (held) => {
-    const base = history.baseOf(held, current().now)
-    const spare = (): MarkedList | undefined => stillTrue(base) ?? stillTrue()
-    const rests = (): boolean => performance.now() - failure.at < (spare() ? REST_MS.withList : REST_MS.without)
-    try {
-      if (!rests()) return ofThisHour(base) ?? (await inTime(signAndKeep(held, base)))
-    } catch (error) {
-      // The requests that have waited together count as one.
-      if (!rests()) {
-        failure = { error, at: performance.now() }
-        if (spare())
-          emitWarning(
-            `the server gives its last list of evictions, and cannot sign a new one: ${asError(error).message}`,
-          )
-      }
+  const since: Since = async (heldMark) => {
+    const base = history.baseOf(heldMark, current().now)
+    const fallbackList = (): MarkedList | undefined => completeList(base) ?? completeList()
+    const isSignerResting = (): boolean => {
+      const restMs = fallbackList() === undefined ? REST_MS.without : REST_MS.withList
+      return performance.now() - lastFailure.at < restMs
     }
-    const list = spare()
-    if (list === undefined) throw failure.error
+    const noteFailure = (error: unknown): void => {
+      // The requests that have waited together count as one.
+      if (isSignerResting()) return
+      lastFailure = { error, at: performance.now() }
+      if (fallbackList() !== undefined)
+        emitWarning(`the server gives its last list of evictions, and cannot sign a new one: ${asError(error).message}`)
+    }
+    try {
+      if (!isSignerResting()) return listOfThisHour(base) ?? (await withTimeLimit(signAndKeep(heldMark, base)))
+    } catch (error) {
+      noteFailure(error)
+    }
+    const list = fallbackList()
+    if (list === undefined) throw lastFailure.error
     return list
   }
   return { since, signWhole: async () => await signAndKeep('') }

@@ -1,4 +1,6 @@
 // What each recent list of a CA has added, so that a machine gets only the evictions that it lacks.
+// A step is one version of the list. A machine names its version by a mark, and that step is the base of its next list.
+// Whenever the base is unknown or in doubt, the machine gets the whole list.
 
 import { createHash } from 'node:crypto'
 import { type EvictionBook, evictionsSince, packedIn } from '../../../eviction/eviction-book.ts'
@@ -42,19 +44,20 @@ export interface ListHistory {
 }
 
 const hourOf = (ms: number): number => Math.floor(ms / HOUR_MS)
+/** Returns `NaN` for a malformed mark, so that each comparison with it fails. */
+const hourIn = (mark: string): number => Number.parseInt(mark.slice(HASH_LENGTH), 16)
 
 export const markOf = ({ hash }: ListStep, signedAt: number): string =>
   hash.slice(0, HASH_LENGTH) + hourOf(signedAt).toString(16).padStart(HOUR_LENGTH, '0')
 
 /** Whether the list of this mark was signed in the hour of `at`, or later. */
-export const isSignedSince = (mark: string, at: number): boolean =>
-  Number.parseInt(mark.slice(HASH_LENGTH), 16) >= hourOf(at)
+export const isSignedSince = (mark: string, at: number): boolean => hourIn(mark) >= hourOf(at)
 
 /** A change replaces one row of the book, so only that row is hashed again. */
 const rowDigests = new WeakMap<object, Uint8Array>()
 
 function hashOf({ number, book, roots }: Listed): string {
-  const whole = createHash('sha256').update(`${number} ${roots}`)
+  const listHash = createHash('sha256').update(`${number} ${roots}`)
   for (const row of book.details.rows) {
     if (row === null) continue
     const digest =
@@ -63,56 +66,71 @@ function hashOf({ number, book, roots }: Listed): string {
         .update(Buffer.concat(row.filter(isFilled)))
         .digest()
     rowDigests.set(row, digest)
-    whole.update(digest)
+    listHash.update(digest)
   }
-  return whole.digest('hex')
+  return listHash.digest('hex')
 }
 
 const isFilled = (bucket: Uint8Array | null): bucket is Uint8Array => bucket !== null
+/** A list needs no entry for a certificate whose whole node is evicted. */
 const isListed = (entry: Uint8Array): boolean => !isCoveredByNode(entry)
 
-/** Returns the entries that are new in `after`, or null if they are too many to keep. */
-function addedEntries(before: EvictionBook, after: EvictionBook): readonly Uint8Array[] | null {
+/** Returns the entries that are new in `newBook`, or null if they are too many to keep. */
+function addedEntries(formerBook: EvictionBook, newBook: EvictionBook): readonly Uint8Array[] | null {
   const added: Uint8Array[] = []
-  for (const eviction of evictionsSince(before, after)) {
+  for (const eviction of evictionsSince(formerBook, newBook)) {
     const entry = encodeEviction(eviction)
-    if (isListed(entry) && added.push(entry) > KEPT_ENTRIES) return null
+    if (isListed(entry)) added.push(entry)
+    if (added.length > KEPT_ENTRIES) return null
   }
   return added
 }
 
+/** Keeps the newest steps, within both limits. The oldest of them serves only as a base. */
+function withoutOldSteps(steps: readonly ListStep[]): ListStep[] {
+  let entryCount = 0
+  const oldestIndex = steps.findLastIndex((step) => {
+    entryCount += step.added.length
+    return entryCount > KEPT_ENTRIES
+  })
+  return steps.slice(Math.max(0, oldestIndex)).slice(-KEPT_LISTS - 1)
+}
+
+const allEntriesOf = (book: EvictionBook): readonly Uint8Array[] =>
+  [...packedIn(book)].flatMap((packed) => [...entriesOf(packed)].filter(isListed))
+
 /** @param first - The list at the start. The machines still have it if the process was only restarted. */
 export function createListHistory(first: Listed): ListHistory {
   let { book } = first
-  let current: ListStep = { number: first.number, roots: first.roots, hash: hashOf(first), added: [] }
-  let steps = [current]
+  let currentStep: ListStep = { number: first.number, roots: first.roots, hash: hashOf(first), added: [] }
+  let steps = [currentStep]
+  const entriesAfter = (base: ListStep): readonly Uint8Array[] =>
+    steps.slice(steps.indexOf(base) + 1).flatMap(({ added }) => added)
   return {
     record: (listed) => {
-      const before = book
+      const formerBook = book
       const { number, roots } = listed
       book = listed.book
-      const hash = book === before && number === current.number ? current.hash : hashOf(listed)
-      if (hash === current.hash) return current
+      const hash = book === formerBook && number === currentStep.number ? currentStep.hash : hashOf(listed)
+      if (hash === currentStep.hash) return currentStep
       // A number that has not risen belongs to another history.
-      const added = number > current.number ? addedEntries(before, book) : null
-      current = { number, roots, hash, added: added ?? [] }
-      let kept = 0
-      const tooOld = [...steps, current].findLastIndex((step) => (kept += step.added.length) > KEPT_ENTRIES)
-      steps = added === null ? [current] : [...steps.slice(Math.max(0, tooOld)), current].slice(-KEPT_LISTS - 1)
-      return current
+      const added = number > currentStep.number ? addedEntries(formerBook, book) : null
+      currentStep = { number, roots, hash, added: added ?? [] }
+      steps = added === null ? [currentStep] : withoutOldSteps([...steps, currentStep])
+      return currentStep
     },
     baseOf: (mark, now) => {
       // While the clocks were ahead, the machine may have dropped evictions as expired. The whole list returns them.
-      if (!(Number.parseInt(mark.slice(HASH_LENGTH), 16) <= hourOf(now) + 1)) return undefined
-      const wanted = mark.slice(0, HASH_LENGTH)
+      if (!(hourIn(mark) <= hourOf(now) + 1)) return undefined
+      const wantedHash = mark.slice(0, HASH_LENGTH)
       // With the base 0, a part would pass for the whole list.
-      return steps.findLast(({ hash, number }) => hash.startsWith(wanted) && number > 0)
+      return steps.findLast(({ hash, number }) => hash.startsWith(wantedHash) && number > 0)
     },
-    entries: (base) => [
-      ...(base === undefined
-        ? [...packedIn(book)].flatMap((packed) => [...entriesOf(packed)].filter(isListed))
-        : steps.slice(steps.indexOf(base) + 1).flatMap(({ added }) => added)),
-      ...(base?.roots === current.roots ? [] : encodeListRoots(current.roots).map(encodeEviction)),
-    ],
+    entries: (base) => {
+      const evictions = base === undefined ? allEntriesOf(book) : entriesAfter(base)
+      const changedRoots =
+        base?.roots === currentStep.roots ? [] : encodeListRoots(currentStep.roots).map(encodeEviction)
+      return [...evictions, ...changedRoots]
+    },
   }
 }

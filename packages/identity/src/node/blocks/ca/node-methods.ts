@@ -1,3 +1,6 @@
+// `ca.evict`, `ca.setRole` and the lists of nodes. Each call reads the newest state of all processes, and a change is
+// stored before its promise resolves. The rules themselves are in `ca-nodes.ts`.
+
 import type { Emit } from '@leastwise/base/node'
 import type { NodeId } from '../../../certificate/node-identity.ts'
 import { evictionsIn } from '../../../eviction/eviction-book.ts'
@@ -28,16 +31,21 @@ export function createNodeMethods(log: CaLog, lifetimeMs: number, emit: Emit | u
       checkNodeId('nodeId', nodeId)
       checkRole('role', role)
       let events: readonly CaEvent[] = []
-      await log.commit((state, times) => (events = decideRole(state, nodeId as NodeId, role, times)))
+      await log.commit((state, times) => {
+        events = decideRole(state, nodeId as NodeId, role, times)
+        return events
+      })
       const operation = role === 'manager' ? 'node/promote' : 'node/demote'
       if (events.some(({ type }) => type === 'role-changed'))
         emit?.({ event: 'changed', operation, targets: [{ kind: 'node', id: nodeId }] })
     },
     nodes: async () => describeNodes(await log.sync(), log.times()),
-    evictedNodes: async () =>
-      [...evictionsIn((await log.sync()).book)]
-        .flatMap((entry) => (entry.kind === 'node' ? [{ nodeId: entry.nodeId, evictedAt: entry.at }] : []))
-        .sort((a, b) => a.evictedAt - b.evictedAt),
+    evictedNodes: async () => {
+      const { book } = await log.sync()
+      const nodeEvictions = [...evictionsIn(book)].filter((eviction) => eviction.kind === 'node')
+      nodeEvictions.sort((a, b) => a.at - b.at)
+      return nodeEvictions.map(({ nodeId, at }) => ({ nodeId, evictedAt: at }))
+    },
     node: async (nodeId) => {
       checkNodeId('nodeId', nodeId)
       const state = await log.sync()

@@ -1,3 +1,6 @@
+// Parses a certificate request for the CA. The strict parser of this package sees it first. Only an RSA request reaches a
+// library, and only if the host has allowed RSA. The caller verifies the signature.
+
 import { webcrypto } from 'node:crypto'
 import { checkOption } from '@leastwise/base'
 import { readDocument } from '../../../certificate/document.ts'
@@ -16,16 +19,16 @@ interface RequestOptions {
 }
 
 /** The options of each CA that has warned of host names. */
-const warned = new WeakSet<RequestOptions>()
+const warnedOptions = new WeakSet<RequestOptions>()
 
 /** `serveHttps` checks a request before `ca.sign` does. With the same object, its signature is verified once. */
-const parsed = new WeakSet<object>()
+const parsedRequests = new WeakSet<object>()
 
 /** Reads a request that the host has granted. It warns of the first request with host names, which the CA drops. */
-export async function readRequest(given: X509Input | Csr, options: RequestOptions): Promise<Csr> {
-  const csr = await parseRequest(given, options)
-  if (!warned.has(options) && hasHostName(csr)) {
-    warned.add(options)
+export async function readRequest(input: X509Input | Csr, options: RequestOptions): Promise<Csr> {
+  const csr = await parseRequest(input, options)
+  if (!warnedOptions.has(options) && hasHostName(csr)) {
+    warnedOptions.add(options)
     process.emitWarning(
       'ca.sign drops the host names and IP addresses of a certificate request, because its certificates name nodes; curl and browsers refuse such a server, so connect with identity.clientOptions, or get a certificate for the host from ca.signHost',
       { code: 'LEASTWISE_HOST_NAMES_DROPPED' },
@@ -55,14 +58,14 @@ export const requestIn = (csr: X509Input | Csr): X509Input =>
 
 /** Like {@link parseRequest}. A caller that passes null keeps `@peculiar/x509` out of the host's bundle. */
 export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loadAndReadRsa | null): Promise<Csr> {
-  if (parsed.has(csr as Csr)) return csr as Csr
-  const given = requestIn(csr)
+  if (parsedRequests.has(csr as Csr)) return csr as Csr
+  const input = requestIn(csr)
   // The error describes the whole object, and not its field `der`.
-  checkOption('ca.sign', 'csr', isX509Input(given) ? given : csr, 'PEM, DER or an object of @peculiar/x509', TYPES)
-  const pem = readPem('certificate request', given, 'csr')
+  checkOption('ca.sign', 'csr', isX509Input(input) ? input : csr, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  const pem = readPem('certificate request', input, 'csr')
   try {
     const request = agreeingCsr(csr, parseCsr(pem))
-    parsed.add(request)
+    parsedRequests.add(request)
     return request
   } catch (error) {
     // The library accepts BER and trailing bytes. So it gets no request that the strict parser has found malformed.

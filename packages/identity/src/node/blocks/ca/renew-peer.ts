@@ -1,10 +1,13 @@
-// A renewal by a peer, which the CA compares with its record of that node.
+// Renews a node that has shown a valid certificate, and compares that certificate with the CA's record of the node.
+// A difference is normally only reported, because a restore causes it too. After the key of a root has leaked, its thief
+// can forge certificates. The CA then renews only a peer that its record proves.
 
 import { equalBytes, formatHex } from '@leastwise/base'
 import { type Emit, emitWarning, systemDigest } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
 import { isSerialEvicted } from '../../../eviction/eviction-set.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
+import type { NodeRecord } from '../../../membership/node-record.ts'
 import { superseded } from '../../../recovery/prove-recovery.ts'
 import type { Csr } from '../../../request/csr.ts'
 import { parseCertificateChain } from '../../../verifying/chain.ts'
@@ -29,41 +32,61 @@ interface Findings {
   /** The node has replaced this certificate, and the peer asks for another key than the last one. */
   readonly isCopy?: boolean
   /** A machine ignores the response to a confirmation. A new certificate there would make it look like a copy. */
-  readonly repeats?: boolean
+  readonly getsLastCertificate?: boolean
 }
 
-function examine(state: CaState, { nodeId, serial, fingerprint }: Peer, csr: Csr, times: CaTimes): Findings {
+/** A change of role moves a node's certificates into the evictions, and newer certificates push older ones there. */
+function isEarlierCertificate(state: CaState, node: NodeRecord, serial: string, { past }: CaTimes): boolean {
+  const isInRecord = node.certificates.some((certificate) => certificate.serial === serial)
+  return isInRecord || isSerialEvicted(state.book.set, serial, past)
+}
+
+/** Whether the request only confirms a root, and so needs no new certificate. */
+function isOnlyConfirmation(state: CaState, node: NodeRecord, csr: Csr): boolean {
+  if (!isConfirmation(csr)) return false
+  if (hasCurrentIssuer(state, node)) return true
+  // It may be a late confirmation from an earlier rotation.
+  return !confirmsRoot(csr, targetOf(state)?.rootId ?? '')
+}
+
+function compareWithRecord(state: CaState, { nodeId, serial, fingerprint }: Peer, csr: Csr, times: CaTimes): Findings {
   const node = nodeOf(state.members, nodeId)
   if (node === null || !isRemembered(node, times)) return { isProven: false, isUnrecorded: serial !== undefined }
   // Release 0.4 has stored no chain.
   const chain = node.certificate ?? ''
-  const [last] = chain === '' ? [] : parseCertificateChain(chain)
-  if (last === undefined) return { isProven: false }
-  const hasLastKey = equalBytes(last.publicKey, csr.publicKey)
+  const [lastCertificate] = chain === '' ? [] : parseCertificateChain(chain)
+  if (lastCertificate === undefined) return { isProven: false }
+  const asksForLastKey = equalBytes(lastCertificate.publicKey, csr.publicKey)
   // A serial number is public, so it proves nothing.
-  const isLast = fingerprint === formatHex(systemDigest.sha256(last.der))
-  const isProven = isLast || hasLastKey
+  const showsLastCertificate = fingerprint === formatHex(systemDigest.sha256(lastCertificate.der))
+  const isProven = showsLastCertificate || asksForLastKey
+  // A grant that the host has written itself names no certificate.
   if (serial === undefined) return { isProven }
-  // A change of role moves a node's certificates into the evictions, and newer certificates push older ones there.
-  const isRecorded =
-    serial === node.serial
-      ? isLast || fingerprint === undefined
-      : node.certificates.some((each) => each.serial === serial) || isSerialEvicted(state.book.set, serial, times.past)
+
+  const hasLastSerial = serial === node.serial
+  const fitsLastCertificate = showsLastCertificate || fingerprint === undefined
+  const isRecorded = hasLastSerial ? fitsLastCertificate : isEarlierCertificate(state, node, serial, times)
   if (!isRecorded) return { isProven, isUnrecorded: true }
-  const repeats =
-    isConfirmation(csr) && (hasCurrentIssuer(state, node) || !confirmsRoot(csr, targetOf(state)?.rootId ?? ''))
+
+  const getsLastCertificate = isOnlyConfirmation(state, node, csr)
   // A node goes back to its previous certificate if the last one is from a time at which the clocks were ahead.
-  return { isProven, repeats, isCopy: serial !== node.serial && !hasLastKey && !repeats && last.notBefore <= times.now }
+  const showsReplacedCertificate = !hasLastSerial && lastCertificate.notBefore <= times.now
+  const isCopy = showsReplacedCertificate && !asksForLastKey && !getsLastCertificate
+  return { isProven, getsLastCertificate, isCopy }
+}
+
+/** Whether the node's last certificate may be from the root whose key has leaked. */
+function hasExposedRoot(state: CaState, node: NodeRecord, { past }: CaTimes): boolean {
+  if (isExposed(state) && !hasCurrentIssuer(state, node)) return true
+  // The rotation ends only when each node has a certificate of the new root, or has expired.
+  return (node.notAfter ?? 0) < past
 }
 
 /** Refuses each peer that may have got its certificate from the thief of the old root's key. */
-function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findings, { past }: CaTimes): void {
+function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findings, times: CaTimes): void {
   const node = nodeOf(state.members, nodeId)
-  // The rotation ends only when each node has a certificate of the new root, or has expired.
-  const hasExposedRoot =
-    node !== null && ((isExposed(state) && !hasCurrentIssuer(state, node)) || (node.notAfter ?? 0) < past)
   // The thief of a server has the key of its identity too. A process with the CA does not renew as a peer.
-  if (hasExposedRoot && node.role === 'manager')
+  if (node?.role === 'manager' && hasExposedRoot(state, node, times))
     throw new IdentityError(
       'PEER_WRONG_ROLE',
       'a manager cannot renew a certificate from a compromised root; demote it until it has renewed',
@@ -78,35 +101,37 @@ function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findi
 
 /** Applies the check of a renewal under an exposed root to another request. */
 export function checkExposedPeer(state: CaState, peer: Peer, csr: Csr, times: CaTimes): void {
-  if (distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, examine(state, peer, csr, times), times)
+  if (!distrustsOldRoot(state, times)) return
+  const findings = compareWithRecord(state, peer, csr, times)
+  checkProven(state, peer.nodeId, findings, times)
 }
 
 /** Returns the function that renews a peer, and reports copied and unrecorded certificates. */
 export function createRenewPeer(sign: Sign, emit: Emit | undefined): RenewPeer {
-  const warned = new Set<string>()
+  const warnedNodeIds = new Set<string>()
   const reportCopy = (nodeId: string): void => {
     emit?.({ event: 'identity-duplicated', nodeId })
-    if (warned.has(nodeId)) return
-    warned.add(nodeId)
+    if (warnedNodeIds.has(nodeId)) return
+    warnedNodeIds.add(nodeId)
     emitWarning(
       `the node ${nodeId} has asked to renew a certificate that it had already replaced, so an old copy of its disk is running; unless you have restored that machine, call ca.evict and let the real machine join again`,
       { code: 'LEASTWISE_NODE_COPIED' },
     )
   }
   return async (csr, peer) => {
-    let found: Findings = { isProven: false }
+    let findings: Findings = { isProven: false }
     try {
       // The last check sees the newest state, also the certificates of other processes.
       const chain = await sign(csr, peer, (state, times) => {
-        found = examine(state, peer, csr, times)
-        if (distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, found, times)
-        return found.repeats
+        findings = compareWithRecord(state, peer, csr, times)
+        if (distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, findings, times)
+        return findings.getsLastCertificate
       })
-      if (found.isUnrecorded === true) emit?.({ event: 'certificate-unrecorded', nodeId: peer.nodeId })
+      if (findings.isUnrecorded === true) emit?.({ event: 'certificate-unrecorded', nodeId: peer.nodeId })
       return chain
     } finally {
       // A copy can make the real machine's renewal fail.
-      if (found.isCopy === true) reportCopy(peer.nodeId)
+      if (findings.isCopy === true) reportCopy(peer.nodeId)
     }
   }
 }

@@ -11,14 +11,14 @@ const countPhases = (state: CaState): number => 2 * state.formerRoots.length + (
 
 /** Reports the evictions and rotations of all processes, because an operator's script may have no `onEvent`. */
 export function reportChanges(log: CaLog, emit: Emit): void {
-  let seen = log.state()
+  let seenState = log.state()
   const report = (): void => {
-    const before = seen
-    const after = log.state()
-    seen = after
-    for (const nodeId of changedKeys(before.members.evictions, after.members.evictions))
-      if (!isEvicted(before.members, nodeId)) emit({ event: 'node-removed', nodeId })
-    for (let count = countPhases(before); count < countPhases(after); count += 1)
+    const formerState = seenState
+    const newState = log.state()
+    seenState = newState
+    for (const nodeId of changedKeys(formerState.members.evictions, newState.members.evictions))
+      if (!isEvicted(formerState.members, nodeId)) emit({ event: 'node-removed', nodeId })
+    for (let count = countPhases(formerState); count < countPhases(newState); count += 1)
       emit({ event: 'root-rotation', phase: count % 2 === 0 ? 'reissuing' : 'idle' })
   }
   // The caller whose call has read a change must not appear as its author.

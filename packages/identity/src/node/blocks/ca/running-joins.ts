@@ -6,8 +6,8 @@
 import { equalBytes } from '@leastwise/base'
 import { findOpenTokens, type OpenTokens } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
-import type { LiveCertificate } from '../../../membership/node-record.ts'
 import type { CaLog } from './ca-log.ts'
+import type { StoredCertificate } from './store-certificate.ts'
 import { decideWithdrawal } from './withdrawn-certificates.ts'
 
 /** A join whose token was just redeemed. */
@@ -71,16 +71,15 @@ export function trackRunningJoins(): RunningJoins {
 /**
  * Checks the token for the last time, after the certificate was stored. A certificate that is withheld here is also
  * revoked. Otherwise its key would let the machine return through `ca.renew`. The node id stays usable.
- *
- * @param newCertificate - Absent if the join has repeated an earlier certificate, which a machine may be using.
  */
-export async function confirmJoin(log: CaLog, join: RunningJoin, newCertificate?: LiveCertificate): Promise<void> {
+export async function confirmJoin(log: CaLog, join: RunningJoin, certificate: StoredCertificate): Promise<void> {
   await join.syncTokens()
   try {
     join.checkToken()
   } catch (refusal) {
-    if (newCertificate !== undefined)
-      await log.commit((state, times) => decideWithdrawal(state, [newCertificate], 'superseded', times))
+    // A machine may already be using a certificate that this join has only repeated.
+    if (certificate.isNew)
+      await log.commit((state, times) => decideWithdrawal(state, [certificate], 'superseded', times))
     throw refusal
   }
 }

@@ -1,5 +1,7 @@
-// The certificates that `openCa` evicts although their node stays a member. `evolveCa` evicts them too, as release 0.7
-// does, but it cannot refuse, and knows only the stored time.
+// Revokes single certificates of a node that stays a member: after a change of its role, when a join withholds one, and
+// when its record has no room for a further one. So each valid certificate is either in the record or revoked.
+//
+// `evolveCa` revokes them too, as release 0.7 does, but it cannot refuse, and knows only the stored time.
 
 import { IdentityError } from '../../../errors.ts'
 import type { EvictionReason } from '../../../eviction/eviction.ts'
@@ -31,7 +33,10 @@ export function decideWithdrawal(
 ): readonly CaEvent[] {
   const evictions = certificates
     .filter(({ notAfter }) => notAfter + EVICTION_MARGIN_MS >= past)
-    .flatMap((one) => ofCertificates([one], reason, Math.floor(Math.min(now, one.notAfter) / 1000) * 1000))
+    .flatMap((certificate) => {
+      const revokedAt = Math.floor(Math.min(now, certificate.notAfter) / 1000) * 1000
+      return ofCertificates([certificate], reason, revokedAt)
+    })
   return evictions.length === 0 ? [] : evictionBook.decide(book, { type: 'add', evictions })
 }
 
@@ -45,7 +50,8 @@ export function decideRoom(state: CaState, nodeId: string, times: CaTimes): read
   const node = nodeOf(state.members, nodeId)
   if (node === null || !hasFullRecord(node)) return []
   const oldest = node.certificates.slice(0, 1)
-  if (lifetimesPassed(node, 0, times.now) < 1) {
+  const isOldestValid = lifetimesPassed(node, 0, times.now) < 1
+  if (isOldestValid) {
     const events = decideWithdrawal(state, oldest, 'superseded', times)
     if (events.length === 0 || state.book.size < MAX_BEFORE_RENEWAL) return events
     throw new IdentityError(
@@ -54,9 +60,11 @@ export function decideRoom(state: CaState, nodeId: string, times: CaTimes): read
     )
   }
   // `evolveCa` evicts the oldest certificate, unless it has expired by the stored time. That time may be behind.
-  if (oldest.every(({ notAfter }) => notAfter < state.past) || !hasOutlived(node, 0, times.now)) return []
+  const hasExpiredByStoredTime = oldest.every(({ notAfter }) => notAfter < state.past)
+  if (hasExpiredByStoredTime || !hasOutlived(node, 0, times.now)) return []
+  // Storing the node without its long-expired certificates avoids that needless eviction.
   const { accepted: _derived, ...facts } = node
-  const certificates = node.certificates.filter((_, place) => !hasOutlived(node, place, times.now))
+  const certificates = node.certificates.filter((_, index) => !hasOutlived(node, index, times.now))
   return [{ type: 'node-restored', node: { ...facts, certificates } }]
 }
 

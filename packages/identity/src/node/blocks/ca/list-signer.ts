@@ -1,0 +1,77 @@
+// Chooses the key that signs the lists of evictions. That is the key of the current root, which each machine trusts
+// until the end of a rotation. An external CA signs only certificates, so it certifies a separate list key.
+// The list key is stored, so that evictions still reach the machines while the external CA is down.
+
+import { waitAtMost } from '@leastwise/base/node'
+import type { ListSigner } from '../../../eviction/signed-list.ts'
+import { createCsr } from '../../../request/csr.ts'
+import { parseCertificateChain } from '../../../verifying/chain.ts'
+import { createNodeKey, exportPrivateKey, openSigner } from '../../keys/signer.ts'
+import { leafOf } from '../credentials.ts'
+import { listSignerId } from '../list-roots.ts'
+import { authorityOf, type CaState, type ListKey } from './ca-events.ts'
+import type { Issuer, Issuers } from './ca-issuers.ts'
+import type { CaLog } from './ca-log.ts'
+
+/** While the stored list key is valid, an eviction waits only this long for a new one from the external CA. */
+const LIST_KEY_WAIT_MS = 2000
+
+interface ListSigners {
+  readonly signerFor: (state: CaState, now: number) => Promise<ListSigner>
+  /** Whether each signature may be a call of another service, such as a KMS. */
+  readonly isRemote: () => boolean
+}
+
+/** Returns the stored key during the first half of its lifetime, and otherwise a new one, if that comes in time. */
+async function chooseListKey(storedKey: ListKey | null, renew: () => Promise<ListKey>, now: number): Promise<ListKey> {
+  if (storedKey === null) return await renew()
+  const { notBefore, notAfter } = leafOf(parseCertificateChain(storedKey.chain))
+  const isInFirstHalf = notBefore <= now && now < (notBefore + notAfter) / 2
+  if (isInFirstHalf) return storedKey
+  if (now > notAfter) return await renew()
+
+  let newestKey = storedKey
+  const renewal = renew().then(
+    (newKey) => {
+      newestKey = newKey
+    },
+    () => undefined,
+  )
+  if (now < notBefore) await renewal
+  else await waitAtMost(renewal, LIST_KEY_WAIT_MS)
+  return newestKey
+}
+
+export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
+  const { clusterId } = authorityOf(log.state())
+  let rootWithListKey = ''
+
+  const renewListKey = async (issuer: Issuer, root: string): Promise<ListKey> => {
+    const key = createNodeKey()
+    const grant = {
+      nodeId: listSignerId(clusterId),
+      role: 'manager',
+      clusterId,
+      lifetimeMs: issuers.lifetimeMs,
+    } as const
+    const { chain } = await issuer.issue(await createCsr(key), grant, log.times().now)
+    const listKey = { root, chain, privateKey: Buffer.from(exportPrivateKey(key)).toString('base64') }
+    await log.commit(() => [{ type: 'list-key-stored', ...listKey }])
+    return listKey
+  }
+  return {
+    signerFor: async (state, now) => {
+      const { certificate: root } = authorityOf(state).roots[0]
+      const issuer = await issuers.of(state, root)
+      if (issuer.local !== null) return { signer: issuer.local.signer, chain: [] }
+      rootWithListKey = root
+      const storedKey = state.listKey?.root === root ? state.listKey : null
+      const { privateKey, chain } = await chooseListKey(storedKey, async () => await renewListKey(issuer, root), now)
+      return { signer: openSigner(Buffer.from(privateKey, 'base64')), chain: parseCertificateChain(chain) }
+    },
+    isRemote: () => {
+      const [root] = log.state().roots
+      return root?.privateKey === null && root.certificate !== rootWithListKey
+    },
+  }
+}

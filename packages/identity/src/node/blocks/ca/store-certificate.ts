@@ -1,0 +1,76 @@
+// The commit that decides whether a signed certificate may leave the CA. Signing takes time, so the node may have been
+// evicted, or got another role, or the root may have changed. Such a certificate is neither stored nor returned.
+
+import type { Zone } from '../../../certificate/zone.ts'
+import { nodeOf } from '../../../membership/membership-state.ts'
+import type { Csr } from '../../../request/csr.ts'
+import { confirmsRoot } from '../root-confirmation.ts'
+import type { CaEvent, CaState, CaTimes, CertificateIssued } from './ca-events.ts'
+import { planCertificate, type WantedCertificate } from './ca-nodes.ts'
+import { decideConfirmation, issuingPathOf, targetOf } from './ca-rotation.ts'
+import { decideEarlierTime } from './ca-time.ts'
+import { decideRoom } from './withdrawn-certificates.ts'
+
+/** A signed certificate that is not stored yet. */
+export interface Draft {
+  readonly event: CertificateIssued & { readonly chain: string }
+  readonly zone: Zone | undefined
+  /** The result of `issuingPathOf` when it was signed. */
+  readonly issuingPath: string
+}
+
+/** The stored certificate that answers a request. */
+export interface StoredCertificate extends Pick<Draft['event'], 'chain' | 'notAfter' | 'role' | 'serial'> {
+  readonly zone: Zone | undefined
+  /** False if a retry gets the node's last certificate again. */
+  readonly isNew: boolean
+}
+
+interface CertificateDecision {
+  readonly events: readonly CaEvent[]
+  /** Null if the CA has to sign again, for the newest state. */
+  readonly certificate: StoredCertificate | null
+}
+
+export const SIGN_AGAIN: CertificateDecision = { events: [], certificate: null }
+
+type Request = WantedCertificate & { readonly csr: Csr }
+
+/** During a root rotation, a request may also say that its node uses the new root. */
+function decideRootConfirmation(state: CaState, { csr, nodeId }: Request, { now }: CaTimes): readonly CaEvent[] {
+  const newRoot = targetOf(state)
+  if (newRoot === null || !confirmsRoot(csr, newRoot.rootId)) return []
+  return decideConfirmation(state, nodeId, now)
+}
+
+/**
+ * Plans the certificate again for the newest state, and accepts the draft only if it still fits.
+ *
+ * @throws IdentityError if the node may no longer get a certificate.
+ */
+export function decideCertificate(
+  state: CaState,
+  request: Request,
+  draft: Draft | null,
+  times: CaTimes,
+): CertificateDecision {
+  const { role, zone, repeated: repeatedChain } = planCertificate(state, request, times)
+  if (repeatedChain !== null) {
+    const node = nodeOf(state.members, request.nodeId)
+    const lastCertificate = { chain: repeatedChain, serial: node?.serial ?? '', notAfter: node?.notAfter ?? 0 }
+    return {
+      events: decideRootConfirmation(state, request, times),
+      certificate: { ...lastCertificate, role, zone, isNew: false },
+    }
+  }
+  if (draft === null) return SIGN_AGAIN
+  const stillFits = draft.event.role === role && draft.zone === zone && draft.issuingPath === issuingPathOf(state)
+  if (!stillFits) return SIGN_AGAIN
+  const events = [
+    ...decideEarlierTime(state, times),
+    ...decideRoom(state, request.nodeId, times),
+    draft.event,
+    ...decideRootConfirmation(state, request, times),
+  ]
+  return { events, certificate: { ...draft.event, zone, isNew: true } }
+}
