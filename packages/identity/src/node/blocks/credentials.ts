@@ -1,3 +1,6 @@
+// A machine's request for a certificate, in a join or a renewal. The machine does not trust the response: it uses a
+// certificate only if that is for its own key, leads to its trusted roots, and is valid now.
+
 import { awaitUnlessAborted, checkOption, equalBytes } from '@leastwise/base'
 import type { Certificate } from '../../certificate/certificate.ts'
 import { type NodeSubject, parseNodeSubject } from '../../certificate/node-identity.ts'
@@ -50,14 +53,12 @@ export interface CertificateRequest extends IdentityRequestOptions {
 /** Requests a certificate for a key. The answer must be for that key, lead to the trust bundle, and be valid now. */
 export async function requestCredentials(key: PendingKey, request: CertificateRequest): Promise<Credentials> {
   const { name, send, trustBundle, agent, signal } = request
-  const answer = await awaitUnlessAborted(
-    Promise.resolve(send(Buffer.from(key.csr).toString(), { agent, signal })),
-    signal,
-  )
+  const csr = Buffer.from(key.csr).toString()
+  const answer = await awaitUnlessAborted(Promise.resolve(send(csr, { agent, signal })), signal)
   // The compiler does not check this result.
-  const result = `${name} has returned no certificate: the result of ${name}`
-  checkOption('openIdentity', result, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
-  const certificateChain = readPem('certificate', answer, result)
+  const nameInErrors = `${name} has returned no certificate: the result of ${name}`
+  checkOption('openIdentity', nameInErrors, answer, 'PEM, DER or an object of @peculiar/x509', TYPES)
+  const certificateChain = readPem('certificate', answer, nameInErrors)
   const chain = parseCertificateChain(certificateChain)
   if (!equalBytes(leafOf(chain).publicKey, key.publicKey))
     throw new IdentityError('ISSUED_KEY_MISMATCH', `${name} returned a certificate for another key; sign the given csr`)

@@ -1,3 +1,6 @@
+// The request of a node whose certificate has expired. TLS cannot identify that node, so the request itself names it, and
+// carries key links: signatures by which each of its keys has named the next. `ca/ca-renew.ts` verifies them.
+
 import { RETURN_CLAIM } from '@leastwise/base'
 import { UTF8_STRING } from '../../der/tags.ts'
 import type { Signer } from '../../ports.ts'

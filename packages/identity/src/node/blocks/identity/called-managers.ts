@@ -10,17 +10,17 @@ export interface CalledManagers {
 }
 
 export function trackCalledManagers(evictions: GateEvictions, now: () => number): CalledManagers {
-  const called = new Map<string, PeerIdentity>()
-  let count = 0
+  const managersById = new Map<string, PeerIdentity>()
+  let evictedCount = 0
   return {
-    add: (manager) => void called.set(manager.nodeId, { ...manager }),
+    add: (manager) => void managersById.set(manager.nodeId, { ...manager }),
     countEvicted: () => {
-      for (const [nodeId, manager] of called) {
+      for (const [nodeId, manager] of managersById) {
         if (evictionHitting(evictions.view.set, manager, now()) === null) continue
-        called.delete(nodeId)
-        count += 1
+        managersById.delete(nodeId)
+        evictedCount += 1
       }
-      return count
+      return evictedCount
     },
   }
 }

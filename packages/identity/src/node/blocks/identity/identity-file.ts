@@ -1,3 +1,6 @@
+// Stores the keys and certificates of an identity, in a directory or a store. Each change replaces the whole record at
+// once. A directory has a lock. A store has none, so a worker refuses to overwrite a key of another process there.
+
 import { errorCodeOf } from '@leastwise/base'
 import { type Block, openBlockState, systemDigest } from '@leastwise/base/node'
 import type { ClusterId } from '../../../certificate/node-identity.ts'
@@ -75,6 +78,7 @@ interface StoredRecord extends Host {
 
 const NOTHING_STORED = { credentials: null, pendingKey: null, previous: null, formerRoots: [] } as const
 const EMPTY = { ...NOTHING_STORED, keyLinks: new Uint8Array() }
+const OPENING_BRACE = 0x7b
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
 function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): PendingKey {
@@ -83,7 +87,7 @@ function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): Pen
 }
 
 function encode({ credentials, pendingKey, previous, formerRoots, keyLinks, host }: IdentityRecord): StoredRecord {
-  const text = (given: Credentials | null): StoredCredentials | null =>
+  const encodeCredentials = (given: Credentials | null): StoredCredentials | null =>
     given && {
       privateKey: base64(given.privateKey),
       certificateChain: given.certificateChain,
@@ -95,9 +99,9 @@ function encode({ credentials, pendingKey, previous, formerRoots, keyLinks, host
     ...(pendingKey.returns && { returns: pendingKey.returns }),
   }
   return {
-    credentials: text(credentials),
+    credentials: encodeCredentials(credentials),
     pendingKey: pending,
-    previous: text(previous),
+    previous: encodeCredentials(previous),
     formerRoots,
     keyLinks: base64(keyLinks),
     ...(host !== undefined && { host }),
@@ -105,13 +109,13 @@ function encode({ credentials, pendingKey, previous, formerRoots, keyLinks, host
 }
 
 function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '', host }: StoredRecord): IdentityRecord {
-  const parse = (given: StoredCredentials | null): Credentials | null =>
+  const decodeCredentials = (given: StoredCredentials | null): Credentials | null =>
     given && credentialsOf({ ...given, privateKey: Buffer.from(given.privateKey, 'base64') })
   const pending = pendingKey && pendingKeyOf(Buffer.from(pendingKey.privateKey, 'base64'), pendingKey.csr)
   return {
-    credentials: parse(credentials),
+    credentials: decodeCredentials(credentials),
     pendingKey: pending && { ...pending, returns: pendingKey.returns },
-    previous: parse(previous),
+    previous: decodeCredentials(previous),
     formerRoots,
     keyLinks: Buffer.from(keyLinks, 'base64'),
     host,
@@ -136,9 +140,9 @@ async function openInDirectory(block: Block): Promise<IdentityFile> {
       return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
     // Release 0.4 changes the lock without this companion, which is then lost.
     const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
-    const rest =
-      more === null || more[0] !== 0x7b ? EMPTY : decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord)
-    return { ...rest, credentials: credentialsOf({ ...stored, certificateChain }) }
+    const isJson = more !== null && more[0] === OPENING_BRACE
+    const otherFields = isJson ? decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord) : EMPTY
+    return { ...otherFields, credentials: credentialsOf({ ...stored, certificateChain }) }
   }
   const save = async (record: IdentityRecord, wrapper: KeyWrapper): Promise<void> => {
     const { credentials, pendingKey } = record
@@ -155,12 +159,13 @@ async function openInDirectory(block: Block): Promise<IdentityFile> {
   }
   const wrapper = (): KeyWrapper => block.wrapper() ?? clearWrapper
   let record = await load(wrapper()).catch(async (error: unknown) => {
-    const former = block.formerWrapper()
-    if (former === null || !(error instanceof IdentityError) || error.code !== 'KEY_FILE_WRONG_KEY') throw error
-    const loaded = await load(former)
-    await save(loaded, wrapper())
+    const formerWrapper = block.formerWrapper()
+    if (formerWrapper === null || !(error instanceof IdentityError) || error.code !== 'KEY_FILE_WRONG_KEY') throw error
+    // The unlock key is being rotated, and the file still has the former one.
+    const loadedRecord = await load(formerWrapper)
+    await save(loadedRecord, wrapper())
     block.keyChanged()
-    return loaded
+    return loadedRecord
   })
   return {
     record: () => record,
@@ -188,6 +193,7 @@ const storeIsShared = (): IdentityError =>
 
 export const isStoreShared = (error: unknown): boolean => errorCodeOf(error) === 'ALREADY_RUNNING'
 
+/** Returns a text that changes with the node's id, its key or its pending key. */
 const keysIn = ({ credentials, pendingKey }: IdentityRecord): string =>
   [credentials?.nodeId, ...[credentials, pendingKey].map((each) => each && base64(each.privateKey))].join()
 
@@ -199,12 +205,12 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
     create: () => [],
   })
   /** The keys before and after the last change of this process. A write that has failed may still be stored. */
-  let known = [keysIn(decode(stored.state()))]
+  let knownKeys = [keysIn(decode(stored.state()))]
   const takeOver = async (nodeId?: string): Promise<boolean> => {
     const record = decode(await stored.sync())
     if (nodeId !== undefined && nodeId !== record.credentials?.nodeId) throw storeIsShared()
-    if (known.includes(keysIn(record))) return false
-    known = [keysIn(record)]
+    if (knownKeys.includes(keysIn(record))) return false
+    knownKeys = [keysIn(record)]
     return true
   }
   return {
@@ -213,11 +219,11 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
       await stored.commit((state) => {
         const record = decode(state)
         const next = { ...record, ...change(record) }
-        const before = keysIn(record)
-        const after = keysIn(next)
-        if (before !== after) {
-          if (!hasCa && !known.includes(before)) throw storeIsShared()
-          known = [before, after]
+        const keysBefore = keysIn(record)
+        const keysAfter = keysIn(next)
+        if (keysBefore !== keysAfter) {
+          if (!hasCa && !knownKeys.includes(keysBefore)) throw storeIsShared()
+          knownKeys = [keysBefore, keysAfter]
         }
         return [encode(next)]
       })
@@ -227,18 +233,19 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
     openEvictions: async (clusterId) => {
       const viewIn = ({ evictions }: StoredState): EvictionView | null =>
         evictions === undefined ? null : decodeEvictionView(Buffer.from(evictions, 'base64'), clusterId, systemDigest)
-      let saved = viewIn(stored.state())
+      let savedView = viewIn(stored.state())
       return await Promise.resolve({
-        load: async () => await Promise.resolve(saved),
+        load: async () => await Promise.resolve(savedView),
         save: async (view) => {
-          if (view.sequence === saved?.sequence && view.validUntil - saved.validUntil < STORE_UNCHANGED_LIST_MS) return
+          if (view.sequence === savedView?.sequence && view.validUntil - savedView.validUntil < STORE_UNCHANGED_LIST_MS)
+            return
           await stored.commit((state) => {
             // Another process may have stored a newer list. A restored CA has a lower number, but a later expiry.
             const { sequence, validUntil } = viewIn(state) ?? view
             const isOlder = view.sequence < sequence && view.validUntil <= validUntil
             return isOlder ? [] : [{ evictions: base64(encodeEvictionView(view, clusterId, systemDigest)) }]
           })
-          saved = view
+          savedView = view
         },
       })
     },

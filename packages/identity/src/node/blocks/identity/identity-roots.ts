@@ -40,10 +40,10 @@ export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, 
  * old root in the wrong place: a list names no former roots, and a new root is backdated.
  */
 export function warnOfLaterRoots(joined: Credentials): void {
-  const later = rootsOf(joined.trustBundle).slice(1).join('')
-  if (later !== '' && !leadsTo(joined, later))
+  const laterRoots = rootsOf(joined.trustBundle).slice(1).join('')
+  if (laterRoots !== '' && !leadsTo(joined, laterRoots))
     emitWarning(
-      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the next root; if it is an old root, put it first or leave it out, and let the machine join again",
+      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the newRoot root; if it is an old root, put it first or leave it out, and let the machine join again",
     )
 }
 
@@ -51,21 +51,21 @@ export function warnOfLaterRoots(joined: Credentials): void {
  * Returns the roots to trust after a verified list. A new root counts only if a trusted root has cross-signed it. The
  * root of the machine's own certificate is never dropped.
  *
- * @param listed - The result of `decodeListRoots`.
+ * @param listedPem - The result of `decodeListRoots`.
  */
-export async function rootsInList(listed: string, held: Credentials, now: number): Promise<Roots> {
-  const unchanged = { trustBundle: held.trustBundle, nextRoot: null }
+export async function rootsInList(listedPem: string, credentials: Credentials, now: number): Promise<Roots> {
+  const unchangedRoots = { trustBundle: credentials.trustBundle, nextRoot: null }
   // A list from before a rotation never takes the new root away, because the machine may have confirmed that root.
-  if (held.trustBundle.startsWith(listed)) return unchanged
-  const [root, next, crossSigned] = parseCertificateChain(listed)
-  const trustBundle = (root?.pem ?? '') + (next?.pem ?? '')
-  const wanted = { trustBundle, nextRoot: next?.pem ?? null }
-  if (trustBundle === held.trustBundle) return wanted
-  if (root === undefined || !rootsOf(held.trustBundle).includes(root.pem) || !leadsTo(held, trustBundle))
-    return unchanged
-  if (next !== undefined)
-    await verifyCrossSigned(crossSigned ?? next, { root: next, roots: [root], now, verifier: systemVerifier })
-  return wanted
+  if (credentials.trustBundle.startsWith(listedPem)) return unchangedRoots
+  const [root, newRoot, crossSigned] = parseCertificateChain(listedPem)
+  const trustBundle = (root?.pem ?? '') + (newRoot?.pem ?? '')
+  const listedRoots = { trustBundle, nextRoot: newRoot?.pem ?? null }
+  if (trustBundle === credentials.trustBundle) return listedRoots
+  if (root === undefined || !rootsOf(credentials.trustBundle).includes(root.pem) || !leadsTo(credentials, trustBundle))
+    return unchangedRoots
+  if (newRoot !== undefined)
+    await verifyCrossSigned(crossSigned ?? newRoot, { root: newRoot, roots: [root], now, verifier: systemVerifier })
+  return listedRoots
 }
 
 /** What {@link confirmNewRoots} needs of an identity. */
@@ -111,10 +111,7 @@ export async function confirmNewRoots(identity: ConfirmingIdentity, signal: Abor
       failures += 1
       identity.onFailed(error)
     }
-    await sleepOrWake(failures === 0 ? REPEAT_MS : Math.min(500 * 2 ** failures, LONGEST_RETRY_MS), {
-      clock,
-      signal,
-      wake,
-    })
+    const pauseMs = failures === 0 ? REPEAT_MS : Math.min(500 * 2 ** failures, LONGEST_RETRY_MS)
+    await sleepOrWake(pauseMs, { clock, signal, wake })
   }
 }

@@ -1,3 +1,6 @@
+// A machine's side of a join. It first verifies the roots, by the digest in its token, and then sends its request only to
+// a manager of those roots. So a false server never sees the token. The private key never leaves the machine.
+
 import { createDeadline } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import type { Clock } from '../../../ports.ts'
@@ -21,11 +24,11 @@ export type Joining = Pick<JoiningIdentityOptions, 'connect' | 'join' | 'renew' 
 }
 
 /** The options of a machine may still name a root that it has seen replaced. The key of that root may be stolen. */
-function withoutFormerRoots(given: string, file: IdentityFile): string {
+function withoutFormerRoots(givenRoots: string, file: IdentityFile): string {
   const { credentials, formerRoots } = file.record()
-  const retired = formerRoots.filter((pem) => credentials?.trustBundle.includes(pem) !== true)
-  const left = retired.reduce((bundle, pem) => bundle.replaceAll(pem, ''), given)
-  if (left !== '') return left
+  const retiredRoots = formerRoots.filter((pem) => credentials?.trustBundle.includes(pem) !== true)
+  const remainingRoots = retiredRoots.reduce((bundle, pem) => bundle.replaceAll(pem, ''), givenRoots)
+  if (remainingRoots !== '') return remainingRoots
   throw new IdentityError(
     'CA_DIGEST_MISMATCH',
     'the token or the trust bundle is for a former root; get a new one, or remove the identity if the CA has that root again',
@@ -37,23 +40,29 @@ export async function joinAndSave(
   { token, trustBundle: source, join, connect, isOwn = false }: Joining,
   file: IdentityFile,
   clock: Clock,
-  known: ManagerTrust = {},
+  managerTrust: ManagerTrust = {},
 ): Promise<Credentials> {
   if (source === undefined || join === undefined)
     throw new TypeError('openIdentity: this machine has not joined yet; give trustBundle and join')
   using deadline = createDeadline(undefined, REQUEST_TIMEOUT_MS, clock)
   const { signal } = deadline
-  const trustBundle = withoutFormerRoots(await obtainTrustBundle(source, token, signal), file)
+  const obtainedBundle = await obtainTrustBundle(source, token, signal)
+  const trustBundle = withoutFormerRoots(obtainedBundle, file)
   await verifyTrustBundleRoots(parseTrustBundle(trustBundle), { verifier: systemVerifier, now: clock.now() })
   // The request is stored before it is sent. If the answer is lost, the next attempt sends the same request, and the
   // server can repeat its answer without another use of the token.
   const key = file.record().pendingKey ?? (await createPendingKey())
   await file.update(() => ({ pendingKey: key }))
-  let hasVerified = false
-  using route = withoutCertificate(join, connect, trustBundle, { ...known, authorize: () => void (hasVerified = true) })
-  const ask = async (): Promise<Credentials> =>
+  let hasVerifiedServer = false
+  const noteVerified = (): void => {
+    hasVerifiedServer = true
+  }
+  using route = withoutCertificate(join, connect, trustBundle, { ...managerTrust, authorize: noteVerified })
+  const sendRequest = async (): Promise<Credentials> =>
     await requestCredentials(key, { name: 'join', ...route, trustBundle, signal, now: () => clock.now() })
-  return await saveJoined(await (isOwn ? ask() : warnOfIgnoredAgent(ask, () => hasVerified)), file)
+  // The host's `join` may bypass the agent that verifies the server.
+  const credentials = await (isOwn ? sendRequest() : warnOfIgnoredAgent(sendRequest, () => hasVerifiedServer))
+  return await saveJoined(credentials, file)
 }
 
 /** Stores the first certificate of a node. It may replace that of an expired node of the same CA. */
@@ -81,14 +90,14 @@ export function unknownRootsIn(
   { trustBundle }: Credentials,
   formerRoots: readonly string[],
 ): 'all' | 'none' | 'some' {
-  const known = [trustBundle, ...rootsOf(trustBundle), ...formerRoots]
+  const knownRoots = [trustBundle, ...rootsOf(trustBundle), ...formerRoots]
   // Around a root rotation, the settings of a machine have both roots.
-  const given = isBundleGiven(source)
+  const givenRoots = isBundleGiven(source)
     ? readPem('root certificate', source, 'trustBundle').split(/^(?=-----BEGIN )/m)
     : []
-  if (token !== undefined && isTokenOfAnotherCa(token, known)) return 'all'
-  if (given.every((root) => known.includes(root))) return 'none'
-  return given.some((root) => known.includes(root)) ? 'some' : 'all'
+  if (token !== undefined && isTokenOfAnotherCa(token, knownRoots)) return 'all'
+  if (givenRoots.every((root) => knownRoots.includes(root))) return 'none'
+  return givenRoots.some((root) => knownRoots.includes(root)) ? 'some' : 'all'
 }
 
 export const identityOfAnotherCa = (): IdentityError =>

@@ -1,3 +1,6 @@
+// Holds the certificate and the roots that an open identity uses, and keeps TLS and the storage in step with them.
+// A new certificate is stored before its first use. New roots apply at once, even if they cannot be stored.
+
 import { createSerialQueue } from '@leastwise/base'
 import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
 import type { Credentials } from '../credentials.ts'
@@ -41,29 +44,28 @@ export function createLiveCredentials(
   let hasNewestRoot = true
   let isRootStored = true
 
-  const use = (credentials: Credentials, root: string | null): void => {
-    const adopted = hasNewestRoot ? nextRoot : null
+  const adoptedRoot = (): string | null => (hasNewestRoot ? nextRoot : null)
+  const switchTo = (credentials: Credentials, listedNextRoot: string | null): void => {
+    const formerAdoptedRoot = adoptedRoot()
     if (credentials !== current) tls.update(credentials)
     current = credentials
-    nextRoot = root
+    nextRoot = listedNextRoot
     hasNewestRoot = leadsTo(current, nextRoot ?? current.trustBundle)
-    if (adopted !== (hasNewestRoot ? nextRoot : null)) rootChanged.request()
+    if (formerAdoptedRoot !== adoptedRoot()) rootChanged.request()
   }
   /** The roots apply before they are stored, so that a full disk does not keep an old root trusted. */
   const followRoots = async (): Promise<void> =>
     await inTurn(async () => {
-      const { trustBundle, nextRoot: root } = await evictions.rootsFor(current)
+      const { trustBundle, nextRoot: listedNextRoot } = await evictions.rootsFor(current)
       isRootStored &&= trustBundle === current.trustBundle
-      if (trustBundle !== current.trustBundle) use({ ...current, trustBundle }, root)
-      else if (root !== nextRoot) use(current, root)
+      if (trustBundle !== current.trustBundle) switchTo({ ...current, trustBundle }, listedNextRoot)
+      else if (listedNextRoot !== nextRoot) switchTo(current, listedNextRoot)
       if (isRootStored) return
-      await file.update(({ credentials, formerRoots }) => ({
-        credentials: current,
-        formerRoots: [
-          ...formerRoots,
-          ...rootsOf(credentials?.trustBundle ?? trustBundle).filter((pem) => !trustBundle.includes(pem)),
-        ],
-      }))
+      await file.update(({ credentials, formerRoots }) => {
+        const storedRoots = rootsOf(credentials?.trustBundle ?? trustBundle)
+        const droppedRoots = storedRoots.filter((pem) => !trustBundle.includes(pem))
+        return { credentials: current, formerRoots: [...formerRoots, ...droppedRoots] }
+      })
       isRootStored = true
     })
 
@@ -71,24 +73,26 @@ export function createLiveCredentials(
     current: () => current,
     nextRoot: () => nextRoot,
     hasNewestRoot: () => hasNewestRoot,
-    adoptedRoot: () => (hasNewestRoot ? nextRoot : null),
+    adoptedRoot,
     rootChanged,
     followRoots,
     takeOver: () =>
       inTurn(async () => {
-        const stored = (await file.takeOver?.(current.nodeId)) === true ? file.record().credentials : null
-        if (stored === null || stored.serial === current.serial) return false
-        const { trustBundle, nextRoot: root } = await evictions.rootsFor(stored)
-        isRootStored = trustBundle === stored.trustBundle
-        use({ ...stored, trustBundle }, root)
+        const hasChanged = await file.takeOver?.(current.nodeId)
+        if (hasChanged !== true) return false
+        const storedCredentials = file.record().credentials
+        if (storedCredentials === null || storedCredentials.serial === current.serial) return false
+        const { trustBundle, nextRoot: listedNextRoot } = await evictions.rootsFor(storedCredentials)
+        isRootStored = trustBundle === storedCredentials.trustBundle
+        switchTo({ ...storedCredentials, trustBundle }, listedNextRoot)
         return true
       }),
-    fallBackTo: (previous) => use({ ...previous, trustBundle: current.trustBundle }, nextRoot),
+    fallBackTo: (previous) => switchTo({ ...previous, trustBundle: current.trustBundle }, nextRoot),
     replace: (issued, keyLinks) =>
       inTurn(async () => {
         const credentials = { ...issued, trustBundle: current.trustBundle }
         await file.update(() => ({ credentials, pendingKey: null, previous: current, keyLinks }))
-        use(credentials, nextRoot)
+        switchTo(credentials, nextRoot)
       }),
   }
 }

@@ -1,4 +1,5 @@
-// A restored CA has forgotten evictions. A test copy looks the same, so both sides only warn.
+// A worker notices that a new list lacks an eviction which an earlier list had, and reports that to its server.
+// The CA was then probably restored. But a test copy looks the same, and a worker may lie, so both sides only warn.
 
 import { emitWarning } from '@leastwise/base/node'
 import type { Eviction } from '../../../eviction/eviction.ts'
@@ -6,6 +7,8 @@ import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
 
 // Limit (Members): newest evictions whose loss an `openIdentity` notices | $ |
 const MAX_LOST = 256
+
+type NodeEvictions = readonly (Eviction & { readonly kind: 'node' })[]
 
 const warnOfRestore = (fact: string): void =>
   emitWarning(`${fact}, repeat ca.evict before you put any secret`, { code: 'LEASTWISE_CA_RESTORED' })
@@ -19,21 +22,23 @@ export interface LostEvictions extends Pick<Trigger, 'wake'> {
 
 export function watchLostEvictions(): LostEvictions {
   const { request, wake } = createTrigger()
-  let newest: readonly (Eviction & { readonly kind: 'node' })[] = []
-  let lost: typeof newest = []
+  let newestEvictions: NodeEvictions = []
+  let losses: NodeEvictions = []
   return {
     wake,
-    ids: () => lost.map(({ nodeId }) => nodeId),
+    ids: () => losses.map(({ nodeId }) => nodeId),
     take: (entries, isWhole, now) => {
-      const nodes = entries.filter((entry) => entry.kind === 'node').filter(({ until }) => until > now)
-      const listed = new Set(nodes.map(({ nodeId }) => nodeId))
-      const missing = (from: typeof newest): typeof newest =>
-        from.filter(({ nodeId, until }) => until > now && !listed.has(nodeId))
-      const news = isWhole ? missing(newest) : []
-      lost = [...news, ...missing(lost)].slice(0, MAX_LOST)
-      newest = [...nodes, ...(isWhole ? [] : missing(newest))].sort((a, b) => b.at - a.at).slice(0, MAX_LOST)
-      if (news.length === 0) return
-      const ids = news.map(({ nodeId }) => nodeId).join(', ')
+      const listedEvictions = entries.filter((entry) => entry.kind === 'node').filter(({ until }) => until > now)
+      const listedIds = new Set(listedEvictions.map(({ nodeId }) => nodeId))
+      const notListed = (evictions: NodeEvictions): NodeEvictions =>
+        evictions.filter(({ nodeId, until }) => until > now && !listedIds.has(nodeId))
+      // A continued list repeats no earlier eviction, so only a whole list can show a loss.
+      const newLosses = isWhole ? notListed(newestEvictions) : []
+      const carriedOver = isWhole ? [] : notListed(newestEvictions)
+      losses = [...newLosses, ...notListed(losses)].slice(0, MAX_LOST)
+      newestEvictions = [...listedEvictions, ...carriedOver].sort((a, b) => b.at - a.at).slice(0, MAX_LOST)
+      if (newLosses.length === 0) return
+      const ids = newLosses.map(({ nodeId }) => nodeId).join(', ')
       warnOfRestore(`the CA no longer lists the eviction of ${ids}; if it was restored`)
       request()
     },
@@ -44,17 +49,17 @@ export function watchLostEvictions(): LostEvictions {
  * Returns the function with which a server takes the ids that a member misses. The report is unproven, so it changes
  * nothing, and each member causes one warning at most. A node that the backup lacks is named too, because it can renew.
  */
-export function createLostReports(isEvicted: (nodeId: string) => boolean): (reporter: string, lost: unknown) => void {
-  const named = new Set<string>()
+export function createLostReports(isEvicted: (nodeId: string) => boolean): (reporter: string, losses: unknown) => void {
+  const namedIds = new Set<string>()
   const reporters = new Set<string>()
-  const isNews = (id: unknown): id is string =>
-    typeof id === 'string' && /^[0-9a-z]{25}$/.test(id) && !named.has(id) && !isEvicted(id)
-  return (reporter, lost) => {
-    if (!Array.isArray(lost) || reporters.has(reporter)) return
-    const ids = [...new Set(lost.slice(0, MAX_LOST).filter(isNews))]
+  const isNewLoss = (id: unknown): id is string =>
+    typeof id === 'string' && /^[0-9a-z]{25}$/.test(id) && !namedIds.has(id) && !isEvicted(id)
+  return (reporter, losses) => {
+    if (!Array.isArray(losses) || reporters.has(reporter)) return
+    const ids = [...new Set(losses.slice(0, MAX_LOST).filter(isNewLoss))]
     if (ids.length === 0) return
     reporters.add(reporter)
-    for (const id of ids) named.add(id)
+    for (const id of ids) namedIds.add(id)
     warnOfRestore(
       `the node ${reporter} reports that this CA has lost the eviction of ${ids.join(', ')}; if it was restored and your records agree`,
     )

@@ -1,3 +1,7 @@
+// Starts a machine that does not have the CA. A new machine joins, and any other resumes its stored identity.
+// An expired machine first tries to return with its id. It uses its token only after that has failed, because a join
+// gives it a new id, which has none of its grants.
+
 import { setTimeout as pause } from 'node:timers/promises'
 import { asError, errorCodeOf } from '@leastwise/base'
 import { type Block, emitWarning } from '@leastwise/base/node'
@@ -49,54 +53,91 @@ export const storedIdentityIn = ({ store, place }: Block): string =>
 export const openByJoin = async (block: Block, file: IdentityFile, options: Options): Promise<OpenIdentity> =>
   await openStored(block, file, options).catch(async (error: unknown) => {
     // An expired identity reports the lost race as the cause of `IDENTITY_EXPIRED`.
-    if (![error, asError(error).cause].some(isStoreShared) || (await file.takeOver?.()) !== true) throw error
+    const hasLostRace = isStoreShared(error) || isStoreShared(asError(error).cause)
+    if (!hasLostRace || (await file.takeOver?.()) !== true) throw error
     return await openByJoin(block, file, options)
   })
 
-/** If the identity has expired and cannot return, a token lets it join again. */
-async function openStored(block: Block, file: IdentityFile, options: Options): Promise<OpenIdentity> {
-  const { clock } = block
-  const run = async (first: Credentials, onOtherNode?: (issued: Credentials) => void): Promise<OpenIdentity> => {
-    const evictions = await openReceivedEvictions(block, file, first)
-    return await runIdentity(first, { ...options, block, file, evictions, onOtherNode })
+/** One attempt to open an identity. */
+interface Start {
+  readonly block: Block
+  readonly file: IdentityFile
+  readonly options: Options
+  /** A host with one route for certificates may take a return for a join, and spend the token on this certificate. */
+  credentialsOfNewId?: Credentials
+}
+
+async function runWith(
+  { block, file, options }: Start,
+  credentials: Credentials,
+  onOtherNode?: (issued: Credentials) => void,
+): Promise<OpenIdentity> {
+  const evictions = await openReceivedEvictions(block, file, credentials)
+  return await runIdentity(credentials, { ...options, block, file, evictions, onOtherNode })
+}
+
+const prepareJoin = async (options: Options): Promise<Joining> => ({ ...options, ...(await options.prepareJoin?.()) })
+
+/** Runs the stored identity. An expired one tries again, so that one server that is down does not cost it its id. */
+async function resume(start: Start, storedCredentials: Credentials, attemptsLeft: number): Promise<OpenIdentity> {
+  try {
+    return await runWith(start, storedCredentials, (issued) => {
+      start.credentialsOfNewId = issued
+    })
+  } catch (error) {
+    if (attemptsLeft === 1 || errorCodeOf(error) !== 'IDENTITY_EXPIRED' || !isUnsent(error)) throw error
+    await pause(CONNECT_PAUSE_MS)
+    return await resume(start, storedCredentials, attemptsLeft - 1)
   }
-  const { credentials: stored, formerRoots } = file.record()
-  const prepareJoin = async (): Promise<Joining> => ({ ...options, ...(await options.prepareJoin?.()) })
-  if (stored === null) return await run(await joinAndSave(await prepareJoin(), file, clock))
+}
+
+/** Replaces an expired identity by a new node. The machine still refuses the servers that it knows as evicted. */
+async function joinAgain(
+  { block, file, credentialsOfNewId }: Start,
+  joining: Joining,
+  expiredCredentials: Credentials,
+  expiryError: unknown,
+): Promise<Credentials> {
+  try {
+    if (credentialsOfNewId !== undefined) return await saveJoined(credentialsOfNewId, file)
+    const { held: evictions } = await openReceivedEvictions(block, file, expiredCredentials)
+    return await joinAndSave(joining, file, block.clock, { evictions })
+  } catch (cause) {
+    if (errorCodeOf(cause) === 'IDENTITY_OF_ANOTHER_CA') throw cause
+    const message = `${asError(expiryError).message} (this token has failed: ${asError(cause).message})`
+    throw new IdentityError('IDENTITY_EXPIRED', message, { cause })
+  }
+}
+
+async function openStored(block: Block, file: IdentityFile, options: Options): Promise<OpenIdentity> {
+  const start: Start = { block, file, options }
+  const { credentials: storedCredentials, formerRoots } = file.record()
+  if (storedCredentials === null) {
+    const firstCredentials = await joinAndSave(await prepareJoin(options), file, block.clock)
+    return await runWith(start, firstCredentials)
+  }
+
+  const hasUrl = options.server !== undefined
   const hasToken = (options.token ?? options.prepareJoin) !== undefined
   const mayJoin = hasToken && options.join !== undefined && options.trustBundle !== undefined
-  const hasOtherRoot = unknownRootsIn(options, stored, formerRoots) === 'all'
+  const hasOtherRoot = unknownRootsIn(options, storedCredentials, formerRoots) === 'all'
   // An expired machine may have missed a root rotation. The cluster id of its next certificate shows that.
-  if (hasOtherRoot && !(mayJoin && clock.now() > stored.notAfter)) throw identityOfAnotherCa()
+  if (hasOtherRoot && !(mayJoin && block.clock.now() > storedCredentials.notAfter)) throw identityOfAnotherCa()
 
-  /** A host with one route for certificates has taken the request for a join, and has spent the token on this. */
-  let asOtherNode: Credentials | undefined
-  // A new id loses the node's grants, so one server that is down must not cause it.
-  const resume = async (attempts: number): Promise<OpenIdentity> =>
-    await run(stored, (issued) => (asOtherNode = issued)).catch(async (error: unknown) => {
-      if (attempts === 1 || errorCodeOf(error) !== 'IDENTITY_EXPIRED' || !isUnsent(error)) throw error
-      await pause(CONNECT_PAUSE_MS)
-      return await resume(attempts - 1)
-    })
-  const join = async (joining: Joining): Promise<Credentials> =>
-    await joinAndSave(joining, file, clock, { evictions: (await openReceivedEvictions(block, file, stored)).held })
-  const joinAgain = async (expiry: unknown, joining: Joining): Promise<Credentials> =>
-    await (asOtherNode ? saveJoined(asOtherNode, file) : join(joining)).catch((cause: unknown) => {
-      if (errorCodeOf(cause) === 'IDENTITY_OF_ANOTHER_CA') throw cause
-      const message = `${asError(expiry).message} (this token has failed: ${asError(cause).message})`
-      throw new IdentityError('IDENTITY_EXPIRED', message, { cause })
-    })
-  const hasUrl = options.server !== undefined
-  return await resume(mayJoin && !hasUrl ? CONNECT_ATTEMPTS : 1).catch(async (error: unknown) => {
+  try {
+    return await resume(start, storedCredentials, mayJoin && !hasUrl ? CONNECT_ATTEMPTS : 1)
+  } catch (error) {
     if (!mayJoin || errorCodeOf(error) !== 'IDENTITY_EXPIRED') throw error
     // With `url`, neither an outage nor a man in the middle costs a machine its id.
     const { cause } = asError(error)
     if (options.prepareJoin !== undefined && isOutage(cause)) throw error
     // Only a fetched token can tell a man in the middle from a root rotation that the machine has missed.
-    const joining = await prepareJoin()
-    if (hasUrl && unknownRootsIn(joining, stored, formerRoots) === 'none' && !isRefusal(cause)) throw error
-    const joined = await joinAgain(error, joining)
-    emitWarning(`the certificate of ${stored.nodeId} had expired, so the machine has joined as ${joined.nodeId}`)
-    return await run(joined)
-  })
+    const joining = await prepareJoin(options)
+    if (hasUrl && unknownRootsIn(joining, storedCredentials, formerRoots) === 'none' && !isRefusal(cause)) throw error
+    const newCredentials = await joinAgain(start, joining, storedCredentials, error)
+    emitWarning(
+      `the certificate of ${storedCredentials.nodeId} had expired, so the machine has joined as ${newCredentials.nodeId}`,
+    )
+    return await runWith(start, newCredentials)
+  }
 }

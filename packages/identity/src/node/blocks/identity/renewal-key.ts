@@ -1,4 +1,6 @@
 // The certificate that a renewal shows, and the key that it asks for.
+// A renewal normally asks for a new key. That key is stored as pending before the request leaves, and each retry asks
+// for it again. Otherwise the CA would take a retry after a lost response for a copy of the machine.
 
 import { equalBytes } from '@leastwise/base'
 import { isWithin } from '../../../certificate/validity.ts'
@@ -22,36 +24,60 @@ export type ChooseKey = (nextKey: NextKey, now: number) => Promise<{ key: Pendin
 
 /** No server accepts a certificate from a time at which the clocks were ahead. The previous one may still be valid. */
 export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: number): void {
-  const { credentials: last, previous } = file.record()
-  const wanted = last !== null && now < last.notBefore ? previous : last
-  if (wanted !== null && wanted.serial !== credentials.current().serial && isWithin(wanted, now))
-    credentials.fallBackTo(wanted)
+  const { credentials: lastIssued, previous } = file.record()
+  const isLastTooNew = lastIssued !== null && now < lastIssued.notBefore
+  const choice = isLastTooNew ? previous : lastIssued
+  if (choice === null || choice.serial === credentials.current().serial) return
+  if (isWithin(choice, now)) credentials.fallBackTo(choice)
 }
 
 export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): ChooseKey {
-  let rootsOfKey = ''
-  let ownKey = file.record().pendingKey
+  let rootsAtLastChoice = ''
+  let keyOfThisProcess = file.record().pendingKey
+
+  /** The pending key of a server may have leaked with the old root's key. So each rotation replaces it once. */
+  const nextKeyOfServer = async (keys: PendingKeyStore): Promise<PendingKey> => {
+    const { trustBundle } = credentials.current()
+    const mayHaveLeaked = !credentials.hasNewestRoot() && rootsAtLastChoice !== trustBundle
+    if (mayHaveLeaked) keys.drop()
+    rootsAtLastChoice = trustBundle
+    return await keys.take()
+  }
+  /** Another process on the store may have completed the request of this one, or may wait for its own answer. */
+  const nextKeyOfWorker = async (
+    keys: PendingKeyStore,
+    pendingKey: PendingKey | null,
+    wantsLastKey: boolean,
+  ): Promise<PendingKey> => {
+    const isOfThisProcess =
+      pendingKey !== null && keyOfThisProcess !== null && equalBytes(pendingKey.publicKey, keyOfThisProcess.publicKey)
+    if (!isOfThisProcess) {
+      keys.drop()
+      if (pendingKey !== null && !wantsLastKey) return pendingKey
+    }
+    keyOfThisProcess = await keys.take()
+    return keyOfThisProcess
+  }
+
   return async (nextKey, now) => {
-    const { credentials: last, pendingKey, keyLinks } = file.record()
-    const current = credentials.current()
-    const { nodeId, clusterId, serial, privateKey } = last ?? current
-    const former = openSigner(privateKey)
-    // A node that has gone back to its previous certificate would look like a copy if it asked for a new key. It repeats
-    // this request until it succeeds, because the CA may have granted it.
-    const keepsKey =
-      pendingKey === null ? serial !== current.serial : equalBytes(pendingKey.publicKey, former.publicKey)
-    if (keepsKey && !hasCa && now <= current.notAfter) {
-      const key = { privateKey, publicKey: former.publicKey, csr: Buffer.from((await createCsr(former)).pem) }
+    const { credentials: lastIssued, pendingKey, keyLinks } = file.record()
+    const credentialsInUse = credentials.current()
+    const { nodeId, clusterId, serial, privateKey } = lastIssued ?? credentialsInUse
+    const lastKey = openSigner(privateKey)
+    // A node that has gone back to its previous certificate would look like a copy if it asked for a new key. It asks
+    // for its last key until that succeeds, because the CA may have granted it.
+    const hasGoneBack = serial !== credentialsInUse.serial
+    const wantsLastKey = pendingKey === null ? hasGoneBack : equalBytes(pendingKey.publicKey, lastKey.publicKey)
+    const renewsAsPeer = !hasCa && now <= credentialsInUse.notAfter
+    if (wantsLastKey && renewsAsPeer) {
+      const { pem } = await createCsr(lastKey)
+      const key = { privateKey, publicKey: lastKey.publicKey, csr: Buffer.from(pem) }
       if (pendingKey === null) await file.update(() => ({ pendingKey: key }))
       return { key, keyLinks }
     }
-    // The pending key of a server may have leaked with the old root's key. The public type of the store hides `drop`.
-    const mayHaveLeaked = hasCa && !credentials.hasNewestRoot() && rootsOfKey !== current.trustBundle
-    // Another process on the store may have completed the request of this one, or may wait for its own answer.
-    const isOwn = pendingKey !== null && ownKey !== null && equalBytes(pendingKey.publicKey, ownKey.publicKey)
-    if (hasCa ? mayHaveLeaked : !isOwn) (nextKey as PendingKeyStore).drop()
-    rootsOfKey = current.trustBundle
-    const key = pendingKey === null || isOwn || hasCa || keepsKey ? (ownKey = await nextKey.take()) : pendingKey
-    return { key, keyLinks: await addKeyLink(keyLinks, { clusterId, nodeId, former, nextKey: key.publicKey }) }
+    // The public type of the store hides `drop`.
+    const keys = nextKey as PendingKeyStore
+    const key = await (hasCa ? nextKeyOfServer(keys) : nextKeyOfWorker(keys, pendingKey, wantsLastKey))
+    return { key, keyLinks: await addKeyLink(keyLinks, { clusterId, nodeId, former: lastKey, nextKey: key.publicKey }) }
   }
 }

@@ -1,3 +1,5 @@
+// Emits `peer-refused` for the audit log when `identity.peerOf` refuses a client.
+
 import type { Duplex } from 'node:stream'
 import { errorCodeOf } from '@leastwise/base'
 import type { Emit } from '@leastwise/base/node'

@@ -1,3 +1,6 @@
+// The HTTPS, `fetch` and gRPC clients that a host's `join` and `renew` functions get. Each verifies that its server is a
+// manager before it sends anything. Those for `fetch` and gRPC end with their attempt.
+
 import type { Agent } from 'node:https'
 import type { TLSSocket } from 'node:tls'
 import { awaitUnlessAborted } from '@leastwise/base'

@@ -1,3 +1,6 @@
+// How an expired node asks for a certificate without a token. It first sends a short request with its newest key link.
+// If that fails, it sends a long one with all links, which a CA needs after a restore.
+
 import { asError, equalBytes, errorCodeOf, saysEvicted } from '@leastwise/base'
 import { lastKeyLinkOf } from '../../../recovery/key-links.ts'
 import { parseCsr } from '../../../request/csr.ts'
@@ -16,15 +19,20 @@ function storedRequests(file: IdentityFile, { publicKey }: PendingKey, now: numb
   if (requests[0] === undefined) return null
   const csr = parseCsr(requests[0])
   const ageMs = now - (returnClaimOf(csr)?.at ?? Infinity)
-  return equalBytes(csr.publicKey, publicKey) && ageMs >= 0 && ageMs < REPEAT_MS ? requests : null
+  const isRecent = ageMs >= 0 && ageMs < REPEAT_MS
+  return equalBytes(csr.publicKey, publicKey) && isRecent ? requests : null
 }
 
 /** The older key links make a request too long for some servers, and only a restored CA needs them. */
 async function createRequests(file: IdentityFile, key: PendingKey, claim: ReturnClaim): Promise<readonly string[]> {
-  const newest = lastKeyLinkOf(claim.keyLinks)
+  const newestLink = lastKeyLinkOf(claim.keyLinks)
+  const hasOlderLinks = newestLink.length !== claim.keyLinks.length
+  const linksOfEachRequest = hasOlderLinks ? [newestLink, claim.keyLinks] : [newestLink]
   const returns: string[] = []
-  for (const keyLinks of newest.length === claim.keyLinks.length ? [newest] : [newest, claim.keyLinks])
-    returns.push((await createReturnRequest(openSigner(key.privateKey), { ...claim, keyLinks })).pem)
+  for (const keyLinks of linksOfEachRequest) {
+    const { pem } = await createReturnRequest(openSigner(key.privateKey), { ...claim, keyLinks })
+    returns.push(pem)
+  }
   await file.update(() => ({ pendingKey: { ...key, returns } }))
   return returns
 }
@@ -43,19 +51,19 @@ export async function requestReturn(
     terms.signal.throwIfAborted()
     return await requestCredentials({ ...key, csr: Buffer.from(pem) }, terms)
   }
-  const askWith = async ([short = '', long]: readonly string[]): Promise<Credentials> =>
-    await ask(short).catch(async (error: unknown) => {
-      if (long === undefined || saysEvicted(error)) throw error
-      return await ask(long).catch((second: unknown) => {
+  const askShortThenLong = async ([shortRequest = '', longRequest]: readonly string[]): Promise<Credentials> =>
+    await ask(shortRequest).catch(async (error: unknown) => {
+      if (longRequest === undefined || saysEvicted(error)) throw error
+      return await ask(longRequest).catch((secondError: unknown) => {
         // A refusal of the long request for its size would hide the cause. After an outage, it may still succeed.
-        throw errorCodeOf(second) === 'MANAGER_UNREACHABLE' ? second : error
+        throw errorCodeOf(secondError) === 'MANAGER_UNREACHABLE' ? secondError : error
       })
     })
-  const stored = storedRequests(file, key, claim.at)
-  if (stored === null) return await askWith(await createRequests(file, key, claim))
-  return await askWith(stored).catch(async (error: unknown) => {
+  const earlierRequests = storedRequests(file, key, claim.at)
+  if (earlierRequests === null) return await askShortThenLong(await createRequests(file, key, claim))
+  return await askShortThenLong(earlierRequests).catch(async (error: unknown) => {
     // The clock of the CA is ahead, so the request has ended earlier there.
     if (!`${errorCodeOf(error)} ${asError(error).message}`.includes('RECOVERY_CHALLENGE_EXPIRED')) throw error
-    return await askWith(await createRequests(file, key, claim))
+    return await askShortThenLong(await createRequests(file, key, claim))
   })
 }

@@ -1,3 +1,6 @@
+// A machine with `url` asks its server for the list of evictions about once a minute. It sends the mark of its last list,
+// and gets only what is new. When its list has become stale, it turns to another server.
+
 import { asError, type Clock, createBackoff, createDeadline, errorCodeOf, readMonotonic } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { sleepOrWake } from '../../../renewal/sleep-or-wake.ts'
@@ -31,27 +34,27 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
   const { identity, clock } = parts
   const { listedAt, lost } = parts.evictions
   const backoff = createBackoff({ firstMs: 1000, maxMs: LIST_PAUSE_MS })
-  let held: unknown = ''
-  let told = ''
-  let warned = ''
+  let heldMark: unknown = ''
+  let reportedIds = ''
+  let lastWarning = ''
 
   const fetchList = async (): Promise<void> => {
     using deadline = createDeadline(signal, REQUEST_TIMEOUT_MS, clock)
-    const ids = lost.ids()
-    const { evictions, held: mark } = await parts.ask({ held, lost: ids }, deadline.signal)
-    told = ids.join()
+    const lostIds = lost.ids()
+    const { evictions, held: newMark } = await parts.ask({ held: heldMark, lost: lostIds }, deadline.signal)
+    reportedIds = lostIds.join()
     // After a refused list, the next one is whole.
-    held = ''
+    heldMark = ''
     if (typeof evictions === 'string') await identity.updateEvictions(evictions)
-    if (String(mark).length <= MAX_MARK_LENGTH) held = mark
+    if (String(newMark).length <= MAX_MARK_LENGTH) heldMark = newMark
   }
-  const explain = (error: unknown): void => {
+  const handleFailure = (error: unknown): void => {
     const code = errorCodeOf(error) ?? ''
     const { message } = asError(error)
     // A renewal makes a node known to a restored CA.
     if (code === 'NODE_UNKNOWN') void identity.renewNow()
-    if (isOutage(error) || QUIET_CODES.test(code) || message === warned) return
-    warned = message
+    if (isOutage(error) || QUIET_CODES.test(code) || message === lastWarning) return
+    lastWarning = message
     emitWarning(`the evictions were not fetched, and will be tried again: ${message}`)
   }
 
@@ -60,13 +63,16 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     let pauseMs = LIST_PAUSE_MS
     try {
       // The responses of `receiveSecrets` bring lists too.
-      if (Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2 || lost.ids().join() !== told) await fetchList()
+      const isListDue = Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2
+      const hasUnreportedLoss = lost.ids().join() !== reportedIds
+      if (isListDue || hasUnreportedLoss) await fetchList()
       backoff.reset()
     } catch (error) {
       signal.throwIfAborted()
-      explain(error)
+      handleFailure(error)
       // A slow failure may mean that the server is overloaded.
-      pauseMs = Math.min(Math.max(backoff.next(), 4 * (readMonotonic(clock) - startedAt)), LIST_PAUSE_MS)
+      const attemptMs = readMonotonic(clock) - startedAt
+      pauseMs = Math.min(Math.max(backoff.next(), 4 * attemptMs), LIST_PAUSE_MS)
     } finally {
       parts.onAttempt()
     }
