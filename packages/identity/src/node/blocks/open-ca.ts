@@ -65,8 +65,8 @@ async function bootstrapCa(block: Block, options: CaRootOptions, lifetimeMs: num
 export type OpenCaOptions = WithStorage<CaOptions>
 
 /**
- * Opens the certificate authority in a directory or a store. The first call bootstraps it. Pass it to `openIdentity`,
- * whose `serveHttps` lets machines join and renew at your `url`.
+ * Opens the certificate authority (CA) in a directory or a store. The first call creates its root certificate and key.
+ * To let machines join and renew, pass the result to `openIdentity`, and call `serveHttps` on that identity.
  *
  * @throws IdentityError `ALREADY_RUNNING`, `KEY_FILE_LOCKED`, `KEY_FILE_WRONG_KEY`, `NOT_LOCKED`, `STATE_FILE_DAMAGED`,
  * `STATE_MOVED`, `STORE_FAILED`. For a given root or key also `AUTHORITY_UNFIT`, `AUTHORITY_KEY_MISMATCH`,

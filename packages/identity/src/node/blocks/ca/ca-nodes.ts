@@ -86,10 +86,16 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   if (node === null || !isRemembered(node, times)) return { role, zone: wanted.zone, repeated: null }
   const roleAndZone = { role: node.role, zone: zoneOf(node) }
   if (wanted.zone !== undefined && wanted.zone !== roleAndZone.zone)
-    throw new IdentityError('NODE_EXISTS', 'this node is not in that zone; let the machine join as a new node')
+    throw new IdentityError(
+      'NODE_EXISTS',
+      'the grant names another zone than the node has, and a node keeps its zone; leave zone out, or let the machine join as a new node',
+    )
   // After a call of `setRole`, the epoch is above 0, and the stored role replaces that of the grant.
   if (node.roleEpoch === 0 && node.role !== role)
-    throw new IdentityError('NODE_EXISTS', 'this node has another role; change it with setRole')
+    throw new IdentityError(
+      'NODE_EXISTS',
+      'this node has another role than the grant names; to change its role, call ca.setRole',
+    )
   if (mustRepeat === true) return { ...roleAndZone, repeated: node.certificate }
   // No limit on renewals may keep a node from following a root rotation.
   if (!hasCurrentIssuer(state, node)) return { ...roleAndZone, repeated: null }
@@ -97,7 +103,7 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   if (renewsTooOften({ certificates: begunCertificatesOf(node, now) }, now))
     throw new IdentityError(
       'RENEWALS_TOO_MANY',
-      `the node has ${MAX_LIVE_CERTIFICATES} certificates in the first half of their lifetime; use the last one, or evict the node`,
+      `the node renews too often: it has ${MAX_LIVE_CERTIFICATES} certificates in the first half of their lifetime; let it use the last one, or evict it if its key was copied`,
     )
   return { ...roleAndZone, repeated: null }
 }

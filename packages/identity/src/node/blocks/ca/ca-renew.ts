@@ -80,7 +80,7 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
       if (!withinGrace(node, options, now))
         throw new IdentityError(
           'IDENTITY_EXPIRED',
-          'this node is a manager, or returns after the grace period; let it join with a new token',
+          'only a worker can renew an expired certificate, and only within the grace period (graceMs); let this machine join with a new token',
         )
     }
     // The host may have granted this node less than the default.

@@ -125,7 +125,10 @@ export async function prepareRoot(
   const given = options.root === undefined ? null : readRoot(options.root)
   const verifier = systemVerifier
   if (given !== null && options.key === undefined) {
-    if (options.external === undefined) throw new TypeError('openCa: root needs key or external')
+    if (options.external === undefined)
+      throw new TypeError(
+        'openCa: root needs key or external; give the private key of the root, or the external CA that has it',
+      )
     await verifyTrustBundleRoots(parseTrustBundle(given.pem), { verifier, now })
     return { certificate: given.pem, privateKey: null, signer: null }
   }

@@ -13,18 +13,22 @@ export interface CaOptions extends BlockOptions, CaRootOptions {
   readonly clusterId?: string | undefined
   /** The lifetime of the certificates, from 10 seconds up. The default is 90 days. */
   readonly lifetimeMs?: number
-  /** How long after its expiry a worker may still return through `renew`. The default and the limit is a week. */
+  /**
+   * How long after the expiry of its certificate a worker may still renew without a new token. The default and the
+   * maximum are a week.
+   */
   readonly graceMs?: number
   /**
-   * The zones of autoscaled machines and CI jobs. The certificates of their workers last at most `lifetimeMs`, by default
-   * an hour. `openSecrets` releases the grants of such a node five minutes after its expiry. It needs no eviction.
+   * The zones of machines that disappear without notice, such as autoscaled machines and CI jobs. A worker's
+   * certificate in these zones lasts at most `temporary.lifetimeMs`, by default an hour. Five minutes after its expiry,
+   * `openSecrets` releases the grants of the node, so you need not evict it.
    */
   readonly temporary?: { readonly zones: readonly string[]; readonly lifetimeMs?: number | undefined } | undefined
   /** If true, `sign` also accepts requests with an RSA key of 2,048 to 8,192 bits. The default is false. */
   readonly rsa?: boolean
   /**
-   * Returns the DNS names and IP addresses of a node, for `identity.watchHostCertificate`. It is called for each such
-   * certificate. Never return a name that the node has chosen.
+   * Returns the DNS names and IP addresses that a node gets from `identity.watchHostCertificate`. The CA calls this
+   * function for each host certificate. Never return a name that the node has chosen, or it could pose as any host.
    */
   readonly hosts?:
     | ((node: CaNode) => readonly string[] | undefined | Promise<readonly string[] | undefined>)
@@ -72,19 +76,23 @@ export interface Ca extends BlockMethods {
   /** A random id that each certificate of this CA contains. */
   readonly clusterId: string
   /**
-   * Issues a certificate, and returns it in PEM. Only the public key is taken from the CSR. The certificate never
-   * expires later than the root. A retry with the same key gets the same certificate, until half of its
-   * lifetime is over. After `setRole`, that role replaces the role of the grant.
+   * Issues a node's certificate for a certificate signing request (CSR), and returns it in PEM. The CSR gives only the
+   * public key. The node's id, role and zone come from `grant`, but a role that you have set with `setRole` wins.
+   *
+   * A retry with the same key gets the same certificate, until half of its lifetime is over. No certificate expires
+   * later than the root.
    *
    * @throws IdentityError `CSR_MALFORMED`, `CSR_SIGNATURE_INVALID`, `NODE_EVICTED`, `RENEWALS_TOO_MANY`,
-   *   `NODE_EXISTS` if the node has another role or zone, `PEER_WRONG_CLUSTER` for a peer of another CA, or
+   *   `NODE_EXISTS` if the node has another role or zone, `PEER_WRONG_CLUSTER` for a peer of another CA,
+   *   `RECOVERY_KEY_SUPERSEDED` if the CSR repeats the join of a node that has a newer key, or
    *   `TRUST_BUNDLE_ROOT_INVALID` if the root is not valid yet.
    * @throws TypeError for a field that a grant does not have.
    */
   readonly sign: (csr: X509Input | Csr, grant: CaGrant) => Promise<string>
   /**
-   * Handles the renewal request of a machine, also after an outage. A worker whose certificate has expired proves in
-   * the request that it has its last key. For any other request, `peerOf` gives the grant.
+   * Answers a machine's renewal request on your own transport, and returns the new certificate in PEM. Normally the CA
+   * calls `peerOf` to learn which node is asking. A worker whose certificate has expired cannot show it in TLS. Its
+   * request proves that it has the node's last key, and `peerOf` is not called.
    *
    * @param peerOf - `() => identity.peerOf(request)`
    * @throws IdentityError with the codes of `sign` and `peerOf`. For an expired node also `NODE_UNKNOWN`,
@@ -93,28 +101,33 @@ export interface Ca extends BlockMethods {
    */
   readonly renew: (csr: X509Input | Csr, peerOf: () => CaGrant | Promise<CaGrant>) => Promise<string>
   /**
-   * Evicts a node, which revokes its certificates. The CA never signs for its id again. An unknown id is evicted too.
-   * Its host certificates stay valid until they expire, so also remove the machine from DNS and load balancers.
+   * Removes a node from the cluster, and revokes its certificates. This is final: the CA never signs for that id again,
+   * even if it did not know the id before.
+   *
+   * The node's host certificates stay valid until they expire, so also remove the machine from DNS and load balancers.
    *
    * @returns `revoked`, the number of the node's certificates that this call has added to the CRL.
    */
   readonly evict: (nodeId: string) => Promise<{ readonly revoked: number }>
   /**
-   * Promotes or demotes a node. The node renews when it gets the next list. Until then it counts as a worker.
+   * Promotes a node to `manager`, or demotes it to `worker`. The node learns of the change with its next list of
+   * evictions, and renews its certificate. Until then, `peerOf` treats it as a worker.
    *
    * @throws IdentityError `NODE_UNKNOWN`, `NODE_EVICTED`.
    */
   readonly setRole: (nodeId: string, role: Role) => Promise<void>
-  /** Returns the nodes that are not evicted, the oldest first. */
+  /** Returns the nodes that are not evicted, the oldest first. Your servers are among them, with the role `manager`. */
   readonly nodes: () => Promise<readonly CaNode[]>
-  /** Returns one of {@link Ca.nodes}, or null. */
+  /** Returns the node with this id, or null if it is unknown or evicted. */
   readonly node: (nodeId: string) => Promise<CaNode | null>
   /**
-   * Starts a root rotation, by default to a new root. The rotation ends when each node uses a certificate of the
-   * new root, has expired, or is evicted. During a rotation, another call changes nothing.
+   * Starts to replace the root certificate. The CA creates the new root, unless you give `root` or `key`. The promise
+   * resolves at the start of the rotation, and a further call during the rotation changes nothing. The rotation ends
+   * when each node uses a certificate of the new root, has expired, or is evicted.
    *
-   * Set `exposed` if the old key has leaked. Until a day after the rotation, the CA then renews only the last recorded
-   * certificate of each node, and no manager's certificate of the old root. The new root needs a new key.
+   * Set `exposed` if the old root's key has leaked, because its thief can forge certificates. Until a day after the
+   * rotation, the CA then renews only the last certificate that it has recorded for each node, and no manager's
+   * certificate of the old root. The new root must have a new key.
    *
    * @throws IdentityError `ROTATION_PHASE` if a rotation to another root or without `exposed` is under way,
    *   `ROTATION_TARGET_UNFIT`, and the `AUTHORITY_` codes of {@link openCa}.
@@ -128,11 +141,14 @@ export interface Ca extends BlockMethods {
    */
   readonly finishRotation: () => Promise<void>
   /**
-   * Returns the signed revocation list, with role changes and roots, in base64 for `identity.updateEvictions`.
-   * It is valid for a day.
+   * Returns the signed list of evictions in base64. It also announces changes of roles and roots, and is valid for a
+   * day. With your own transport, send it to each machine, which passes it to `identity.updateEvictions`.
    */
   readonly evictions: () => Promise<string>
-  /** Returns a certificate revocation list in PEM. It is valid for `lifetimeMs`, by default for a day. */
+  /**
+   * Returns a certificate revocation list (CRL) in PEM, for software such as nginx. It is valid for `lifetimeMs`, by
+   * default for a day.
+   */
   readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<string>
 }
 
@@ -148,6 +164,9 @@ export interface OpenCa extends Ca {
     csr: X509Input | Csr,
     grant: { readonly hosts: readonly string[]; readonly lifetimeMs?: number | undefined },
   ) => Promise<string>
-  /** Returns the nodes in the list of evictions, the oldest first. Evict them again after a restore. */
+  /**
+   * Returns the nodes in the list of evictions, the oldest first. Keep a copy of the result: restoring a backup undoes
+   * the later evictions, and you must then repeat them.
+   */
   readonly evictedNodes: () => Promise<readonly { readonly nodeId: string; readonly evictedAt: number }[]>
 }

@@ -64,7 +64,7 @@ export function checkGrant(grant: CaGrant, clusterId: string, signerId: string):
   if (typeof grant.nodeId === 'string' && grant.nodeId.startsWith(RENEWAL_ID_PREFIX))
     throw new IdentityError(
       'TOKEN_NOT_FOR_RENEWAL',
-      'the request is the renewal of an expired machine; pass it to ca.renew',
+      'the request is the renewal of an expired machine, and not a join; pass it to ca.renew, and not to tokens.redeem',
     )
   checkNodeId('grant.nodeId', grant.nodeId)
   checkRole('grant.role', grant.role)
@@ -77,7 +77,10 @@ export function checkGrant(grant: CaGrant, clusterId: string, signerId: string):
   if ('clusterId' in grant && grant.clusterId !== clusterId)
     throw new IdentityError('PEER_WRONG_CLUSTER', 'the grant is for a node of another CA; let that CA sign')
   if (grant.nodeId === signerId)
-    throw new IdentityError('NODE_EXISTS', 'the CA signs its lists with this id; choose another one')
+    throw new IdentityError(
+      'NODE_EXISTS',
+      'this node id is reserved, because the CA signs its lists of evictions with it; choose another id',
+    )
 }
 
 /** Whether the grant is a result of `identity.peerOf`, which makes the request a renewal. */

@@ -53,7 +53,7 @@ export function trackRunningJoins(): RunningJoins {
       const checkToken = (): void => {
         if (isExempt) return
         if (tokens.isRevoked(join.tokenId))
-          throw new IdentityError('TOKEN_REVOKED', 'the join token was revoked during the join; make a new one')
+          throw new IdentityError('TOKEN_REVOKED', 'the join token was revoked during the join; join with a new token')
       }
       const runningJoin = { ...join, checkToken, syncTokens: tokens.sync }
       runningJoins.add(runningJoin)

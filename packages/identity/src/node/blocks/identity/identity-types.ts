@@ -39,7 +39,10 @@ interface SharedIdentityOptions extends BlockOptions {
 
 /** Options of {@link openIdentity} for a machine that joins over your own transport, and not at a `url`. */
 export interface JoiningIdentityOptions extends SharedIdentityOptions {
-  /** The join token. The trust bundle must match its digest. It is needed only to join, also after an expiry. */
+  /**
+   * The join token. A machine needs it only to join: at its first start, or after its certificate has expired and
+   * cannot be renewed. The token has a digest of the CA's root, which `trustBundle` must match.
+   */
   readonly token?: string | Uint8Array | undefined
   /**
    * The CA's root in PEM, the `https:` URL of it, or a function that fetches it. A URL and a function need `token`.
@@ -54,7 +57,10 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
   readonly join?: RequestWithClients
   /** Requests a new certificate from your server at each renewal. */
   readonly renew: RequestWithClients
-  /** Opens a stream in place of each TCP connection, such as a WebSocket through a proxy. Mutual TLS runs inside it. A URL in `trustBundle` does not use it. */
+  /**
+   * Opens a stream that the identity uses in place of each TCP connection, such as a WebSocket through a proxy. Mutual
+   * TLS runs inside the stream. The download from a URL in `trustBundle` does not use this function.
+   */
   readonly connect?:
     | ((to: { readonly host: string; readonly port: number; readonly signal: AbortSignal }) => Duplex | Promise<Duplex>)
     | undefined
@@ -78,7 +84,10 @@ export type FetchToken = (options: {
 
 /** Options of {@link openIdentity} for a machine that fetches its token when it needs one. */
 export interface FetchedTokenOptions extends Omit<UrlIdentityOptions, 'token'> {
-  /** The join token, or a function that returns it. Each attempt to join calls it. A machine that keeps its id does not. */
+  /**
+   * The join token, or a function that returns one. The function is called for each attempt to join, and not while the
+   * machine can keep its stored identity.
+   */
   readonly token: FetchToken | UrlIdentityOptions['token']
   /** The CA's root in PEM. With it, the function `token` may return any credential for your `redeem`, such as a JWT. */
   readonly trustBundle?: string | Uint8Array | undefined

@@ -103,5 +103,5 @@ export function unknownRootsIn(
 export const identityOfAnotherCa = (): IdentityError =>
   new IdentityError(
     'IDENTITY_OF_ANOTHER_CA',
-    'the stored identity is of another CA; if that CA has lost its ca.state, restore it, and otherwise remove the identity to join this CA',
+    'the stored identity is of another CA than the options name; if your server has lost its ca.state, restore it; to join the new CA, remove the identity',
   )
