@@ -73,7 +73,7 @@ export interface UrlIdentityOptions extends Omit<JoiningIdentityOptions, 'join' 
    * fails over to the next one when a server is down. `HTTPS_PROXY` is ignored: use `connect` for a proxy.
    */
   readonly url: string | URL | readonly (string | URL)[]
-  /** Ends the wait for a server that is down. It has no effect on an open identity. */
+  /** Aborts `openIdentity` while it waits for a server that is down. It has no effect on an open identity. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -106,14 +106,18 @@ export type IdentityOptions = JoiningIdentityOptions | CaIdentityOptions
 export interface ServeHttpsOptions {
   /** A result of `openJoinTokens`, or an object with its `redeem`. Without it, no machine joins here. */
   readonly tokens?: { readonly redeem: (token: string, of: { readonly csr: string }) => Promise<CaGrant> } | undefined
-  /** The result of `openSecrets` itself. Without it, `receiveSecrets` needs `ask`. */
+  /**
+   * The result of `openSecrets`, not a wrapper of it. Without it, this server delivers no secrets, and each worker must
+   * give `receiveSecrets` its own function `ask`.
+   */
   readonly secrets?: { readonly assignments: unknown } | undefined
 }
 
 /** The result of {@link OpenIdentity.serveHttps}. Its `close` also responds to the workers that wait for a change. */
 export interface IdentityServer extends HttpsServer {
   /**
-   * Serves the other end of a stream of the option `connect`, and destroys it at its end.
+   * Serves a connection that arrives as a stream, such as the WebSocket that a worker has opened with its option
+   * `connect`. The server destroys the stream when the connection ends.
    *
    * @param options - `address` becomes the `remoteAddress` of the requests' socket.
    */
@@ -128,8 +132,8 @@ export interface Identity extends BlockMethods, IdentityClients {
   /** The zone in the certificate, if it has one. */
   readonly zone?: string | undefined
   /**
-   * True if this node is evicted: a list says so, or `renew` has failed with the code `NODE_EVICTED` or `PEER_EVICTED`
-   * of your server.
+   * True if this machine knows that it is evicted. It learns that from a list of evictions, or when your server refuses
+   * its renewal with `NODE_EVICTED` or `PEER_EVICTED`.
    */
   readonly isEvicted?: boolean
   /** The current certificate in PEM. */
@@ -180,9 +184,10 @@ export interface Identity extends BlockMethods, IdentityClients {
     wanted?: Role | { readonly role: Role } | { readonly role?: Role; readonly zone: string },
   ) => PeerIdentity
   /**
-   * Verifies, applies and stores a result of `ca.evictions()`. It closes the connections of evicted nodes. It also
-   * starts a renewal after a change of this node's role, and in a root rotation. An identity with `url` does that by
-   * itself.
+   * Verifies, applies and stores a result of `ca.evictions()`. Call it regularly if you have your own transport. An
+   * identity with `url` fetches the lists by itself.
+   *
+   * The call closes the connections of evicted nodes. It starts a renewal if this node's role or the root has changed.
    *
    * @throws IdentityError `EVICTION_LIST_UNTRUSTED`, `EVICTION_LIST_EXPIRED`, `EVICTION_LIST_ROLLED_BACK`,
    *   `EVICTION_LIST_MALFORMED`, `EVICTION_LIST_WRONG_CLUSTER`.
@@ -193,9 +198,12 @@ export interface Identity extends BlockMethods, IdentityClients {
 /** The result of {@link openIdentity}. Later releases add members here, so give a mock the type {@link Identity}. */
 export interface OpenIdentity extends Identity {
   /**
-   * Returns an HTTPS server whose listeners get only the requests and upgrades of members. With `ca`, it also serves
-   * the machines that have its `url`. Call its `listen`, or give it streams with `accept`. A balancer may probe
-   * `/.leastwise/v1/health` there, without a certificate.
+   * Returns an HTTPS server that passes only the requests and upgrades of the cluster's members to your listeners. Call
+   * `listen` on the result, or give it streams with `accept`.
+   *
+   * If this identity was opened with `ca`, the server also answers the workers that have its address as their `url`:
+   * they join, renew, and fetch evictions and secrets there. A load balancer may then probe `/.leastwise/v1/health`
+   * without a certificate.
    *
    * @throws TypeError for `tokens` or `secrets` without `ca`, and for `secrets` that are no result of `openSecrets`.
    *
@@ -222,10 +230,15 @@ export interface OpenIdentity extends Identity {
    */
   readonly serveHttps: (options?: ServeHttpsOptions, listener?: RequestListener) => IdentityServer
   /**
-   * Gives the listener a TLS server certificate for the names in the option `hosts` of `openCa`, and each later one. It
-   * has its own key, and lasts a week at most. An eviction does not revoke it. The promise resolves after the first
-   * call. If a later call throws or rejects, `onRenewalFailed` gets the error, and the renewal is retried. Never give it
-   * to a server of `serveHttps` or `serverOptions`, because each node would refuse that server.
+   * Gets a TLS server certificate for this machine's host names, for clients such as browsers and curl. The names come
+   * from the option `hosts` of `openCa`. The certificate has its own key, and lasts a week at most. An eviction does
+   * not revoke it.
+   *
+   * The listener gets the first certificate before the promise resolves, and then each renewed one. If a later call of
+   * the listener throws or rejects, `onRenewalFailed` gets the error, and the renewal is retried.
+   *
+   * Never give this certificate to a server of `serveHttps` or `serverOptions`, because each node would refuse that
+   * server.
    *
    * @param listener - For example `(tls) => server.setSecureContext({ ...options, ...tls })`. Node resets each TLS
    *   option that is left out, such as `ca`. Both fields are PEM.
@@ -243,9 +256,9 @@ export interface OpenIdentity extends Identity {
   /** As {@link IdentityClients.dispatcher}. With only a `zone`, the server may have either role. */
   readonly dispatcher: ZoneClients['dispatcher']
   /**
-   * Returns TLS options for a server that is no node, such as a database: yours, and the getters `cert` and `key`. A
-   * driver that reads them for each connection follows the renewals. They are empty after `close`. The option `connect`
-   * does not apply.
+   * Returns TLS options with which this machine logs in to a server outside the cluster, such as a database. The result
+   * has your `options`, and the getters `cert` and `key`. A driver that reads the getters for each connection always
+   * uses the current certificate. After `close`, both are empty. These connections do not use the option `connect`.
    *
    * @param options - Options of `tls.connect`. Node verifies the server's host name, and its chain against `ca`.
    */
