@@ -169,6 +169,15 @@ describe('an old image that repeats its join', () => {
     await expect(ca.sign(csr, await tokens.redeem(token, { csr }))).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
   })
 
+  it('differs from a node that still has its key, and gets a new certificate after a change of role', async () => {
+    const { ca, join, joined } = await setUp()
+    const first = await join()
+    await ca.setRole((await joined())[0]!.nodeId, 'manager')
+    const second = await join()
+    expect(second).toEqual(CERTIFICATE)
+    expect(second).not.toEqual(first)
+  })
+
   it("differs from a machine that is installed again with the host's own id", async () => {
     const { join } = await setUp(withOwnId)
     await join()

@@ -50,8 +50,8 @@ export function decideRoom(state: CaState, nodeId: string, times: CaTimes): read
   const node = nodeOf(state.members, nodeId)
   if (node === null || !hasFullRecord(node)) return []
   const oldest = node.certificates.slice(0, 1)
-  const isOldestValid = lifetimesPassed(node, 0, times.now) < 1
-  if (isOldestValid) {
+  // The oldest certificate has not expired yet.
+  if (lifetimesPassed(node, 0, times.now) < 1) {
     const events = decideWithdrawal(state, oldest, 'superseded', times)
     if (events.length === 0 || state.book.size < MAX_BEFORE_RENEWAL) return events
     throw new IdentityError(
