@@ -77,7 +77,10 @@ export function separateManuals(renderer) {
     const manual = MANAGER_PAGES.test(page.url) ? 'manager' : 'sdk'
     navigation ??= splitNavigation(renderer.theme.getNavigation(page.project))
     if (page.url.endsWith('/errors.html')) {
-      sections[manual].push(...errorsOf(page.url, page.contents))
+      const errors = errorsOf(page.url, page.contents)
+      // The manager passes on the codes of the SDK.
+      sections.manager.push(...errors)
+      if (manual === 'sdk') sections.sdk.push(...errors)
       page.contents = page.contents.replaceAll(ERROR_ROW, '<tr id="$2">$1</tr>')
     } else if (!page.url.startsWith('chapters/')) sections[manual].push(...sectionsOf(page.url, page.contents))
     page.contents = page.contents

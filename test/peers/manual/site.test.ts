@@ -96,6 +96,11 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     expect(await page.locator('#tsd-nav-container a').first().textContent()).toBe('The ready-made manager')
   })
 
+  it("finds a code of the SDK from the manager's manual too", async () => {
+    const [first] = await search('docs/manager/README.html', 'PEER_EXPIRED')
+    expect(first).toBe('docs/reference/errors.html')
+  })
+
   it('closes the search for a result on the same page', async () => {
     await search('docs/reference/errors.html', 'SECRET_WRONG_ZONE')
     await page.locator('#tsd-search-results a').first().click()
