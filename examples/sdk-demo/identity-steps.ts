@@ -83,7 +83,7 @@ function describeCertificate(worker: DemoWorker): string {
 /** Takes a good token to the server of another CA. */
 async function joinFalseServer(token: string): Promise<void> {
   await using ca = await openCa({ store: memoryStore() })
-  await using tokens = await openJoinTokens({ store: memoryStore(), trustBundle: ca.trustBundle })
+  await using tokens = await openJoinTokens({ store: memoryStore(), trustBundle: () => ca.trustBundle })
   await using identity = await openIdentity({ store: memoryStore(), ca })
   await using server = identity.serveHttps({ tokens }).listen(0, '127.0.0.1')
   await once(server, 'listening')
