@@ -1,9 +1,14 @@
 // The same two roles for a host with a transport of its own, such as gRPC. Your code carries three requests.
 import type { RequestOptions } from 'node:https'
-import { type CaOptions, type Identity, openCa, openIdentity } from 'leastwise/identity/node'
+import { type CaOptions, type Identity, openCa, openIdentity, type Store } from 'leastwise/identity/node'
 import { openSecrets, type ReceiveSecretsOptions, receiveSecrets } from 'leastwise/secrets/node'
 import { openJoinTokens } from 'leastwise/tokens/node'
-import type { Home, Shared } from './orchestrator.js'
+
+/** The place of a node's own key. */
+type Home = { directory: string } | { store: Store }
+
+/** All servers get the same store and unlock key. */
+type Shared = { store: Store; unlockKey: string } & WithClock
 
 export type Body = { csr: string; token: string; after: string }
 

@@ -23,7 +23,7 @@ describe('examples/own-orchestrator', () => {
   }
 
   it('imports at most 8 values, from the four packages and Node', () => {
-    const text = FILES.get('main.ts')! + FILES.get('orchestrator.ts')!
+    const text = FILES.get('own-transport.ts')!
     const imports = [...text.matchAll(/^import (?:type )?\{ (.+) \} from '(.+)'$/gm)]
     expect(imports).toHaveLength(text.match(/^import /gm)!.length)
     const names = imports.flatMap(([, list, from]) => (from!.startsWith('leastwise') ? list!.split(', ') : []))
@@ -45,12 +45,7 @@ describe('examples/own-orchestrator', () => {
     expect(spawnSync(process.execPath, args, { cwd: built, encoding: 'utf8' }).stdout).toBe('false true\n')
   })
 
-  it('prints what its README shows, and ends', () => {
-    const [, shown] = /main\.js\n([^$]+)/.exec(FILES.get('README.md')!)!
-    expect(run(join(built, 'main.js'))).toBe(shown)
-  })
-
-  it.each(['orchestrator.test.js', 'own-transport.test.js'])('passes %s without leaving a file', (name) => {
-    expect(run('--test', '--test-reporter=tap', join(built, name))).toMatch(/^# pass 3$/m)
+  it('passes its unit tests without leaving a file', () => {
+    expect(run('--test', '--test-reporter=tap', join(built, 'own-transport.test.js'))).toMatch(/^# pass 3$/m)
   })
 })

@@ -167,8 +167,12 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
   it('its example of an orchestrator compiles, runs, and passes its tests', async () => {
     const folder = join(project, 'examples/own-orchestrator')
     expect(compile(folder)).toBe('')
-    expect(await run(tempDir(), join(folder, 'main.js'))).not.toBe('')
-    expect(await run(folder, '--test', '--test-reporter=tap', 'orchestrator.test.js')).toMatch(/^# fail 0$/m)
+    const files = readdirSync(folder)
+    // Only the releases up to 0.12 have this program.
+    if (files.includes('main.ts')) expect(await run(tempDir(), join(folder, 'main.js'))).not.toBe('')
+    const tests = files.filter((name) => name.endsWith('.test.js'))
+    expect(tests).not.toEqual([])
+    expect(await run(folder, '--test', '--test-reporter=tap', ...tests)).toMatch(/^# fail 0$/m)
   })
 
   it('a tarball that has lost an option fails this check', () => {
