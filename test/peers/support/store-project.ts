@@ -25,6 +25,12 @@ export const lacksSqliteHeaders = (): string | null =>
 export const lacksLibpqHeaders = (): string | null =>
   existsSync('/usr/include/postgresql/libpq-fe.h') ? null : 'no libpq-fe.h (Debian package libpq-dev)'
 
+/** An addon that calls V8 needs the headers of the running Node, whatever npm's settings name. */
+function headersOfThisNode(): { readonly npm_config_nodedir?: string } {
+  const root = join(process.execPath, '../..')
+  return existsSync(join(root, 'include/node/node.h')) ? { npm_config_nodedir: root } : {}
+}
+
 /** Installs packages into a temporary project, for the tests of the current file or suite. */
 export function useProject(packages: readonly string[]): StoreProject {
   let directory = ''
@@ -36,7 +42,12 @@ export function useProject(packages: readonly string[]): StoreProject {
   const buildAddon = async (name: string, flags = ''): Promise<void> => {
     await promisify(execFile)('npm', ['exec', '-c', `node-gyp rebuild ${flags}`], {
       cwd: join(directory, 'node_modules', name),
-      env: { ...process.env, CXXFLAGS: '-O0', NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'] },
+      env: {
+        ...process.env,
+        ...headersOfThisNode(),
+        CXXFLAGS: '-O0',
+        NODE_EXTRA_CA_CERTS: process.env['REGISTRY_CA_CERTS'],
+      },
     })
   }
   return {
