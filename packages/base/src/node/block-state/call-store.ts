@@ -1,3 +1,6 @@
+// The boundary to the host's store. Each call gets a time limit and a check of its result, so a faulty database gives
+// `STORE_FAILED`, and never a hang. No error quotes a record that holds an unprotected key.
+
 import type { SerialQueue } from '../../async/serial-queue.ts'
 import { reasonOfStoreFailure, withoutQuery } from '../../errors/failure-reason.ts'
 import { isBytes } from '../../realms.ts'
@@ -20,9 +23,9 @@ export interface BlockStore {
 }
 
 const isInOrder = (records: readonly Partial<StoredRecord>[], from: number): boolean =>
-  records.every((each, at) => {
-    const { index, record } = Object(each) as Partial<StoredRecord>
-    const isNext = at === 0 ? Number(index) >= from : index === Number(records[0]?.index) + at
+  records.every((item, offset) => {
+    const { index, record } = Object(item) as Partial<StoredRecord>
+    const isNext = offset === 0 ? Number(index) >= from : index === Number(records[0]?.index) + offset
     return Number.isSafeInteger(index) && isNext && isBytes(record)
   })
 
@@ -38,50 +41,64 @@ interface StoreCalls extends BlockStore {
   readonly isSilence: (error: unknown) => boolean
 }
 
-export function callStore({ name, Refusal, inTurn }: Block, given: Store): StoreCalls {
-  const detachedStore = outsideCallersContext(given)
-  const store = given.trim === undefined ? detachedStore : withVerifiedTrim(detachedStore)
-  let limitMs = STORE_TIMEOUT_MS
-  let silence: Error | null = null
-  const failed = (method: string, problem: string, cause?: unknown): Error =>
+export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
+  const detachedStore = outsideCallersContext(hostStore)
+  const store = hostStore.trim === undefined ? detachedStore : withVerifiedTrim(detachedStore)
+  let nextLimitMs = STORE_TIMEOUT_MS
+  /** The error of the last call that was the second in a row without a response. */
+  let silenceError: Error | null = null
+  const storeError = (method: string, problem: string, cause?: unknown): Error =>
     new Refusal('STORE_FAILED', `store.${method} ${problem}`, { cause })
-  const call = async <Result>(method: string, run: () => Promise<Result>): Promise<Result> => {
-    const allowedMs = limitMs
+  const callInTime = async <Result>(method: string, run: () => Promise<Result>): Promise<Result> => {
+    const allowedMs = nextLimitMs
     let timer: NodeJS.Timeout | undefined
-    let timeout: Error | undefined
-    limitMs = STORE_TIMEOUT_MS
+    let timeoutError: Error | undefined
+    nextLimitMs = STORE_TIMEOUT_MS
     try {
       return await new Promise<Result>((resolve, reject) => {
         // The timer is real, because a clock for tests may stand still.
-        timer = setTimeout(() => reject((timeout = new Error(`no answer in ${allowedMs / 1000} seconds`))), allowedMs)
+        timer = setTimeout(() => {
+          timeoutError = new Error(`no answer in ${allowedMs / 1000} seconds`)
+          reject(timeoutError)
+        }, allowedMs)
         run().then(resolve, reject)
       })
     } catch (cause) {
-      const error = failed(method, `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`, cause)
-      if (timeout !== undefined && allowedMs === STORE_TIMEOUT_MS) limitMs = SECOND_TIMEOUT_MS
-      else if (timeout !== undefined) silence = error
+      const error = storeError(
+        method,
+        `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`,
+        cause,
+      )
+      if (timeoutError !== undefined) {
+        const isFirstTimeout = allowedMs === STORE_TIMEOUT_MS
+        if (isFirstTimeout) nextLimitMs = SECOND_TIMEOUT_MS
+        else silenceError = error
+      }
       throw error
     } finally {
       clearTimeout(timer)
     }
   }
   return {
-    pollMs: pollMsOf(given) ?? DEFAULT_POLL_MS,
-    isSilence: (error) => error === silence,
+    pollMs: pollMsOf(hostStore) ?? DEFAULT_POLL_MS,
+    isSilence: (error) => error === silenceError,
     inTurn: async (job) => {
-      const before = silence
+      const earlierSilence = silenceError
       return await inTurn(async () => {
-        if (silence !== null && silence !== before) throw silence
+        if (silenceError !== null && silenceError !== earlierSilence) throw silenceError
         return await job()
       })
     },
     read: async (from) => {
-      const records: unknown = await call('read', async () => await store.read(name, from))
+      const records: unknown = await callInTime('read', async () => await store.read(name, from))
       if (Array.isArray(records) && isInOrder(records, from)) return records as readonly StoredRecord[]
-      throw failed('read', 'has a wrong result; return a list of { index, record } in order, with numbers and bytes')
+      throw storeError(
+        'read',
+        'has a wrong result; return a list of { index, record } in order, with numbers and bytes',
+      )
     },
     append: async ({ index, record }) => {
-      const isStored: unknown = await call(
+      const isStored: unknown = await callInTime(
         'append',
         async () =>
           await store.append(name, index, record).catch((error: unknown) => {
@@ -90,10 +107,10 @@ export function callStore({ name, Refusal, inTurn }: Block, given: Store): Store
           }),
       )
       if (typeof isStored === 'boolean') return isStored
-      throw failed('append', 'has a wrong result; return true or false')
+      throw storeError('append', 'has a wrong result; return true or false')
     },
     trim: async (before) => {
-      await call('trim', async () => await store.trim(name, before))
+      await callInTime('trim', async () => await store.trim(name, before))
     },
   }
 }

@@ -1,3 +1,7 @@
+// Splits a large record into parts that any database takes, and joins them again. The caller sees only whole records.
+// Several processes may write parts for the same record. The first attempt that is complete counts, and the others are
+// ignored. The parts are not authenticated: the caller authenticates the whole record.
+
 import { randomFillSync } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { StoredRecord } from '../stores/store.ts'
@@ -26,16 +30,17 @@ const HEADER = /^(\d{1,15}) ([0-9a-f]{16}) (\d{1,6}) (\d{1,6})\n/
 const MAX_HEADER_BYTES = 48
 
 /** Each write draws an id, and a new buffer would cost more than its random bytes. */
-const drawn = /* @__PURE__ */ Buffer.alloc(4)
-const randomHex = (): string => randomFillSync(drawn).toString('hex')
+const idBytes = /* @__PURE__ */ Buffer.alloc(4)
+const randomHex = (): string => randomFillSync(idBytes).toString('hex')
 
 /** Returns the text that begins each part of a block whose records may also be whole. */
 export const partMarkOf = (name: string): string => `leastwise-${name} 3 part `
 
-function split(record: Uint8Array): Uint8Array[] {
+function splitIntoParts(record: Uint8Array): Uint8Array[] {
   if (record.length > 0 && record.length <= MAX_LAST_PART_BYTES) return [record]
-  const count = Math.ceil(record.length / PART_BYTES) + Number(record.length > MAX_LAST_PART_BYTES)
-  return Array.from({ length: count }, (_, at) => record.subarray(at * PART_BYTES, (at + 1) * PART_BYTES))
+  const emptyLastParts = record.length > MAX_LAST_PART_BYTES ? 1 : 0
+  const count = Math.ceil(record.length / PART_BYTES) + emptyLastParts
+  return Array.from({ length: count }, (_, offset) => record.subarray(offset * PART_BYTES, (offset + 1) * PART_BYTES))
 }
 
 /** Returns the header of a part and its fields, or nothing for any other record. */
@@ -44,10 +49,16 @@ function headerOf({ record }: StoredRecord, mark: string): readonly string[] {
   return HEADER.exec(head.startsWith(mark) ? head.slice(mark.length) : '') ?? []
 }
 
-const partAfter = (last: StoredRecord | null, line: string, data: readonly Uint8Array[] = []): StoredRecord => ({
-  index: (last?.index ?? -1) + 1,
+const partAfter = (lastPart: StoredRecord | null, line: string, data: readonly Uint8Array[] = []): StoredRecord => ({
+  index: (lastPart?.index ?? -1) + 1,
   record: Buffer.concat([Buffer.from(`${line}\n`), ...data]),
 })
+
+/** Whether a read from a known part on shows that it is lost. If the read begins later, it was only trimmed. */
+function hasLost(knownPart: StoredRecord, firstRead: StoredRecord | undefined): boolean {
+  if (firstRead === undefined) return true
+  return firstRead.index === knownPart.index && Buffer.compare(firstRead.record, knownPart.record) !== 0
+}
 
 /** The index of a whole record, and that of its first part. */
 interface Start {
@@ -56,24 +67,42 @@ interface Start {
 }
 type WholeRecord = Start & StoredRecord
 
-/** A `trim` may come after its record has left `wholes`: if it is repeated, or follows another process's snapshot. */
+/** A `trim` may come after its record has left memory: if it is repeated, or follows another process's snapshot. */
 function trimByParts(
   store: BlockStore,
-  wholes: () => readonly WholeRecord[],
+  wholeRecords: () => readonly WholeRecord[],
 ): Pick<BlockStore, 'trim'> & { readonly noteSnapshot: () => void } {
   let lastSnapshot: Start | undefined
   let lastTrim: Start | undefined
   return {
     noteSnapshot: () => {
-      const snapshot = wholes().findLast(isSnapshot)
+      const snapshot = wholeRecords().findLast(isSnapshot)
       if (snapshot !== undefined) lastSnapshot = { index: snapshot.index, firstPart: snapshot.firstPart }
     },
     trim: async (index) => {
-      const firstPart = [...wholes(), lastSnapshot, lastTrim].find((start) => start?.index === index)?.firstPart
+      const firstPart = [...wholeRecords(), lastSnapshot, lastTrim].find((start) => start?.index === index)?.firstPart
       if (firstPart === undefined) return
       lastTrim = { index, firstPart }
       await store.trim(firstPart)
     },
+  }
+}
+
+/** The parts that one process has stored so far for a record. */
+interface Attempt {
+  readonly firstPart: number
+  readonly parts: Uint8Array[]
+  seenAt: number
+}
+
+/** All attempts of one process have ids with the same start, so that it never waits for itself. */
+function createAttemptIds(attempts: ReadonlyMap<string, Attempt>) {
+  const processId = randomHex()
+  const isActiveElsewhere = ([id, { seenAt }]: readonly [string, Attempt]): boolean =>
+    !id.startsWith(processId) && performance.now() - seenAt < PATIENCE_MS
+  return {
+    newId: (): string => processId + randomHex(),
+    isOthersTurn: (): boolean => [...attempts].some(isActiveElsewhere),
   }
 }
 
@@ -97,58 +126,59 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
   let hasParts = mark === ''
   let writesParts = mark === ''
   /** The whole records that the caller may still ask for. */
-  let wholes: WholeRecord[] = []
+  let wholeRecords: WholeRecord[] = []
   /** The unfinished attempts at the next whole record, by their id. */
-  const attempts = new Map<string, { readonly firstPart: number; readonly parts: Uint8Array[]; seenAt: number }>()
-  let last: StoredRecord | null = null
+  const attempts = new Map<string, Attempt>()
+  let lastPart: StoredRecord | null = null
   let hasGoneBack = false
   /** A lost `append` has just read the store. With a second read, the next attempt would come too late again. */
   let hasJustRead = false
-  /** Begins the id of each attempt of this process, which never waits for itself. */
-  const ownId = randomHex()
-  const newId = (): string => ownId + randomHex()
-  const { noteSnapshot, trim } = trimByParts(store, () => wholes)
+  const { newId, isOthersTurn } = createAttemptIds(attempts)
+  const { noteSnapshot, trim } = trimByParts(store, () => wholeRecords)
 
-  const take = (stored: StoredRecord): void => {
-    const [header, number, id = '', part, count] = headerOf(stored, mark)
+  const takePart = (stored: StoredRecord): void => {
+    const [header, number, id = '', partNumber, count] = headerOf(stored, mark)
     if (header === undefined && hasParts) throw refuse('damage')
-    last = stored
-    if (header === undefined) return void wholes.push({ ...stored, firstPart: stored.index })
-    hasParts = writesParts = true
-    if (part === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
+    lastPart = stored
+    if (header === undefined) {
+      wholeRecords.push({ ...stored, firstPart: stored.index })
+      return
+    }
+    hasParts = true
+    writesParts = true
+    if (partNumber === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
     // The first parts of a lost attempt may be trimmed.
     const attempt = attempts.get(id)
     if (attempt === undefined) return
     attempt.seenAt = performance.now()
-    if (attempt.parts.push(stored.record.subarray(mark.length + header.length)) < Number(count)) return
-    wholes.push({ index: Number(number), record: Buffer.concat(attempt.parts), firstPart: attempt.firstPart })
+    attempt.parts.push(stored.record.subarray(mark.length + header.length))
+    if (attempt.parts.length < Number(count)) return
+    wholeRecords.push({ index: Number(number), record: Buffer.concat(attempt.parts), firstPart: attempt.firstPart })
     attempts.clear()
   }
 
   /** Returns whether there were new parts. */
-  const pull = async (): Promise<boolean> => {
-    const known = last
-    const records = await store.read(known?.index ?? 0)
-    const [first] = records
-    if (known !== null) {
-      hasGoneBack ||=
-        first === undefined || (first.index === known.index && Buffer.compare(first.record, known.record) !== 0)
+  const readNewParts = async (): Promise<boolean> => {
+    const knownPart = lastPart
+    const records = await store.read(knownPart?.index ?? 0)
+    const [firstRead] = records
+    if (knownPart !== null) {
+      hasGoneBack ||= hasLost(knownPart, firstRead)
       if (hasGoneBack) return false
-      if (Number(first?.index) > known.index + 1) attempts.clear()
+      const hasMissedParts = Number(firstRead?.index) > knownPart.index + 1
+      if (hasMissedParts) attempts.clear()
     }
-    for (const stored of records) if (stored.index > (known?.index ?? -1)) take(stored)
-    if (last !== null && wholes.length === 0 && (first?.index ?? 0) > 0) throw refuse('gap')
-    return last !== known
+    for (const stored of records) if (stored.index > (knownPart?.index ?? -1)) takePart(stored)
+    if (lastPart !== null && wholeRecords.length === 0 && (firstRead?.index ?? 0) > 0) throw refuse('gap')
+    return lastPart !== knownPart
   }
 
-  const nextNumber = (): number => (wholes.at(-1)?.index ?? -1) + 1
+  const nextNumber = (): number => (wholeRecords.at(-1)?.index ?? -1) + 1
   const appendAndTake = async (stored: StoredRecord): Promise<boolean> => {
     const isStored = await store.append(stored)
-    if (isStored) take(stored)
+    if (isStored) takePart(stored)
     return isStored
   }
-  const isOthersTurn = (): boolean =>
-    [...attempts].some(([id, { seenAt }]) => !id.startsWith(ownId) && performance.now() - seenAt < PATIENCE_MS)
 
   return {
     isOversized: (record) => !writesParts && record.length > PART_BYTES,
@@ -156,34 +186,35 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
       writesParts = true
     },
     announce: async () => {
-      if (mark === '') await appendAndTake(partAfter(last, `${nextNumber()} ${newId()} 0 2`))
+      if (mark === '') await appendAndTake(partAfter(lastPart, `${nextNumber()} ${newId()} 0 2`))
     },
     read: async (from) => {
-      if (!hasJustRead) await pull()
+      if (!hasJustRead) await readNewParts()
       hasJustRead = false
       if (hasGoneBack) return []
       noteSnapshot()
       // The last record stays, because `append` compares its index.
-      wholes = wholes.filter(({ index }, at) => index >= from || at === wholes.length - 1)
-      return wholes.filter(({ index }) => index >= from)
+      wholeRecords = wholeRecords.filter(({ index }, offset) => index >= from || offset === wholeRecords.length - 1)
+      return wholeRecords.filter(({ index }) => index >= from)
     },
     append: async ({ index, record }) => {
       if (record.length > MAX_WHOLE_BYTES) writesParts = true
       if (!writesParts) return await appendAndTake({ index, record })
       const id = newId()
-      const parts = split(record)
+      const parts = splitIntoParts(record)
       while (!hasGoneBack && index === nextNumber()) {
         // Without this wait, a series of small records would keep a large one from ever being finished.
         if (!attempts.has(id) && isOthersTurn()) {
           await pause(WAIT_MS)
-          await pull()
+          await readNewParts()
           continue
         }
-        const part = attempts.get(id)?.parts.length ?? 0
-        const line = `${mark}${index} ${id} ${part} ${parts.length}`
-        if (await appendAndTake(partAfter(last, line, parts.slice(part, part + 1)))) {
-          if (part === parts.length - 1) return true
-        } else if (!(await pull())) break
+        const partNumber = attempts.get(id)?.parts.length ?? 0
+        const line = `${mark}${index} ${id} ${partNumber} ${parts.length}`
+        const isStored = await appendAndTake(partAfter(lastPart, line, parts.slice(partNumber, partNumber + 1)))
+        if (isStored && partNumber === parts.length - 1) return true
+        const hasProgress = isStored || (await readNewParts())
+        if (!hasProgress) break
       }
       hasJustRead = true
       return false

@@ -1,3 +1,6 @@
+// Encrypts and decrypts the lines of a state file. Each record is bound to the file's header and to its own number, so
+// a changed, reordered or foreign line is refused. Only an incomplete last line is ignored, because a crash leaves one.
+
 import { randomBytes } from 'node:crypto'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
@@ -49,8 +52,8 @@ export interface DecodedStateFile {
 /** Creates the header of a state file, with a new random file key. */
 export async function createHeader(block: Block, wrapper: KeyWrapper | null, version: number): Promise<FileHeader> {
   const key = randomBytes(BOX_KEY_BYTES)
-  const stored = Buffer.from((await wrapper?.wrap(key)) ?? key).toString('base64')
-  const line = `leastwise-${block.name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${stored}`
+  const storedKey = Buffer.from((await wrapper?.wrap(key)) ?? key).toString('base64')
+  const line = `leastwise-${block.name} ${version} ${wrapper === null ? 'clear' : 'locked'} ${storedKey}`
   return { line, key, version, wrapper }
 }
 
@@ -114,9 +117,13 @@ export function damaged(block: Block): Error {
 /**
  * Reads the first line of a state file, and decrypts its file key.
  *
- * @param offered - The key of a call of `lock`. Another process may have set it already.
+ * @param offeredWrapper - The key of a call of `lock`. Another process may have set it already.
  */
-export async function decodeHeader(block: Block, line: string, offered: KeyWrapper | null = null): Promise<FileHeader> {
+export async function decodeHeader(
+  block: Block,
+  line: string,
+  offeredWrapper: KeyWrapper | null = null,
+): Promise<FileHeader> {
   const { Refusal } = block
   const marker = markerIn(block.name, Buffer.from(`${line}\n`))
   if (marker !== null) throw new Refusal('STATE_MOVED', `${labelOf(block)} ${MARKER_PROBLEMS[marker.kind]}`)
@@ -125,13 +132,13 @@ export async function decodeHeader(block: Block, line: string, offered: KeyWrapp
   const version = Number(versionText)
   if (version > NEWEST_VERSIONS[block.name])
     throw new Refusal('STATE_FILE_UNSUPPORTED_VERSION', `a later release wrote ${labelOf(block)}; use that release`)
-  const [, lock, storedKey] = KEY_FIELDS.exec(keyFields) ?? []
-  if (storedKey === undefined) throw damaged(block)
-  if (lock === 'clear' || offered === null) block.checkLocked(lock === 'locked')
-  const stored = Buffer.from(storedKey, 'base64')
-  if (lock === 'clear') return { line, key: stored, version, wrapper: null }
-  for (const wrapper of [block.wrapper(), block.formerWrapper(), offered]) {
-    const key = (await wrapper?.unwrap(stored)) ?? null
+  const [, lock, keyText] = KEY_FIELDS.exec(keyFields) ?? []
+  if (keyText === undefined) throw damaged(block)
+  if (lock === 'clear' || offeredWrapper === null) block.checkLocked(lock === 'locked')
+  const storedKey = Buffer.from(keyText, 'base64')
+  if (lock === 'clear') return { line, key: storedKey, version, wrapper: null }
+  for (const wrapper of [block.wrapper(), block.formerWrapper(), offeredWrapper]) {
+    const key = (await wrapper?.unwrap(storedKey)) ?? null
     if (key !== null) return { line, key, version, wrapper }
   }
   throw new Refusal(
@@ -149,8 +156,8 @@ function* linesOf(bytes: Buffer): Generator<Buffer, void, void> {
 }
 
 async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFile> {
-  const [first, ...lines] = linesOf(bytes)
-  const header = await decodeHeader(block, first?.toString('latin1') ?? '')
+  const [headerLine, ...lines] = linesOf(bytes)
+  const header = await decodeHeader(block, headerLine?.toString('latin1') ?? '')
   const tail = lines.pop() ?? Buffer.of()
   const records = lines.map((line, number) => {
     const events = decodeRecord(header, number, line)
@@ -158,9 +165,9 @@ async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFil
     return events
   })
   // A record that is complete except for its line end may have been confirmed, so it is kept.
-  const last =
+  const tailEvents =
     decodeRecord(header, records.length, trimSpaces(tail)) ?? decodeRecord(header, records.length, tail.subarray(0, -1))
-  if (last !== null) records.push(last)
+  if (tailEvents !== null) records.push(tailEvents)
   if (records.length === 0) throw damaged(block)
   return { header, records, isComplete: tail.length === 0 }
 }
@@ -168,7 +175,7 @@ async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFil
 /** Reads and authenticates a state file. */
 export const decodeStateFile = async (block: Block, bytes: Buffer): Promise<DecodedStateFile> =>
   await decodeLines(block, bytes).catch((error: unknown) => {
-    const found = bytes.length === 0 ? 'is empty; restore it from a backup' : describeConversion(bytes)
-    const problem = errorCodeOf(error) === 'STATE_FILE_DAMAGED' ? found : null
+    const knownCause = bytes.length === 0 ? 'is empty; restore it from a backup' : describeConversion(bytes)
+    const problem = errorCodeOf(error) === 'STATE_FILE_DAMAGED' ? knownCause : null
     throw problem === null ? error : new block.Refusal('STATE_FILE_DAMAGED', `the file ${labelOf(block)} ${problem}`)
   })

@@ -1,13 +1,14 @@
-import { closeSync, constants, openSync, writeFile } from 'node:fs'
-import { open, rm } from 'node:fs/promises'
-import { createNotifier } from '../../async/notifier.ts'
-import { errorCodeOf } from '../../errors/coded-errors.ts'
+// Keeps the state of a block in one file: a snapshot, and then one line for each group of changes. The state in memory
+// changes only after its write is durable. Nothing is appended behind an end that is unknown: the file is replaced
+// then.
+
+import { rm } from 'node:fs/promises'
+import { createNotifier, type Notifier } from '../../async/notifier.ts'
 import { isRefusedWrite } from '../../errors/failure-reason.ts'
 import type { KeyWrapper } from '../../ports.ts'
 import type { Block } from '../block/open-block.ts'
 import { isDiskFullError } from '../directory/data-directory.ts'
 import { replaceAtomically, systemFileSteps } from '../directory/replace-atomically.ts'
-import { DURABLE_WRITES_FLAG, hasModeBits, syncDescriptor, syncFile } from '../platform.ts'
 import { callsOf, createGroupCommit, type Group } from './group-commit.ts'
 import {
   bytesUntilRetry,
@@ -19,6 +20,7 @@ import {
   warnOfSnapshot,
 } from './snapshots.ts'
 import { createHeader, decodeStateFile, encodeRecord, encodeStateFile, type FileHeader } from './state-file-codec.ts'
+import { appendDurably, cutBack, readIfPresent, renewIfUnflushed } from './state-file-io.ts'
 import type { BlockState, SnapshotItem, StateRules } from './state-types.ts'
 
 /** The end of the file, where the next record goes. */
@@ -31,82 +33,6 @@ interface FileEnd {
   readonly dueBytes: number
 }
 
-/** Reads a state file, or returns null if it is missing. */
-export async function readIfPresent({ name, Refusal }: Block, path: string): Promise<Buffer | null> {
-  // A pipe in the place of the file must not block the reader.
-  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
-  const file = await open(path, flags).catch((error: unknown) => {
-    if (errorCodeOf(error) === 'ENOENT') return null
-    throw errorCodeOf(error) === 'ELOOP'
-      ? new Refusal('KEY_FILE_UNSAFE', `${name}.state is a symbolic link; put the file itself there`)
-      : error
-  })
-  if (file === null) return null
-  try {
-    const found = await file.stat()
-    if (!found.isFile() || hasModeBits(found, 0o077))
-      throw new Refusal(
-        'KEY_FILE_UNSAFE',
-        `${name}.state is not a regular file that only this user can access; run chmod 600 on it`,
-      )
-    return await file.readFile()
-  } finally {
-    await file.close()
-  }
-}
-
-/**
- * Opens the file for each record. A descriptor that stayed open would go on writing to a deleted file. Opening and
- * closing do not wait for the disk, and take less time than a call on the thread pool.
- */
-async function appendDurably(path: string, line: string): Promise<void> {
-  const file = openSync(
-    path,
-    constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW | constants.O_NONBLOCK | DURABLE_WRITES_FLAG,
-  )
-  try {
-    await new Promise<void>((resolve, reject) =>
-      writeFile(file, line, (error) => (error === null ? resolve() : reject(error))),
-    )
-    if (DURABLE_WRITES_FLAG === 0) await syncDescriptor(file)
-  } finally {
-    closeSync(file)
-  }
-}
-
-/**
- * Removes what a failed append has left. Returns whether the file has its former end. Linux keeps the pages of a failed
- * write readable, but never writes them, and the next start would append behind them.
- */
-async function cutBack(path: string, { bytes }: FileEnd): Promise<boolean> {
-  try {
-    const file = await open(path, constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-    await file
-      .truncate(bytes)
-      .then(async () => await syncFile(file))
-      .finally(async () => await file.close())
-    return true
-  } catch {
-    return false
-  }
-}
-
-/**
- * Replaces the file by a copy of itself, if the last process has died or could not cut back. A flush is not enough,
- * because Linux takes the pages of a failed write for written. Returns whether records may be appended to the file.
- */
-async function renewIfUnflushed(block: Block, content: Buffer): Promise<boolean> {
-  if (!block.stateFile.mayBeUnflushed) return true
-  try {
-    await replaceAtomically(block.pathOf('state'), block.pathOf('state.tmp'), [content])
-    block.stateFile.mayBeUnflushed = false
-    return true
-  } catch (error) {
-    // A disk without room for the copy may still have room for an eviction.
-    return isDiskFullError(error)
-  }
-}
-
 const endAfter = (header: FileHeader, records: number, bytes: number, snapshotBytes: number): FileEnd => ({
   header,
   records,
@@ -115,116 +41,171 @@ const endAfter = (header: FileHeader, records: number, bytes: number, snapshotBy
   dueBytes: 2 * snapshotBytes + MIN_GROWTH_BYTES,
 })
 
+/** An open state file. Only one turn at a time uses it. */
+interface StateFile<State, Event> {
+  readonly block: Block
+  readonly rules: StateRules<State, Event>
+  readonly path: string
+  readonly changed: Notifier
+  /** The state after all durable changes. */
+  state: State
+  /** Null while the end is unknown, as after a failed write. The next commit then replaces the file. */
+  end: FileEnd | null
+  /** Whether the file may hold a change that has failed. The next start would read that change. */
+  isInDoubt: boolean
+}
+
+/** Returns the oldest version of the format that can hold these events, so that older releases still open the file. */
+function versionFor<State, Event>(rules: StateRules<State, Event>, events: readonly SnapshotItem<Event>[]): number {
+  const needsVersion2 = events.some((event) => !Buffer.isBuffer(event) && rules.needsVersion2?.(event) === true)
+  return needsVersion2 ? 2 : 1
+}
+
+function publish<State, Event>(file: StateFile<State, Event>, state: State): void {
+  file.state = state
+  file.changed.notify()
+}
+
+/** Atomically replaces the file by one with a new file key, whose only record has these events. */
+async function replaceFile<State, Event>(
+  file: StateFile<State, Event>,
+  events: readonly SnapshotItem<Event>[],
+  wrapper: KeyWrapper | null,
+  minVersion = 1,
+): Promise<void> {
+  const { block, rules } = file
+  const version = Math.max(minVersion, versionFor(rules, events))
+  const header = await createHeader(block, wrapper, version)
+  const pieces = await encodeStateFile(header, events)
+  const temporaryPath = block.pathOf('state.tmp')
+  await rm(temporaryPath, { force: true })
+  const steps = systemFileSteps()
+  // If a step before the rename fails, the former file still takes records. After it, a crash may leave either file.
+  const rename: typeof steps.rename = async (from, to) => {
+    file.end = null
+    await steps.rename(from, to)
+    file.isInDoubt = true
+    block.stateFile.mayBeUnflushed = true
+  }
+  await replaceAtomically(file.path, temporaryPath, pieces, { ...steps, rename })
+  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
+  file.end = endAfter(header, 1, bytes, bytes)
+  file.isInDoubt = false
+  block.stateFile.mayBeUnflushed = false
+  warnIfLarge(block, bytes)
+}
+
+async function writeSnapshot<State, Event>(
+  file: StateFile<State, Event>,
+  state: State,
+  wrapper = file.block.wrapper(),
+  minVersion = 1,
+): Promise<void> {
+  const snapshot = await listSnapshot(file.rules, state)
+  await replaceFile(file, snapshot, wrapper, minVersion)
+  // The change counts at once. Forgetting what the snapshot leaves out can take several turns of the event loop.
+  publish(file, state)
+  publish(file, await stateOfSnapshot(file.rules, state, snapshot))
+}
+
+async function appendRecord<State, Event>(file: StateFile<State, Event>, end: FileEnd, json: string): Promise<FileEnd> {
+  file.end = null
+  const line = encodeRecord(end.header, end.records, json)
+  try {
+    await appendDurably(file.path, line)
+  } catch (error) {
+    const isCutBack = await cutBack(file.path, end.bytes)
+    if (!isCutBack) file.block.stateFile.mayBeUnflushed = true
+    // On a full disk, the next change then needs room only for itself, and not for a snapshot.
+    if (isCutBack && isDiskFullError(error)) file.end = end
+    file.isInDoubt = !isRefusedWrite(error)
+    throw error
+  }
+  file.end = { ...end, records: end.records + 1, bytes: end.bytes + line.length }
+  return file.end
+}
+
+/** Stores the events of a group of calls, and then a snapshot if one is due. */
+async function commitGroup<State, Event>(file: StateFile<State, Event>, group: Group<State, Event>): Promise<void> {
+  const { events, json, state } = group.decide(file.state)
+  // A change without events still has to remove a failed change from the file.
+  const settlesDoubt = file.isInDoubt && !group.onlyReads
+  if (events.length === 0 && !settlesDoubt) return
+  const version = versionFor(file.rules, events)
+  if (file.end === null || file.end.header.version < version) {
+    // The snapshot alone may need only version 1. Each further such event would then replace the file again.
+    await writeSnapshot(file, state, file.block.wrapper(), version)
+    return
+  }
+  const { bytes, dueBytes, snapshotBytes } = await appendRecord(file, file.end, json)
+  publish(file, state)
+  if (bytes < dueBytes) return
+  await writeSnapshot(file, state).catch((error: unknown) => {
+    if (file.end !== null) file.end = { ...file.end, dueBytes: bytes + bytesUntilRetry(snapshotBytes) }
+    warnOfSnapshot(file.block, error)
+  })
+}
+
+async function createFile<State, Event>(file: StateFile<State, Event>): Promise<void> {
+  const events = await file.rules.create()
+  await replaceFile(file, events, file.block.wrapper())
+  file.state = await replay(file.rules, file.state, events)
+}
+
+async function loadFile<State, Event>(file: StateFile<State, Event>, content: Buffer): Promise<void> {
+  const { block, rules } = file
+  const { header, records, isComplete } = await decodeStateFile(block, content)
+  file.state = await replay(rules, file.state, records.flat())
+  await rm(block.pathOf('state.tmp'), { force: true })
+  const takesAppends = await renewIfUnflushed(block, content)
+  const snapshotBytes = content.indexOf('\n', header.line.length + 1)
+  if (isComplete && takesAppends) file.end = endAfter(header, records.length, content.length, snapshotBytes)
+  const hasFormerUnlockKey = header.wrapper !== block.wrapper()
+  if (!hasFormerUnlockKey) return
+  await writeSnapshot(file, file.state)
+  block.keyChanged()
+}
+
 /** Opens the file `NAME.state` of a block, or creates it. */
 export async function openStateFile<State, Event>(
   block: Block,
   rules: StateRules<State, Event>,
 ): Promise<BlockState<State, Event>> {
-  const path = block.pathOf('state')
-  const temporary = block.pathOf('state.tmp')
-  let state = rules.initial
-  /** Null while the end is unknown, as after a failed write. The next commit then replaces the file. */
-  let end: FileEnd | null = null
-  /** Whether the file may hold a change that has failed. The next start would read that change. */
-  let isInDoubt = false
-  const changed = createNotifier()
-  const versionFor = (events: readonly SnapshotItem<Event>[]): number =>
-    events.some((event) => !Buffer.isBuffer(event) && rules.needsVersion2?.(event) === true) ? 2 : 1
-  const publish = (next: State): void => {
-    state = next
-    changed.notify()
+  const file: StateFile<State, Event> = {
+    block,
+    rules,
+    path: block.pathOf('state'),
+    changed: createNotifier(),
+    state: rules.initial,
+    end: null,
+    isInDoubt: false,
   }
-
-  const replace = async (
-    events: readonly SnapshotItem<Event>[],
-    wrapper: KeyWrapper | null,
-    version = 1,
-  ): Promise<void> => {
-    const header = await createHeader(block, wrapper, Math.max(version, versionFor(events)))
-    const pieces = await encodeStateFile(header, events)
-    await rm(temporary, { force: true })
-    const steps = systemFileSteps()
-    // After an earlier failure, the former file still takes records.
-    const rename: typeof steps.rename = async (from, to) => {
-      end = null
-      await steps.rename(from, to)
-      isInDoubt = true
-      block.stateFile.mayBeUnflushed = true
-    }
-    await replaceAtomically(path, temporary, pieces, { ...steps, rename })
-    const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
-    end = endAfter(header, 1, bytes, bytes)
-    isInDoubt = false
-    block.stateFile.mayBeUnflushed = false
-    warnIfLarge(block, bytes)
-  }
-  const writeSnapshot = async (kept: State, wrapper = block.wrapper(), version = 1): Promise<void> => {
-    const snapshot = await listSnapshot(rules, kept)
-    await replace(snapshot, wrapper, version)
-    publish(kept)
-    publish(await stateOfSnapshot(rules, kept, snapshot))
-  }
-  const append = async (before: FileEnd, json: string): Promise<FileEnd> => {
-    end = null
-    const line = encodeRecord(before.header, before.records, json)
-    await appendDurably(path, line).catch(async (error: unknown) => {
-      const isCutBack = await cutBack(path, before)
-      if (!isCutBack) block.stateFile.mayBeUnflushed = true
-      // The next change then needs room only for itself, and not for a snapshot.
-      if (isCutBack && isDiskFullError(error)) end = before
-      isInDoubt = !isRefusedWrite(error)
-      throw error
-    })
-    return (end = { ...before, records: before.records + 1, bytes: before.bytes + line.length })
-  }
-  const write = async ({ decide, onlyReads }: Group<State, Event>): Promise<void> => {
-    const { events, json, state: next } = decide(state)
-    if (events.length === 0 && (onlyReads || !isInDoubt)) return
-    if (end === null || end.header.version < versionFor(events)) {
-      // The snapshot alone may need only version 1. Each further such event would then replace the file again.
-      await writeSnapshot(next, block.wrapper(), versionFor(events))
-      return
-    }
-    const { bytes, dueBytes, snapshotBytes } = await append(end, json)
-    publish(next)
-    if (bytes < dueBytes) return
-    await writeSnapshot(next).catch((error: unknown) => {
-      end &&= { ...end, dueBytes: bytes + bytesUntilRetry(snapshotBytes) }
-      warnOfSnapshot(block, error)
-    })
-  }
-
   await block.inTurn(async () => {
-    const bytes = await readIfPresent(block, path)
-    if (bytes === null) {
-      const events = await rules.create()
-      await replace(events, block.wrapper())
-      state = await replay(rules, state, events)
-      return
-    }
-    const { header, records, isComplete } = await decodeStateFile(block, bytes)
-    state = await replay(rules, state, records.flat())
-    await rm(temporary, { force: true })
-    const takesAppends = await renewIfUnflushed(block, bytes)
-    if (isComplete && takesAppends)
-      end = endAfter(header, records.length, bytes.length, bytes.indexOf('\n', header.line.length + 1))
-    if (header.wrapper !== block.wrapper()) await writeSnapshot(state).then(block.keyChanged)
+    const content = await readIfPresent(block, file.path)
+    if (content === null) await createFile(file)
+    else await loadFile(file, content)
   })
 
-  const shared = { block, inTurn: block.inTurn, evolve: rules.evolve, durable: () => state, isInDoubt: () => isInDoubt }
-  const commit = createGroupCommit({ ...shared, write: async (group) => await write(group).then(() => true) })
-  const rewrite = async ({ decide }: Group<State, Event>): Promise<boolean> => {
-    const decision = decide(state)
-    if (decision.accepted > 0 || isInDoubt) await writeSnapshot(decision.state)
+  // Both writes return true, because a file has no other writer to which they could lose a race.
+  const commit = async (group: Group<State, Event>): Promise<boolean> => {
+    await commitGroup(file, group)
     return true
   }
+  const rewrite = async ({ decide }: Group<State, Event>): Promise<boolean> => {
+    const decision = decide(file.state)
+    if (decision.accepted > 0 || file.isInDoubt) await writeSnapshot(file, decision.state)
+    return true
+  }
+  const durable = (): State => file.state
+  const isInDoubt = (): boolean => file.isInDoubt
+  const queueOptions = { block, inTurn: block.inTurn, evolve: rules.evolve, durable, isInDoubt }
   return {
-    ...callsOf(block, commit),
-    state: () => state,
-    rewrite: createGroupCommit({ ...shared, write: rewrite, isRewrite: true }),
-    listen: changed.listen,
+    ...callsOf(block, createGroupCommit({ ...queueOptions, write: commit })),
+    state: durable,
+    rewrite: createGroupCommit({ ...queueOptions, write: rewrite, isRewrite: true }),
+    listen: file.changed.listen,
     currentUntil: () => Infinity,
-    isInDoubt: shared.isInDoubt,
-    rewrap: async (wrapper) => await writeSnapshot(state, wrapper),
+    isInDoubt,
+    rewrap: async (wrapper) => await writeSnapshot(file, file.state, wrapper),
   }
 }

@@ -1,3 +1,6 @@
+// An ORM can find an open transaction in the async context, and put our query into it. The host's rollback would then
+// undo an acknowledged write. So no call of a store runs in the context of the request that has caused it.
+
 import { hash } from 'node:crypto'
 import { keepAsyncContext, keepLoadingContext } from '../../async/keep-context.ts'
 import { isBytes } from '../../realms.ts'
@@ -19,39 +22,42 @@ export const recordsIn = (result: unknown): readonly StoredRecord[] =>
 export const digestOf = ({ record }: StoredRecord): string => hash('sha256', record, 'base64')
 
 /**
- * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in the
- * present context, which may name a tenant. If that was a transaction and has ended, they go on outside any request.
+ * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in
+ * the present context, which may name a tenant. If that was a transaction and has ended, they go on outside any
+ * request.
  */
 export function outsideCallersContext(store: Store): StoreMethods {
   let inContext = keepAsyncContext()
-  let last: { readonly index: number; readonly digest: string } | null = null
-  const note = (stored: StoredRecord | undefined): void => {
-    if (stored !== undefined) last = { index: stored.index, digest: digestOf(stored) }
+  let lastRecord: { readonly index: number; readonly digest: string } | null = null
+  const noteLastRecord = (stored: StoredRecord | undefined): void => {
+    if (stored !== undefined) lastRecord = { index: stored.index, digest: digestOf(stored) }
   }
 
   /** Leaves the opening's context if only that context fails. Returns the newest records then, and otherwise none. */
   const leaveEndedContext = async (name: string): Promise<readonly StoredRecord[]> => {
-    const known = last
-    const failing = inContext
-    if (known === null || failing === inLoadingContext) return []
-    const read = async (): Promise<unknown> => await store.read(name, known.index)
+    const knownRecord = lastRecord
+    const inFailingContext = inContext
+    if (knownRecord === null || inFailingContext === inLoadingContext) return []
+    const read = async (): Promise<unknown> => await store.read(name, knownRecord.index)
     const records = recordsIn(await inLoadingContext(read).catch(() => null))
     // Without its tenant, the store may have read another database.
-    if (records[0] === undefined || digestOf(records[0]) !== known.digest) return []
-    const [again] = await Promise.allSettled([failing(read)])
-    if (again.status === 'fulfilled') return []
+    if (records[0] === undefined || digestOf(records[0]) !== knownRecord.digest) return []
+    const [secondTry] = await Promise.allSettled([inFailingContext(read)])
+    if (secondTry.status === 'fulfilled') return []
     inContext = inLoadingContext
     return records
   }
 
-  /** @param written - The index of an append. It is not repeated if the store has a record there. */
-  const call = async <Result>(name: string, run: () => Promise<Result>, written = Infinity): Promise<Result> => {
+  /** @param appendIndex - The index of an append. It is not repeated if the store has a record there. */
+  const call = async <Result>(name: string, run: () => Promise<Result>, appendIndex = Infinity): Promise<Result> => {
     const beganAt = performance.now()
     try {
       return await inContext(run)
     } catch (error) {
-      const newest = performance.now() - beganAt < MAX_REFUSAL_MS ? (await leaveEndedContext(name)).at(-1) : undefined
-      if (newest === undefined || newest.index >= written) throw error
+      const hasFailedAtOnce = performance.now() - beganAt < MAX_REFUSAL_MS
+      const records = hasFailedAtOnce ? await leaveEndedContext(name) : []
+      const newestRecord = records.at(-1)
+      if (newestRecord === undefined || newestRecord.index >= appendIndex) throw error
       return await inContext(run)
     }
   }
@@ -59,12 +65,12 @@ export function outsideCallersContext(store: Store): StoreMethods {
   return {
     read: async (name, from) => {
       const records = await call(name, async () => await store.read(name, from))
-      note(recordsIn(records).at(-1))
+      noteLastRecord(recordsIn(records).at(-1))
       return records
     },
     append: async (name, index, record) => {
       const isStored = await call(name, async () => await store.append(name, index, record), index)
-      if (isStored) note({ index, record })
+      if (isStored) noteLastRecord({ index, record })
       return isStored
     },
     trim: async (name, before) => await call(name, async () => await store.trim?.(name, before)),

@@ -1,3 +1,6 @@
+// Follows the records of a block in a store, and authenticates each before it is applied. A store that has lost or
+// replaced a known record may have lost an eviction, so the reader then fails for good.
+
 import { createNotifier } from '../../async/notifier.ts'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import type { KeyWrapper } from '../../ports.ts'
@@ -40,6 +43,12 @@ function warnOfOtherKey({ name, formerWrapper }: Block, before: Position, { head
   )
 }
 
+/** Whether a read from a known record on shows that it is lost. If the read begins later, it was only trimmed. */
+function hasLost(knownPosition: Position, [firstRecord]: readonly StoredRecord[]): boolean {
+  if (firstRecord === undefined) return true
+  return firstRecord.index === knownPosition.index && tagOf(firstRecord) !== knownPosition.tag
+}
+
 export function createStoreReader<State, Event>(
   block: Block,
   store: BlockStore,
@@ -49,70 +58,74 @@ export function createStoreReader<State, Event>(
   const changed = createNotifier()
   let state = rules.initial
   let last: LastRecord | null = null
-  let offered: KeyWrapper | null = null
-  let readAt = clock.now()
+  let offeredWrapper: KeyWrapper | null = null
+  let lastReadAt = clock.now()
   let isFailing = false
   /** The store has a record that this process cannot open. An eviction may follow it. */
   let isBehind = false
   /** A store that went back may have lost an eviction, so this error is final. */
-  let rollback: Error | null = null
+  let rollbackError: Error | null = null
 
   const rolledBack = (): Error =>
-    (rollback ??= new Refusal(
+    (rollbackError ??= new Refusal(
       'STORE_ROLLED_BACK',
       `the store has lost records of "${name}"; if you have restored it, open the block again and repeat the lost changes; otherwise run checkStore, because a driver or a column may change or cut records`,
     ))
-  const advance = ({ position, claimMs, record }: SealedRecord, next: State): void => {
-    state = next
+  const advance = ({ position, claimMs, record }: SealedRecord, nextState: State): void => {
+    state = nextState
     last = { position, claimMs, bytes: record.length, seenAt: performance.now() }
   }
-  const readAfter = async (known: Position | undefined): Promise<readonly StoredRecord[]> => {
-    if (rollback !== null) throw rollback
+  const readAfter = async (knownPosition: Position | undefined): Promise<readonly StoredRecord[]> => {
+    if (rollbackError !== null) throw rollbackError
     // The last known record is read again, because it proves that the store has not gone back.
-    const records = await store.read(known?.index ?? 0)
-    const [first] = records
-    if (known !== undefined && (first === undefined || (first.index === known.index && tagOf(first) !== known.tag)))
-      throw rolledBack()
-    const added = records.filter(({ index }) => index > (known?.index ?? -1))
-    // The records before the last snapshot may have a former unlock key.
-    await inSlices(added.slice(Math.max(0, added.findLastIndex(isSnapshot))), async (stored) => {
-      const opened = await openRecord(block, last?.position ?? null, stored, offered)
-      if (known !== undefined && opened.position.id !== known.id) throw rolledBack()
-      if (last !== null) warnOfOtherKey(block, last.position, opened.position)
-      advance(opened, await replay(rules, isSnapshot(opened) ? rules.initial : state, opened.events))
+    const records = await store.read(knownPosition?.index ?? 0)
+    if (knownPosition !== undefined && hasLost(knownPosition, records)) throw rolledBack()
+    const newRecords = records.filter(({ index }) => index > (knownPosition?.index ?? -1))
+    // The records before the last snapshot may have a former unlock key, so they are skipped.
+    const start = Math.max(0, newRecords.findLastIndex(isSnapshot))
+    await inSlices(newRecords.slice(start), async (stored) => {
+      const openedRecord = await openRecord(block, last?.position ?? null, stored, offeredWrapper)
+      const isOtherState = knownPosition !== undefined && openedRecord.position.id !== knownPosition.id
+      if (isOtherState) throw rolledBack()
+      if (last !== null) warnOfOtherKey(block, last.position, openedRecord.position)
+      const stateBefore = isSnapshot(openedRecord) ? rules.initial : state
+      advance(openedRecord, await replay(rules, stateBefore, openedRecord.events))
     })
-    return added
+    return newRecords
   }
 
   return {
     state: () => state,
     last: () => last,
     readToEnd: async () => {
-      const known = last
+      const lastBefore = last
       try {
-        const added = await readAfter(known?.position)
-        readAt = clock.now()
+        const newRecords = await readAfter(lastBefore?.position)
+        lastReadAt = clock.now()
         isFailing = false
         isBehind = false
-        return added
+        return newRecords
       } catch (error) {
         isFailing = true
         isBehind ||= errorCodeOf(error) !== 'STORE_FAILED'
         throw error
       } finally {
-        if (isFailing || last !== known) changed.notify()
+        if (isFailing || last !== lastBefore) changed.notify()
       }
     },
-    take: (stored, next) => {
-      advance(stored, next)
+    take: (stored, nextState) => {
+      advance(stored, nextState)
       changed.notify()
     },
     offerKey: (wrapper) => {
-      offered = wrapper
+      offeredWrapper = wrapper
     },
     isFailing: () => isFailing,
-    isRolledBack: () => rollback !== null,
+    isRolledBack: () => rollbackError !== null,
     listen: changed.listen,
-    currentUntil: () => (isBehind ? -Infinity : isFailing ? readAt : Infinity),
+    currentUntil: () => {
+      if (isBehind) return -Infinity
+      return isFailing ? lastReadAt : Infinity
+    },
   }
 }

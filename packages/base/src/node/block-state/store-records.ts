@@ -1,3 +1,6 @@
+// Encrypts and decrypts the records of a block in a store. Each record is bound to its index, and each after a snapshot
+// also to the tag before it. So the database cannot change or reorder records, or drop one from the middle, unnoticed.
+
 import { randomUUID } from 'node:crypto'
 import type { KeyWrapper } from '../../ports.ts'
 import { openBox, sealBox, sealList } from '../block/aes-box.ts'
@@ -74,7 +77,8 @@ export async function sealSnapshot(
   wrapper: KeyWrapper | null,
 ): Promise<SealedRecord> {
   const header = await createHeader(block, wrapper, 1)
-  const [index, id] = before === null ? [0, randomUUID()] : [before.index + 1, before.id]
+  const index = before === null ? 0 : before.index + 1
+  const id = before === null ? randomUUID() : before.id
   const box = await sealList(
     header.key,
     [`{"id":${JSON.stringify(id)},"events":`, events, '}'],
@@ -89,7 +93,8 @@ export async function sealSnapshot(
 export function sealEvents(before: Position, json: string, claimMs?: number): SealedRecord {
   const { header, id, tag } = before
   const index = before.index + 1
-  const text = `{"id":${JSON.stringify(id)},"events":${json}${claimMs === undefined ? '' : `,"claimMs":${claimMs}`}}`
+  const claimField = claimMs === undefined ? '' : `,"claimMs":${claimMs}`
+  const text = `{"id":${JSON.stringify(id)},"events":${json}${claimField}}`
   const box = sealBox(header.key, Buffer.from(text), `${header.line} ${index} ${tag}`)
   const stored = { index, record: Buffer.concat([LINE_END, box]) }
   return { index, record: stored.record, claimMs, position: positionAfter(before, stored) }
@@ -98,13 +103,13 @@ export function sealEvents(before: Position, json: string, claimMs?: number): Se
 /**
  * Authenticates and decrypts a snapshot, or the record that follows `before`.
  *
- * @param offered - A further key that may open a snapshot.
+ * @param offeredWrapper - A further key that may open a snapshot.
  */
 export async function openRecord(
   block: Block,
   before: Position | null,
   stored: StoredRecord,
-  offered: KeyWrapper | null = null,
+  offeredWrapper: KeyWrapper | null = null,
 ): Promise<OpenRecord> {
   const { index, record } = stored
   const lineEnd = record.indexOf(LF)
@@ -114,8 +119,10 @@ export async function openRecord(
     if (plain === null) throw damaged(block)
     return parseRecord(plain) as Content
   }
-  if (lineEnd > 0) {
-    const header = await decodeHeader(block, Buffer.from(record.subarray(0, lineEnd)).toString('latin1'), offered)
+  const hasHeaderLine = lineEnd > 0
+  if (hasHeaderLine) {
+    const headerLine = Buffer.from(record.subarray(0, lineEnd)).toString('latin1')
+    const header = await decodeHeader(block, headerLine, offeredWrapper)
     const { id, events } = decrypt(header, String(index))
     return { index, record, events, position: positionAtSnapshot(block, stored, header, id) }
   }

@@ -1,3 +1,6 @@
+// The housekeeping of a block in a store: it polls for the changes of other processes, repeats a failed trim, and
+// pauses a busy writer so that the others get a turn.
+
 import { onAbort } from '../../async/signals.ts'
 import type { Block } from '../block/open-block.ts'
 import { pause } from '../pauses.ts'
@@ -38,14 +41,14 @@ const TRIM_PAUSE_MS = 60_000
 
 /** Old records may hold a removed secret, or have a former unlock key. So a failed `trim` warns, and is repeated. */
 export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
-  let failed: { readonly before: number; readonly at: number } | null = null
+  let failedTrim: { readonly before: number; readonly at: number } | null = null
   let trimmedBefore = 0
   let damage: ChangedRecordError | null = null
-  const attempt = async (before: number): Promise<void> => {
+  const attemptTrim = async (before: number): Promise<void> => {
     if (before <= trimmedBefore) return
-    failed = { before, at: clock.now() }
+    failedTrim = { before, at: clock.now() }
     await store.trim(before)
-    failed = null
+    failedTrim = null
     trimmedBefore = before
   }
   return {
@@ -53,7 +56,7 @@ export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
     trim: async (before) => {
       damage = null
       try {
-        await attempt(before)
+        await attemptTrim(before)
       } catch (error) {
         const { cause } = error as Error
         if (cause instanceof ChangedRecordError) damage = cause
@@ -61,8 +64,8 @@ export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
       }
     },
     repeatTrim: async (): Promise<void> => {
-      if (failed !== null && Math.abs(clock.now() - failed.at) >= TRIM_PAUSE_MS)
-        await attempt(failed.before).catch(() => undefined)
+      if (failedTrim !== null && Math.abs(clock.now() - failedTrim.at) >= TRIM_PAUSE_MS)
+        await attemptTrim(failedTrim.before).catch(() => undefined)
     },
   }
 }
@@ -73,7 +76,7 @@ const MAX_REST_MS = 250
 
 interface Pacer {
   /** Notes a write that began at this value of `performance.now()`, and has just ended. */
-  readonly wrote: (began: number) => void
+  readonly wrote: (beganAt: number) => void
   readonly restIfDue: () => Promise<void>
 }
 
@@ -82,17 +85,19 @@ interface Pacer {
  * would win each further one, and an eviction of another process would never be stored.
  */
 export function createPacer(): Pacer {
-  let streakBegan = 0
+  let streakBeganAt = 0
   let endedAt = -Infinity
   let restMs = 0
   return {
-    wrote: (began) => {
-      if (began - endedAt >= restMs) streakBegan = began
+    wrote: (beganAt) => {
+      if (beganAt - endedAt >= restMs) streakBeganAt = beganAt
       endedAt = performance.now()
-      restMs = Math.min(WRITES_PER_REST * (endedAt - began), MAX_REST_MS)
+      restMs = Math.min(WRITES_PER_REST * (endedAt - beganAt), MAX_REST_MS)
     },
     restIfDue: async () => {
-      const leftMs = endedAt - streakBegan > MAX_STREAK_MS ? endedAt + restMs - performance.now() : 0
+      const isLongStreak = endedAt - streakBeganAt > MAX_STREAK_MS
+      if (!isLongStreak) return
+      const leftMs = endedAt + restMs - performance.now()
       if (leftMs <= 0) return
       endedAt = -Infinity
       await pause(leftMs)

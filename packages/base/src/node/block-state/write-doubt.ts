@@ -15,30 +15,32 @@ export interface WriteDoubt {
   readonly acknowledged: () => void
 }
 
-/** Emits `missed` when the index of a failed change gets a record that the store has not acknowledged to this process. */
+/**
+ * Emits `missed` when the index of a failed change gets a record that the store has not acknowledged to this process.
+ */
 export function createWriteDoubt(reader: Pick<StoreReader<unknown>, 'last' | 'listen'>, emit?: Emit): WriteDoubt {
   let doubtfulIndex = -1
-  let lacksEvents = false
+  let owesMissedEvent = false
   const isOpen = (): boolean => doubtfulIndex > (reader.last()?.position.index ?? -1)
   // The event belongs to no caller, and any caller's read may find the record.
-  const send = emit && bindContext(emit)
-  const report = (): void => {
-    if (!lacksEvents || isOpen()) return
-    lacksEvents = false
-    send?.({ event: 'missed', count: 1 })
+  const emitAsBlock = emit && bindContext(emit)
+  const reportIfSettled = (): void => {
+    if (!owesMissedEvent || isOpen()) return
+    owesMissedEvent = false
+    emitAsBlock?.({ event: 'missed', count: 1 })
   }
-  reader.listen(report)
+  reader.listen(reportIfSettled)
   return {
     isOpen,
     appendFailed: (index, error) => {
       if (!isRefusedWrite(error)) doubtfulIndex = index
     },
     callFailed: (index) => {
-      lacksEvents ||= index === doubtfulIndex
-      report()
+      owesMissedEvent ||= index === doubtfulIndex
+      reportIfSettled()
     },
     acknowledged: () => {
-      lacksEvents = false
+      owesMissedEvent = false
     },
   }
 }

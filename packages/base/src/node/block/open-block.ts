@@ -201,6 +201,18 @@ function reportKeyChange({ name, emit, store }: Pick<Block, 'emit' | 'name' | 's
     emitWarning(`the store has no method trim, so the older records of "${name}" still open as before; add trim`)
 }
 
+function throwUnlessKeyFitsLock(
+  label: string,
+  isFileLocked: boolean,
+  wrapper: KeyWrapper | null,
+  Refusal: BlockErrorClass,
+): void {
+  if (isFileLocked && wrapper === null) throw new Refusal('KEY_FILE_LOCKED', `${label} is locked; give unlockKey`)
+  // Accepting the file would let an attacker with write access replace a locked state with an own state.
+  if (!isFileLocked && wrapper !== null)
+    throw new Refusal('NOT_LOCKED', `${label} is not locked; open it without an unlock key, then call lock`)
+}
+
 /** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
 export async function openBlock<Opened>(
   name: BlockName,
@@ -265,13 +277,8 @@ export async function openBlock<Opened>(
     }
     return { lock, close, [Symbol.asyncDispose]: close }
   }
-  const checkLocked = (isFileLocked: boolean): void => {
-    const what = `the block "${name}" in ${directory}`
-    if (isFileLocked && wrapper === null) throw new Refusal('KEY_FILE_LOCKED', `${what} is locked; give unlockKey`)
-    // Accepting the file would let an attacker with write access replace a locked state with an own state.
-    if (!isFileLocked && wrapper !== null)
-      throw new Refusal('NOT_LOCKED', `${what} is not locked; open it without an unlock key, then call lock`)
-  }
+  const checkLocked = (isFileLocked: boolean): void =>
+    throwUnlessKeyFitsLock(`the block "${name}" in ${directory}`, isFileLocked, wrapper, Refusal)
   try {
     const opened = await open({
       name,
