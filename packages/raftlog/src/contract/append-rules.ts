@@ -1,3 +1,6 @@
+// The rules that each implementation of the log checks before a write. They keep Raft safe: no gap, no replaced entry
+// that is committed or in a snapshot, no lower term, and no second vote in one term.
+
 import { checkStringOrNumber, isBytes } from '@leastwise/base'
 import {
   MAX_ENTRY_BYTES,
@@ -19,27 +22,31 @@ export function checkEntries(entries: readonly Uint8Array[]): void {
   if (entries.length === 0 || entries.length > MAX_FRAME_ENTRIES) {
     throw new RangeError(`an append takes 1 to ${MAX_FRAME_ENTRIES} entries, got ${entries.length}`)
   }
-  let total = 0
-  for (const data of entries) total += data.length
-  if (total > MAX_ENTRY_BYTES) {
-    throw new RaftLogError('ENTRY_TOO_LARGE', `entries hold ${total} bytes together; keep them to ${MAX_ENTRY_BYTES}`)
+  let totalBytes = 0
+  for (const data of entries) totalBytes += data.length
+  if (totalBytes > MAX_ENTRY_BYTES) {
+    throw new RaftLogError(
+      'ENTRY_TOO_LARGE',
+      `entries hold ${totalBytes} bytes together; keep them to ${MAX_ENTRY_BYTES}`,
+    )
   }
 }
 
-/** Checks that a term is in range, and not lower than the term `last`. */
-export function checkTerm(term: bigint, last: bigint): void {
+/** Checks that a term is in range, and not lower than that of the previous entry. */
+export function checkTerm(term: bigint, previousTerm: bigint): void {
   if (typeof term !== 'bigint') throw new TypeError('term must be a bigint')
-  if (term < 1n || term > MAX_INDEX || term < last) throw new RangeError('term must be at least 1 and never decrease')
+  if (term < 1n || term > MAX_INDEX || term < previousTerm)
+    throw new RangeError('term must be at least 1 and never decrease')
 }
 
-/** Checks that a snapshot covers only durable entries, has at least the index `least`, and is not too large. */
-export function checkSnapshot(snapshot: Snapshot, least: bigint, lastIndex: bigint, lastTerm: bigint): void {
+/** Checks that a snapshot covers only durable entries, has at least the index `minIndex`, and is not too large. */
+export function checkSnapshot(snapshot: Snapshot, minIndex: bigint, lastIndex: bigint, lastTerm: bigint): void {
   if (!isBytes(snapshot.data)) throw new TypeError('snapshot data must be a Uint8Array')
   if (typeof snapshot.index !== 'bigint' || typeof snapshot.term !== 'bigint') {
     throw new TypeError('snapshot index and term must be bigint')
   }
-  if (snapshot.index < 1n || snapshot.index < least || snapshot.index > lastIndex) {
-    throw new RangeError(`snapshot index must be between ${String(least)} and ${String(lastIndex)}`)
+  if (snapshot.index < 1n || snapshot.index < minIndex || snapshot.index > lastIndex) {
+    throw new RangeError(`snapshot index must be between ${String(minIndex)} and ${String(lastIndex)}`)
   }
   if (snapshot.term < 1n || snapshot.term > lastTerm) throw new RangeError('snapshot term must match a term of the log')
   if (snapshot.data.length > MAX_SNAPSHOT_BYTES) {
@@ -51,11 +58,13 @@ export function checkSnapshot(snapshot: Snapshot, least: bigint, lastIndex: bigi
  * Gives a snapshot the term of its entry, where that is known. A host may pass the log's last term instead. Raft would
  * then take a committed entry for a conflicting one.
  */
-export const withTrueTerm = ({ index, term, data }: Snapshot, ofEntry: bigint | null | undefined): Snapshot => ({
+export const withTrueTerm = ({ index, term, data }: Snapshot, termOfEntry: bigint | null | undefined): Snapshot => ({
   index,
-  term: ofEntry ?? term,
+  term: termOfEntry ?? term,
   data,
 })
+
+const higherOf = (one: bigint, other: bigint): bigint => (one > other ? one : other)
 
 /** The indices that limit where an append may begin: after `snapshot` and `commit`, and at most at `last + 1`. */
 export interface AppendBounds {
@@ -72,46 +81,48 @@ export interface AppendBounds {
  */
 export function settledIndex(last: Position, state: HardState | null, snapshot: Position | null): bigint {
   if (state === null) return last.index
-  const covered = snapshot?.index ?? 0n
-  return state.commit > covered ? state.commit : covered
+  return higherOf(state.commit, snapshot?.index ?? 0n)
 }
 
 /** Checks that an append at index `at` leaves no gap, and replaces no entry that is committed or in a snapshot. */
 export function checkAt(at: bigint, { snapshot, commit, last }: AppendBounds): void {
   if (typeof at !== 'bigint') throw new TypeError('at must be a bigint')
-  const final = snapshot > commit ? snapshot : commit
-  if (at <= final || at > last + 1n) {
-    throw new RangeError(`an append must begin between ${String(final + 1n)} and ${String(last + 1n)}`)
+  const lastSettledIndex = higherOf(snapshot, commit)
+  if (at <= lastSettledIndex || at > last + 1n) {
+    throw new RangeError(`an append must begin between ${String(lastSettledIndex + 1n)} and ${String(last + 1n)}`)
   }
 }
 
 /** Checks that a truncation from the index `from` on drops no entry that is committed or in a snapshot. */
 export function checkTruncation(from: bigint, { snapshot, commit }: Omit<AppendBounds, 'last'>): void {
   checkIndex(from)
-  const final = snapshot > commit ? snapshot : commit
-  if (from <= final)
-    throw new RangeError(`entries up to ${String(final)} are committed; truncate from ${String(final + 1n)} or later`)
+  const lastSettledIndex = higherOf(snapshot, commit)
+  if (from <= lastSettledIndex)
+    throw new RangeError(
+      `entries up to ${String(lastSettledIndex)} are committed; truncate from ${String(lastSettledIndex + 1n)} or later`,
+    )
 }
 
 /** Checks that a hard state lowers no term or commit index, changes no vote, and commits no index after `last`. */
-export function checkState(state: HardState, before: HardState | null, last: bigint): void {
+export function checkState(state: HardState, previousState: HardState | null, last: bigint): void {
   const { term, vote, commit } = state
   if (typeof term !== 'bigint' || typeof commit !== 'bigint') throw new TypeError('term and commit must be bigint')
   if (vote !== null) checkStringOrNumber('vote', vote)
   if (vote !== null && !isLogId(vote)) throw new RangeError('vote must be 1 to 64 visible ASCII characters, or null')
-  if (term < (before?.term ?? 0n) || term > MAX_INDEX)
+  if (term < (previousState?.term ?? 0n) || term > MAX_INDEX)
     throw new RangeError('term of the hard state must never decrease')
-  if (commit < (before?.commit ?? 0n) || commit > last) {
+  if (commit < (previousState?.commit ?? 0n) || commit > last) {
     throw new RangeError('commit must never decrease, or exceed the last index of the log')
   }
-  if (term === before?.term && before.vote !== null && vote !== before.vote) {
+  const hasVotedInTerm = term === previousState?.term && previousState.vote !== null
+  if (hasVotedInTerm && vote !== previousState.vote) {
     throw new RangeError('vote must not change within a term')
   }
 }
 
 /** Checks that a snapshot from another node is newer than the local snapshot, and covers all committed entries. */
-export function checkInstalled(snapshot: Snapshot, newest: bigint, commit: bigint): void {
-  checkSnapshot(snapshot, newest + 1n, MAX_INDEX - 1n, MAX_INDEX)
+export function checkInstalled(snapshot: Snapshot, localSnapshotIndex: bigint, commit: bigint): void {
+  checkSnapshot(snapshot, localSnapshotIndex + 1n, MAX_INDEX - 1n, MAX_INDEX)
   if (snapshot.index < commit) throw new RangeError('an installed snapshot must include all committed entries')
 }
 

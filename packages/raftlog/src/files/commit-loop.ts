@@ -1,3 +1,7 @@
+// The only writer at the end of a log. Appends that arrive during a write share the next frame and its flush. An append
+// resolves only when its frame is durable. The first failure stops the loop, because the end of the file is then
+// unknown.
+
 import { keepAsyncContext } from '@leastwise/base'
 import type { Appended } from '../contract/sealed-log.ts'
 import { GROUP_COMMIT_BYTES, MAX_FRAME_ENTRIES } from '../entry.ts'
@@ -39,7 +43,7 @@ export interface CommitLoop {
   readonly append: (
     entries: readonly Uint8Array[],
     term: bigint,
-    more?: { readonly at?: bigint | undefined; readonly state?: HardState | undefined },
+    options?: { readonly at?: bigint | undefined; readonly state?: HardState | undefined },
   ) => Queued
   /** Sets the index of the next entry. The queue must be empty. */
   readonly skipTo: (index: bigint) => void
@@ -51,12 +55,13 @@ export interface CommitLoop {
   readonly failure: () => RaftLogError | null
 }
 
-interface OpenCommit {
+/** A frame that waits in the queue, and may still take entries. `buffer` holds its plaintext. */
+interface QueuedFrame {
   readonly kind: 'commit'
   readonly index: bigint
   readonly term: bigint
   count: number
-  used: number
+  usedBytes: number
   buffer: Uint8Array
   view: DataView
   state: HardState | null
@@ -78,7 +83,7 @@ const KEPT_BUFFER_BYTES = 2 * GROUP_COMMIT_BYTES
 // Two buffers are enough: one is written to disk while the other is filled.
 const KEPT_BUFFERS = 2
 
-const NOTHING_MORE = {} as const
+const NO_OPTIONS = {} as const
 
 /**
  * Returns a function that starts `run` in the present async context, once at a time. A frame has the entries of many
@@ -86,47 +91,56 @@ const NOTHING_MORE = {} as const
  */
 function inThisContext(run: () => Promise<void>): () => Promise<void> {
   let start = (): void => undefined
-  const prepare = (): Promise<void> =>
-    new Promise<void>((resolve) => (start = resolve)).then(() => {
-      prepared = prepare()
+  // A continuation runs in the context in which it was attached. So each run attaches the next one beforehand.
+  const prepare = (): Promise<void> => {
+    const started = new Promise<void>((resolve) => {
+      start = resolve
+    })
+    return started.then(() => {
+      nextRun = prepare()
       return run()
     })
-  let prepared = prepare()
+  }
+  let nextRun = prepare()
   return () => {
     start()
-    return prepared
+    return nextRun
   }
 }
 
 export function commitLoop(parts: CommitLoopParts): CommitLoop {
-  const queue: (OpenCommit | Task)[] = []
-  const spare: Uint8Array[] = []
+  const queue: (QueuedFrame | Task)[] = []
+  const spareBuffers: Uint8Array[] = []
   let nextIndex = parts.nextIndex
   let failure: RaftLogError | null = null
   let running: Promise<void> | null = null
 
-  const stop = (reason: unknown, current: OpenCommit | Task | undefined): void => {
+  const stop = (reason: unknown, failedJob: QueuedFrame | Task): void => {
     failure = new RaftLogError('LOG_FAILED', 'the log stopped after a failed write; open it again', { cause: reason })
-    for (const job of [...(current === undefined ? [] : [current]), ...queue.splice(0)]) job.reject(reason)
+    failedJob.reject(reason)
+    for (const job of queue.splice(0)) job.reject(reason)
   }
 
-  const commit = async (job: OpenCommit): Promise<void> => {
-    const { index, term, count, state } = job
-    if (state !== null) add(job, encodeHardState(state))
-    const body = job.buffer.subarray(0, job.used)
+  const writeFrame = async (frame: QueuedFrame): Promise<void> => {
+    const { index, term, count, state } = frame
+    if (state !== null) addBytes(frame, encodeHardState(state))
+    const body = frame.buffer.subarray(0, frame.usedBytes)
     await parts.commit({ index, term, count, body, state })
+    // The buffer is reused, and the plaintext must not stay in it.
     body.fill(0)
-    if (job.buffer.length <= KEPT_BUFFER_BYTES && spare.length < KEPT_BUFFERS) spare.push(job.buffer)
-    job.resolve()
+    const isWorthKeeping = frame.buffer.length <= KEPT_BUFFER_BYTES && spareBuffers.length < KEPT_BUFFERS
+    if (isWorthKeeping) spareBuffers.push(frame.buffer)
+    frame.resolve()
   }
 
-  const run = async (): Promise<void> => {
+  const drainQueue = async (): Promise<void> => {
     while (queue.length > 0) {
       await parts.turn()
       const job = queue.shift()
       if (job === undefined) break
       try {
-        await (job.kind === 'task' ? job.run() : commit(job))
+        if (job.kind === 'task') await job.run()
+        else await writeFrame(job)
       } catch (error) {
         stop(error, job)
         break
@@ -135,20 +149,19 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
     running = null
   }
 
-  const start = inThisContext(run)
+  const start = inThisContext(drainQueue)
 
-  const openCommit = (term: bigint, count: number, size: number, mayJoin: boolean): OpenCommit => {
-    const last = queue.at(-1)
-    const joins =
-      mayJoin &&
-      last?.kind === 'commit' &&
-      last.term === term &&
-      last.count + count <= MAX_FRAME_ENTRIES &&
-      last.used + size <= GROUP_COMMIT_BYTES
-    if (joins) return last
-    const fresh = emptyCommit(nextIndex, term, spare.pop() ?? new Uint8Array(FIRST_BUFFER_BYTES))
-    queue.push(fresh)
-    return fresh
+  const queueNewFrame = (index: bigint, term: bigint): QueuedFrame => {
+    const frame = emptyFrame(index, term, spareBuffers.pop() ?? new Uint8Array(FIRST_BUFFER_BYTES))
+    queue.push(frame)
+    return frame
+  }
+  /** Returns the frame at the end of the queue, if these entries fit into it. */
+  const frameToJoin = (term: bigint, count: number, addedBytes: number): QueuedFrame | null => {
+    const lastJob = queue.at(-1)
+    if (lastJob?.kind !== 'commit' || lastJob.term !== term) return null
+    const hasRoom = lastJob.count + count <= MAX_FRAME_ENTRIES && lastJob.usedBytes + addedBytes <= GROUP_COMMIT_BYTES
+    return hasRoom ? lastJob : null
   }
 
   return {
@@ -173,32 +186,25 @@ export function commitLoop(parts: CommitLoopParts): CommitLoop {
     skipTo: (index) => {
       nextIndex = index
     },
-    append: (entries, term, { at, state } = NOTHING_MORE) => {
+    append: (entries, term, { at, state } = NO_OPTIONS) => {
       if (failure !== null) throw failure
-      let size = 0
-      for (const data of entries) size += ENTRY_OVERHEAD_BYTES + data.length
-      const mayJoin = at === undefined || at === nextIndex
+      let addedBytes = 0
+      for (const data of entries) addedBytes += ENTRY_OVERHEAD_BYTES + data.length
       const first = at ?? nextIndex
-      nextIndex = first
-      const job = openCommit(term, entries.length, size, mayJoin)
-      if (job.used + size > job.buffer.length) grow(job, job.used + size)
-      // Copy the entries now, so that the caller can change its buffers after the call.
-      for (const data of entries) {
-        job.view.setUint32(job.used, data.length)
-        job.buffer.set(data, job.used + ENTRY_OVERHEAD_BYTES)
-        job.used += ENTRY_OVERHEAD_BYTES + data.length
-      }
-      job.count += entries.length
-      job.state = state ?? job.state
+      const replacesEntries = first !== nextIndex
+      const sharedFrame = replacesEntries ? null : frameToJoin(term, entries.length, addedBytes)
+      const frame = sharedFrame ?? queueNewFrame(first, term)
+      addEntries(frame, entries, addedBytes)
+      frame.state = state ?? frame.state
       const last = entries.length === 1 ? first : first + BigInt(entries.length - 1)
       nextIndex = last + 1n
       running ??= start()
-      return { first, last, durable: job.durable }
+      return { first, last, durable: frame.durable }
     },
   }
 }
 
-function emptyCommit(index: bigint, term: bigint, buffer: Uint8Array): OpenCommit {
+function emptyFrame(index: bigint, term: bigint, buffer: Uint8Array): QueuedFrame {
   let resolve: () => void = () => undefined
   let reject: (reason: unknown) => void = () => undefined
   const durable = new Promise<void>((resolveIt, rejectIt) => {
@@ -211,7 +217,7 @@ function emptyCommit(index: bigint, term: bigint, buffer: Uint8Array): OpenCommi
     index,
     term,
     count: 0,
-    used: 0,
+    usedBytes: 0,
     buffer,
     view,
     state: null,
@@ -223,17 +229,29 @@ function emptyCommit(index: bigint, term: bigint, buffer: Uint8Array): OpenCommi
 
 const viewOf = (buffer: Uint8Array): DataView => new DataView(buffer.buffer, buffer.byteOffset)
 
-function add(job: OpenCommit, bytes: Uint8Array): void {
-  const needed = job.used + bytes.length
-  if (needed > job.buffer.length) grow(job, needed)
-  job.buffer.set(bytes, job.used)
-  job.used = needed
+/** Copies the entries at once, so that the caller can change its buffers after the call. */
+function addEntries(frame: QueuedFrame, entries: readonly Uint8Array[], addedBytes: number): void {
+  if (frame.usedBytes + addedBytes > frame.buffer.length) growBuffer(frame, frame.usedBytes + addedBytes)
+  for (const data of entries) {
+    frame.view.setUint32(frame.usedBytes, data.length)
+    frame.buffer.set(data, frame.usedBytes + ENTRY_OVERHEAD_BYTES)
+    frame.usedBytes += ENTRY_OVERHEAD_BYTES + data.length
+  }
+  frame.count += entries.length
 }
 
-function grow(job: OpenCommit, needed: number): void {
-  const larger = new Uint8Array(Math.max(needed, Math.min(job.buffer.length * 2, GROUP_COMMIT_BYTES)))
-  larger.set(job.buffer.subarray(0, job.used))
-  job.buffer.fill(0)
-  job.buffer = larger
-  job.view = viewOf(larger)
+function addBytes(frame: QueuedFrame, bytes: Uint8Array): void {
+  const neededBytes = frame.usedBytes + bytes.length
+  if (neededBytes > frame.buffer.length) growBuffer(frame, neededBytes)
+  frame.buffer.set(bytes, frame.usedBytes)
+  frame.usedBytes = neededBytes
+}
+
+function growBuffer(frame: QueuedFrame, neededBytes: number): void {
+  const doubledBytes = Math.min(frame.buffer.length * 2, GROUP_COMMIT_BYTES)
+  const largerBuffer = new Uint8Array(Math.max(neededBytes, doubledBytes))
+  largerBuffer.set(frame.buffer.subarray(0, frame.usedBytes))
+  frame.buffer.fill(0)
+  frame.buffer = largerBuffer
+  frame.view = viewOf(largerBuffer)
 }

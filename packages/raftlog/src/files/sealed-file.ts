@@ -1,4 +1,6 @@
-import { RaftLogError } from '../errors.ts'
+// Writes one encrypted file: a header, and then frames. Each frame authenticates the tag of the one before it, so
+// nobody without the key can reorder frames, or remove one from the middle.
+
 import { SALT_BYTES } from '../format/data-key.ts'
 import {
   type DecodedHeader,
@@ -9,8 +11,9 @@ import {
   hasNewGeneration,
 } from '../format/file-header.ts'
 import { temporaryName } from '../format/file-names.ts'
-import { FRAME_HEAD_BYTES, type FrameContext, type FrameHead, nonceKeyOf, sealFrame } from '../format/frame.ts'
+import { type FrameContext, type FrameHead, nonceKeyOf, sealFrame } from '../format/frame.ts'
 import type { AppendHandle } from '../ports.ts'
+import { createFileTail } from './file-tail.ts'
 import type { LogWriter } from './log-context.ts'
 import type { SpareFile } from './spare-files.ts'
 
@@ -45,10 +48,10 @@ export interface SealedFile {
    */
   readonly cutAhead: () => Promise<boolean>
   /**
-   * Flushes the file, and renames it from its temporary name to its final name, or to `as`. So the file appears
-   * complete or not at all. Resolves when the rename is durable.
+   * Flushes the file, and renames it from its temporary name to its final name, or to `finalName`. So the file
+   * appears complete or not at all. Resolves when the rename is durable.
    */
-  readonly publish: (as?: string) => Promise<void>
+  readonly publish: (finalName?: string) => Promise<void>
   /** Closes the file, and removes it unless it was published. */
   readonly discard: () => Promise<void>
   readonly close: () => Promise<void>
@@ -57,25 +60,11 @@ export interface SealedFile {
 /** The header fields that the caller chooses for a new file. `createSealedFile` sets the key id, salt and version. */
 export type NewFile = Pick<FileHeader, 'kind' | 'sequence' | 'index' | 'term' | 'previous'>
 
-// Preallocation is worthwhile only if one step has room for this many frames. With fewer, writing the zeros costs about
-// as much as it saves.
-const FRAMES_A_STEP = 16
-
-/**
- * Returns how many zeros to write after a frame that ends at `end`, in a reused file whose old content ends at
- * `bottom`. The zeros cover one frame head, so that old content is not mistaken for an unfinished frame. They continue
- * to the end of the block, because a partial write of a block would make the system read it first.
- */
-const zerosBehind = (end: number, bottom: number, blockBytes: number): number => {
-  const until = Math.ceil((end + FRAME_HEAD_BYTES) / blockBytes) * blockBytes
-  return Math.max(0, Math.min(until, bottom) - end)
-}
-
 /** Creates a file under its temporary name, or reuses the file `spare`, and writes its header. */
 export async function createSealedFile(
   log: LogWriter,
   name: string,
-  wanted: NewFile,
+  headerFields: NewFile,
   spare: SpareFile | null = null,
 ): Promise<SealedFile> {
   const { suite, files, clusterId, logId } = log
@@ -83,92 +72,63 @@ export async function createSealedFile(
   const salt = log.random.bytes(SALT_BYTES)
   // The generation number distinguishes new frames from the old content, and comes from the salt. About one salt in
   // millions gives an unusable generation. The spare file is then emptied instead of overwritten.
-  const below = spare !== null && hasNewGeneration({ salt }, spare.life) ? spare : null
-  const over = below?.life ?? null
+  const reusedFile = spare !== null && hasNewGeneration({ salt }, spare.life) ? spare : null
+  const oldGeneration = reusedFile?.life ?? null
   const keyId = Uint8Array.from(keyIdText.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16))
-  const header: FileHeader = { ...wanted, keyId, salt, over, clusterId, logId }
+  const header: FileHeader = { ...headerFields, keyId, salt, over: oldGeneration, clusterId, logId }
   const key = await log.keys.fileKey(keyIdText, fileKeyContext(header, suite))
-  const encoded = encodeHeader(header, key, suite)
-  const headerHash = suite.sha256(encoded.bytes)
+  const encodedHeader = encodeHeader(header, key, suite)
+  const headerHash = suite.sha256(encodedHeader.bytes)
   const context: FrameContext = { key, headerHash, life: generationOf(header), nonceKey: nonceKeyOf(key) }
 
-  let tag = encoded.tag
-  let sizeBytes = encoded.bytes.length
+  let tag = encodedHeader.tag
+  let sizeBytes = encodedHeader.bytes.length
   let frames = 0
   let lastFrameBytes = 0
-  // `bottom` is the end of the old content. `reach` is the end of the old content or of the preallocated zeros.
-  let bottom = below?.sizeBytes ?? 0
-  let reach = bottom
-  let mayFill = true
-  let isAhead = below !== null
   let isSynced = false
-  const temporary = spare?.name ?? temporaryName(name)
+  const nameWhileWriting = spare?.name ?? temporaryName(name)
   const handle: AppendHandle =
-    below === null || files.reuse === undefined ? await files.create(temporary) : await files.reuse(temporary)
-  const blockBytes = handle.ahead?.blockBytes ?? 1
+    reusedFile === null || files.reuse === undefined
+      ? await files.create(nameWhileWriting)
+      : await files.reuse(nameWhileWriting)
+  const tail = createFileTail(handle, reusedFile)
   const sync: AppendHandle['sync'] = async () => {
     await handle.sync()
     isSynced = true
   }
   const discard = async (): Promise<void> => {
     await handle.close()
-    await files.remove(temporary)
+    await files.remove(nameWhileWriting)
   }
   try {
-    await handle.append([encoded.bytes], zerosBehind(sizeBytes, bottom, blockBytes))
+    await handle.append([encodedHeader.bytes], tail.zerosAfter(sizeBytes))
   } catch (error) {
     await discard().catch(() => undefined)
     throw error
   }
   return {
     name,
-    header: { ...header, tag: encoded.tag, lengthBytes: encoded.bytes.length },
+    header: { ...header, tag: encodedHeader.tag, lengthBytes: encodedHeader.bytes.length },
     sizeBytes: () => sizeBytes,
     frames: () => frames,
     tag: () => tag,
     write: async (head, body) => {
-      const sealed = sealFrame(
-        context,
-        { number: frames, previous: tag },
-        { ...head, bodyBytes: body.length },
-        body,
-        suite,
-      )
+      const place = { number: frames, previous: tag }
+      const frame = sealFrame(context, place, { ...head, bodyBytes: body.length }, body, suite)
       frames += 1
       isSynced = false
-      await handle.append(sealed.parts, zerosBehind(sizeBytes + sealed.lengthBytes, bottom, blockBytes))
-      tag = new Uint8Array(sealed.tag)
-      sizeBytes += sealed.lengthBytes
-      key.release?.(sealed.body)
-      lastFrameBytes = sealed.lengthBytes
+      await handle.append(frame.parts, tail.zerosAfter(sizeBytes + frame.lengthBytes))
+      tag = new Uint8Array(frame.tag)
+      sizeBytes += frame.lengthBytes
+      key.release?.(frame.body)
+      lastFrameBytes = frame.lengthBytes
     },
     sync,
-    fillAhead: async () => {
-      const { ahead } = handle
-      if (ahead === undefined || !mayFill || reach - sizeBytes >= lastFrameBytes) return
-      if (lastFrameBytes * FRAMES_A_STEP > ahead.stepBytes) return
-      isAhead = true
-      try {
-        await ahead.fill()
-        reach = Math.max(reach, sizeBytes + ahead.stepBytes)
-      } catch (error) {
-        // Preallocation is optional, and the disk may still have room for entries. So a full disk does not stop the log
-        // here.
-        if (!(error instanceof RaftLogError && error.code === 'DISK_FULL')) throw error
-        mayFill = false
-      }
-    },
-    cutAhead: async () => {
-      if (handle.ahead === undefined || !isAhead) return false
-      await handle.ahead.cut()
-      isAhead = false
-      bottom = 0
-      reach = 0
-      return true
-    },
-    publish: async (as = name) => {
+    fillAhead: () => tail.preallocate(sizeBytes, lastFrameBytes),
+    cutAhead: tail.cut,
+    publish: async (finalName = name) => {
       if (!isSynced) await sync()
-      await files.rename(temporary, as)
+      await files.rename(nameWhileWriting, finalName)
       await files.syncDirectory()
     },
     discard,

@@ -1,3 +1,6 @@
+// Begins a segment file. It gets its final name only with its first frames in it, so a crash leaves all of them or
+// none.
+
 import { formatHex } from '@leastwise/base'
 import { segmentName } from '../format/file-names.ts'
 import { FRAME_TYPE } from '../format/frame.ts'
@@ -8,7 +11,7 @@ import type { LogContext } from './log-context.ts'
 import { createSealedFile, type NewFile, type SealedFile } from './sealed-file.ts'
 import type { SpareFile } from './spare-files.ts'
 
-export const described = (file: SealedFile): Segment => ({
+export const segmentOf = (file: SealedFile): Segment => ({
   name: file.name,
   header: file.header,
   keyId: formatHex(file.header.keyId),
@@ -16,7 +19,8 @@ export const described = (file: SealedFile): Segment => ({
 })
 
 export async function writeCommit(file: SealedFile, { index, term, count, body, state }: Commit): Promise<void> {
-  await file.write({ type: state === null ? FRAME_TYPE.entries : FRAME_TYPE.state, count, index, term }, body)
+  const type = state === null ? FRAME_TYPE.entries : FRAME_TYPE.state
+  await file.write({ type, count, index, term }, body)
 }
 
 /** The content with which a new segment gets its final name. */
@@ -26,23 +30,23 @@ export interface FirstFrames {
   readonly commit?: Commit
 }
 
-/** Creates the segment that follows the open file `before`, gives it its final name, and closes `before`. */
+/** Creates the segment that follows `previousFile`, gives it its final name, and closes `previousFile`. */
 export async function publishSegment(
   log: LogContext,
-  wanted: NewFile,
+  headerFields: NewFile,
   { state, commit }: FirstFrames,
-  before: SealedFile | null,
+  previousFile: SealedFile | null,
   spare: SpareFile | null,
 ): Promise<SealedFile> {
-  const { sequence, index, term } = wanted
-  const file = await createSealedFile(log, segmentName(sequence), wanted, spare)
+  const { sequence, index, term } = headerFields
+  const file = await createSealedFile(log, segmentName(sequence), headerFields, spare)
   try {
     if (state !== null) await writeCommit(file, { index, term, count: 0, body: encodeHardState(state), state })
     if (commit !== undefined) await writeCommit(file, commit)
     // Only the last segment may have bytes after its frames, even if they are zeros.
-    await before?.cutAhead()
+    await previousFile?.cutAhead()
     await file.publish()
-    await before?.close()
+    await previousFile?.close()
   } catch (error) {
     await file.close().catch(() => undefined)
     throw error

@@ -1,3 +1,6 @@
+// Chooses the segment file for each frame, and flushes it. A stored frame is never changed: entries are replaced by a
+// new segment. Each segment's header has the last tag of the one before it, so a reader notices a missing file.
+
 import { formatHex } from '@leastwise/base'
 import type { Position } from '../entry.ts'
 import { FILE_KIND } from '../format/file-header.ts'
@@ -7,7 +10,7 @@ import type { Commit } from './commit-loop.ts'
 import type { ScannedLog, Segment } from './directory-scan.ts'
 import type { LogContext } from './log-context.ts'
 import type { SealedFile } from './sealed-file.ts'
-import { described, type FirstFrames, publishSegment, writeCommit } from './segment-file.ts'
+import { type FirstFrames, publishSegment, segmentOf, writeCommit } from './segment-file.ts'
 import type { SnapshotBase } from './snapshot-file.ts'
 import type { SpareFiles } from './spare-files.ts'
 import type { TermRuns } from './term-runs.ts'
@@ -37,14 +40,14 @@ export interface SegmentWriter {
    */
   readonly roll: () => Promise<SnapshotBase>
   /**
-   * Starts a segment that follows an installed snapshot at the position `from`. `keep` must then make that snapshot
-   * durable. From that moment, `state` is the hard state and all earlier segments are obsolete. Returns those segments,
-   * which the caller removes.
+   * Starts a segment that follows an installed snapshot at the position `from`. `writeSnapshot` must then make that
+   * snapshot durable. From that moment, `state` is the hard state and all earlier segments are obsolete. Returns those
+   * segments, which the caller removes.
    */
   readonly restart: (
     from: Position,
     state: HardState | null,
-    keep: (base: SnapshotBase) => Promise<void>,
+    writeSnapshot: (base: SnapshotBase) => Promise<void>,
   ) => Promise<readonly Segment[]>
   /**
    * Writes the end frame into the active segment. After that, damage to the last entries cannot be mistaken for a write
@@ -59,10 +62,21 @@ export interface OwnedSegmentWriter extends SegmentWriter {
   readonly active: () => SealedFile | null
   /** Returns the tag at the end of the last durable frame. */
   readonly lastTag: () => Uint8Array<ArrayBuffer>
-  /** Goes on writing in `file`, which follows the segments `before`. `blank` says that it has no entries. */
-  readonly enter: (file: SealedFile, before: readonly Segment[], blank: boolean) => void
+  /** Goes on writing in `file`, which follows the segments `earlierSegments`. `blank` says that it has no entries. */
+  readonly enter: (file: SealedFile, earlierSegments: readonly Segment[], blank: boolean) => void
   /** Takes these closed segments out of the list. */
-  readonly unlist: (gone: ReadonlySet<Segment>) => void
+  readonly unlist: (obsoleteSegments: ReadonlySet<Segment>) => void
+}
+
+const isFull = (file: SealedFile, segmentBytes: number): boolean =>
+  file.sizeBytes() >= segmentBytes || file.frames() >= MAX_FRAMES
+
+/** Each segment must have the hard state. So the stored one is repeated, unless the commit brings a newer one. */
+function framesOfReplacement(commit: Commit, storedState: HardState | null): FirstFrames {
+  if (commit.state !== null) return { state: null, commit }
+  // A truncation has no frame of its own: the header of the new segment says where the log goes on.
+  if (commit.count === 0) return { state: storedState }
+  return { state: storedState, commit }
 }
 
 export function segmentWriter(
@@ -72,28 +86,54 @@ export function segmentWriter(
   segmentBytes: number,
 ): OwnedSegmentWriter {
   const { terms } = start
-  let older = [...start.segments]
+  let closedSegments = [...start.segments]
   let active: SealedFile | null = null
+  /** Whether the active segment has no entries yet. */
   let isBlank = false
   let { lastTag, state } = start
 
-  const list = (): readonly Segment[] => (active === null ? older : [...older, described(active)])
-  const publish = (kind: 1 | 3, from: Position, first: FirstFrames = { state }): Promise<SealedFile> => {
+  const list = (): readonly Segment[] => (active === null ? closedSegments : [...closedSegments, segmentOf(active)])
+  const publishNextSegment = (
+    kind: 1 | 3,
+    from: Position,
+    firstFrames: FirstFrames = { state },
+  ): Promise<SealedFile> => {
     const sequence = (list().at(-1)?.header.sequence ?? 0n) + 1n
-    const wanted = { kind, sequence, index: from.index + 1n, term: from.term, previous: lastTag }
-    return publishSegment(log, wanted, first, active, spares.take())
+    const headerFields = { kind, sequence, index: from.index + 1n, term: from.term, previous: lastTag }
+    return publishSegment(log, headerFields, firstFrames, active, spares.take())
   }
-  const enter = (file: SealedFile, before: readonly Segment[], blank: boolean): SealedFile => {
-    older = [...before]
+  const enter = (file: SealedFile, earlierSegments: readonly Segment[], blank: boolean): SealedFile => {
+    closedSegments = [...earlierSegments]
     active = file
     isBlank = blank
     lastTag = file.tag()
     return file
   }
-  const positionAt = (index: bigint): Position => ({ index, term: terms.at(index) ?? 0n })
-  const committed = ({ index, term, count, state: sent }: Commit): void => {
-    if (count > 0 || index <= terms.last().index) terms.put(index, term, BigInt(count))
-    state = sent ?? state
+  const beginBlankSegment = async (): Promise<SealedFile> => {
+    const file = await publishNextSegment(FILE_KIND.segment, terms.last())
+    return enter(file, list(), true)
+  }
+  const noteDurable = (commit: Commit): void => {
+    const changesEntries = commit.count > 0 || commit.index <= terms.last().index
+    if (changesEntries) terms.put(commit.index, commit.term, BigInt(commit.count))
+    state = commit.state ?? state
+  }
+
+  const replaceEntries = async (commit: Commit): Promise<void> => {
+    const lastKeptIndex = commit.index - 1n
+    const lastKept = { index: lastKeptIndex, term: terms.at(lastKeptIndex) ?? 0n }
+    const file = await publishNextSegment(FILE_KIND.segment, lastKept, framesOfReplacement(commit, state))
+    enter(file, list(), false)
+    noteDurable(commit)
+  }
+  const appendFrame = async (commit: Commit): Promise<void> => {
+    const file = active === null || isFull(active, segmentBytes) ? await beginBlankSegment() : active
+    isBlank = false
+    await writeCommit(file, commit)
+    await file.fillAhead()
+    await file.sync()
+    lastTag = file.tag()
+    noteDurable(commit)
   }
 
   return {
@@ -103,57 +143,36 @@ export function segmentWriter(
     active: () => active,
     lastTag: () => lastTag,
     enter,
-    unlist: (gone) => {
-      older = older.filter((segment) => !gone.has(segment))
+    unlist: (obsoleteSegments) => {
+      closedSegments = closedSegments.filter((segment) => !obsoleteSegments.has(segment))
     },
-    commit: async (commit) => {
-      const { index } = commit
-      const { last } = terms
-      if (index <= last().index) {
-        // A truncation has no frame of its own: the header of the new segment says where the log goes on.
-        const isEmpty = commit.count === 0 && commit.state === null
-        const first = { state: commit.state === null ? state : null, ...(isEmpty ? {} : { commit }) }
-        const file = await publish(FILE_KIND.segment, positionAt(index - 1n), first)
-        enter(file, list(), false)
-        committed(commit)
-        return
-      }
-      if (active === null || active.sizeBytes() >= segmentBytes || active.frames() >= MAX_FRAMES) {
-        enter(await publish(FILE_KIND.segment, last()), list(), true)
-      }
-      if (active === null) return
-      isBlank = false
-      await writeCommit(active, commit)
-      await active.fillAhead()
-      await active.sync()
-      lastTag = active.tag()
-      committed(commit)
-    },
+    commit: (commit) => (commit.index <= terms.last().index ? replaceEntries(commit) : appendFrame(commit)),
     roll: async () => {
-      const fits = active !== null && isBlank && formatHex(active.header.keyId) === log.keys.writeKeyId()
-      const { header } =
-        fits && active !== null ? active : enter(await publish(FILE_KIND.segment, terms.last()), list(), true)
+      const file = active
+      const isReusable = file !== null && isBlank && formatHex(file.header.keyId) === log.keys.writeKeyId()
+      const { header } = isReusable ? file : await beginBlankSegment()
       return { sequence: header.sequence, tag: header.tag }
     },
-    restart: async (from, begin, keep) => {
-      const file = await publish(FILE_KIND.restart, from, { state: begin })
+    restart: async (from, nextState, writeSnapshot) => {
+      const file = await publishNextSegment(FILE_KIND.restart, from, { state: nextState })
       try {
-        await keep({ sequence: file.header.sequence, tag: file.header.tag })
+        await writeSnapshot({ sequence: file.header.sequence, tag: file.header.tag })
       } catch (error) {
         await file.close().catch(() => undefined)
         throw error
       }
-      const gone = list()
+      const obsoleteSegments = list()
       enter(file, [], true)
       terms.reset(from)
-      state = begin
-      return gone
+      state = nextState
+      return obsoleteSegments
     },
     end: async () => {
       if (active === null) return
       const { index, term } = terms.last()
       await active.write({ type: FRAME_TYPE.end, count: 0, index: index + 1n, term }, new Uint8Array(0))
-      if (!(await active.cutAhead())) await active.sync()
+      const isFlushedByCut = await active.cutAhead()
+      if (!isFlushedByCut) await active.sync()
       lastTag = active.tag()
     },
   }

@@ -1,3 +1,6 @@
+// A log is a chain of segment files. `segment-writer.ts` writes at its end. This file adds the calls that concern the
+// whole chain: reading it, encrypting it with a new data key, and removing the segments that a snapshot covers.
+
 import type { ChainPlace } from '../anchor/chain-place.ts'
 import type { Entry, Position, Snapshot } from '../entry.ts'
 import type { NextKey } from '../keys/log-keys.ts'
@@ -6,7 +9,7 @@ import type { LogContext } from './log-context.ts'
 import { takeNextFiles } from './next-files.ts'
 import { type ReplayRange, reaches, replay } from './replay.ts'
 import { removeResealed, writeResealed } from './reseal.ts'
-import { described } from './segment-file.ts'
+import { segmentOf } from './segment-file.ts'
 import { type SegmentsStart, type SegmentWriter, segmentWriter } from './segment-writer.ts'
 import { spareFiles } from './spare-files.ts'
 
@@ -33,23 +36,24 @@ export interface Segments extends SegmentWriter {
     from: bigint,
   ) => Promise<{ readonly refusal: unknown } | null>
   /**
-   * Removes the segments for which `unwanted` returns true, except the newest. `reach` is the index after the segment's
-   * last valid entry.
+   * Removes the segments for which `isObsolete` returns true, except the newest. `endIndex` is the index after the
+   * segment's last valid entry.
    */
-  readonly drop: (unwanted: (segment: Segment, reach: bigint) => boolean) => Promise<void>
+  readonly drop: (isObsolete: (segment: Segment, endIndex: bigint) => boolean) => Promise<void>
   readonly close: () => Promise<void>
 }
 
-const least = (segments: readonly Segment[], otherwise: bigint): bigint =>
-  segments.reduce((first, { header }) => (header.index < first ? header.index : first), otherwise)
+const lowestIndex = (segments: readonly Segment[], nextIndex: bigint): bigint =>
+  segments.reduce((lowest, { header }) => (header.index < lowest ? header.index : lowest), nextIndex)
 
 export function openSegments(log: LogContext, start: SegmentsStart, segmentBytes: number): Segments {
   const spares = spareFiles(log)
-  const whole = segmentWriter(log, start, spares, segmentBytes)
-  const { active, lastTag, enter, unlist, ...writer } = whole
+  const fullWriter = segmentWriter(log, start, spares, segmentBytes)
+  const { active, lastTag, enter, unlist, ...writer } = fullWriter
   const { list, terms } = writer
 
-  const held = async function* (
+  /** No segment file is overwritten while these batches are read. */
+  const withoutReuse = async function* (
     batches: AsyncGenerator<readonly Entry[], void, void>,
   ): AsyncGenerator<readonly Entry[], void, void> {
     const release = spares.hold()
@@ -62,48 +66,56 @@ export function openSegments(log: LogContext, start: SegmentsStart, segmentBytes
 
   return {
     ...writer,
-    firstIndex: () => least(list(), terms.last().index + 1n),
+    firstIndex: () => lowestIndex(list(), terms.last().index + 1n),
     last: terms.last,
     place: () => {
-      const newest = list().at(-1)
+      const newestSegment = list().at(-1)
       return {
-        sequence: newest?.header.sequence ?? 0n,
-        offset: newest?.sizeBytes ?? 0,
+        sequence: newestSegment?.header.sequence ?? 0n,
+        offset: newestSegment?.sizeBytes ?? 0,
         ...terms.last(),
         tag: lastTag(),
       }
     },
-    read: (range) => held(replay(log, list(), range)),
+    read: (range) => withoutReuse(replay(log, list(), range)),
     reseal: async (key, snapshot, from) => {
-      const sealed = await writeResealed(log, whole, key, snapshot, from).catch((refusal: unknown) => ({ refusal }))
-      if ('refusal' in sealed) return sealed
+      const resealedFiles = await writeResealed(log, fullWriter, key, snapshot, from).catch((refusal: unknown) => ({
+        refusal,
+      }))
+      if ('refusal' in resealedFiles) return resealedFiles
       try {
         // Saving the key ring is the commit point: its key decides which files belong to the log.
         const refused = await key.save()
         if (refused !== null) {
-          await removeResealed(log, sealed, snapshot)
+          await removeResealed(log, resealedFiles, snapshot)
           return refused
         }
         await takeNextFiles(log)
         await active()?.close()
-        for (const file of sealed.slice(0, -1)) await file.close()
+        for (const file of resealedFiles.slice(0, -1)) await file.close()
       } catch (error) {
-        for (const file of sealed) await file.close().catch(() => undefined)
+        for (const file of resealedFiles) await file.close().catch(() => undefined)
         throw error
       }
-      const before = sealed.slice(0, -1).map(described)
-      for (const last of sealed.slice(-1)) enter(last, before, last.header.index > terms.last().index)
+      const earlierSegments = resealedFiles.slice(0, -1).map(segmentOf)
+      const newestFile = resealedFiles.at(-1)
+      if (newestFile !== undefined) {
+        const isBlank = newestFile.header.index > terms.last().index
+        enter(newestFile, earlierSegments, isBlank)
+      }
       await spares.drop([])
       return null
     },
-    drop: async (unwanted) => {
-      const all = list()
-      const reach = reaches(all, terms.last().index)
-      const gone = new Set(
-        all.filter((segment, at) => at < all.length - 1 && unwanted(segment, (reach[at] ?? 0n) + 1n)),
-      )
-      unlist(gone)
-      await spares.drop([...gone])
+    drop: async (isObsolete) => {
+      const segments = list()
+      const lastIndices = reaches(segments, terms.last().index)
+      const olderSegments = segments.slice(0, -1)
+      const obsoleteSegments = olderSegments.filter((segment, position) => {
+        const endIndex = (lastIndices[position] ?? 0n) + 1n
+        return isObsolete(segment, endIndex)
+      })
+      unlist(new Set(obsoleteSegments))
+      await spares.drop(obsoleteSegments)
     },
     close: async () => {
       await active()?.close()

@@ -31,7 +31,7 @@ export interface SpareFiles {
    * Removes these segments, or keeps the largest as spare files. It also removes spare files under an old data key.
    * Resolves when that is durable.
    */
-  readonly drop: (gone: readonly Segment[]) => Promise<void>
+  readonly drop: (obsoleteFiles: readonly Segment[]) => Promise<void>
   /** Hands the largest spare file over to the caller. Returns null if there is none under the current data key. */
   readonly take: () => SpareFile | null
   /**
@@ -46,50 +46,50 @@ export interface SpareFiles {
 export function spareFiles({ files, keys }: LogContext): SpareFiles {
   // Sorted by size, with the largest file first.
   let spares: readonly SpareFile[] = []
-  let readers = 0
+  let readerCount = 0
 
-  const underWriteKey = ({ keyId }: { readonly keyId: string }): boolean => keyId === keys.writeKeyId()
-  const remove = async (gone: readonly SpareFile[]): Promise<void> => {
-    for (const { name } of gone) await files.remove(name)
+  const isUnderWriteKey = ({ keyId }: { readonly keyId: string }): boolean => keyId === keys.writeKeyId()
+  const remove = async (obsoleteFiles: readonly SpareFile[]): Promise<void> => {
+    for (const { name } of obsoleteFiles) await files.remove(name)
   }
   return {
-    drop: async (gone) => {
-      const mayKeep = files.reuse !== undefined && readers === 0
-      const renamed: SpareFile[] = []
-      for (const segment of gone) {
+    drop: async (obsoleteFiles) => {
+      const mayKeep = files.reuse !== undefined && readerCount === 0
+      const newSpares: SpareFile[] = []
+      for (const segment of obsoleteFiles) {
         const { name, keyId, sizeBytes, header } = segment
-        if (mayKeep && underWriteKey(segment)) {
+        if (mayKeep && isUnderWriteKey(segment)) {
           const spare = { name: temporaryName(name), life: generationOf(header), sizeBytes, keyId }
           await files.rename(name, spare.name)
-          renamed.push(spare)
+          newSpares.push(spare)
         } else await files.remove(name)
       }
-      const sorted = [...spares, ...renamed].sort((one, other) => other.sizeBytes - one.sizeBytes)
-      const kept = sorted.filter(underWriteKey).slice(0, MAX_SPARES)
-      const unwanted = sorted.filter((spare) => !kept.includes(spare))
-      await remove(unwanted)
-      if (gone.length + unwanted.length > 0) await files.syncDirectory()
+      const sparesBySize = [...spares, ...newSpares].sort((one, other) => other.sizeBytes - one.sizeBytes)
+      const keptSpares = sparesBySize.filter(isUnderWriteKey).slice(0, MAX_SPARES)
+      const surplusSpares = sparesBySize.filter((spare) => !keptSpares.includes(spare))
+      await remove(surplusSpares)
+      if (obsoleteFiles.length + surplusSpares.length > 0) await files.syncDirectory()
       // Offer the files for reuse only now. Before the sync, a crash could bring back their old names.
-      spares = kept
+      spares = keptSpares
     },
     take: () => {
       const [largest = null, ...others] = spares
-      if (largest === null || !underWriteKey(largest)) return null
+      if (largest === null || !isUnderWriteKey(largest)) return null
       spares = others
       return largest
     },
     hold: () => {
-      readers += 1
+      readerCount += 1
       let isHeld = true
       return () => {
-        if (isHeld) readers -= 1
+        if (isHeld) readerCount -= 1
         isHeld = false
       }
     },
     clear: async () => {
-      const gone = spares
+      const obsoleteFiles = spares
       spares = []
-      await remove(gone)
+      await remove(obsoleteFiles)
     },
   }
 }

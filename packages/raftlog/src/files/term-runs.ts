@@ -13,25 +13,30 @@ export interface TermRuns {
 }
 
 /** Creates a {@link TermRuns}. `base` is the position just before its first entry. */
-export function termRuns(base: Position, last: bigint = base.index, known: readonly Position[] = [base]): TermRuns {
-  let runs = [...known]
-  let end = last
+export function termRuns(
+  base: Position,
+  last: bigint = base.index,
+  initialRuns: readonly Position[] = [base],
+): TermRuns {
+  /** The first position of each run of entries with one term, in ascending order. */
+  let runs = [...initialRuns]
+  let lastIndex = last
   return {
     at: (index) => {
-      if (index > end) return null
+      if (index > lastIndex) return null
       return runs.findLast((run) => run.index <= index)?.term ?? null
     },
-    last: () => ({ index: end, term: runs.at(-1)?.term ?? 0n }),
+    last: () => ({ index: lastIndex, term: runs.at(-1)?.term ?? 0n }),
     put: (index, term, count) => {
       // An append after the last entry replaces no run, so the filter can be skipped.
-      if (index <= end) runs = runs.filter((run) => run.index < index)
+      if (index <= lastIndex) runs = runs.filter((run) => run.index < index)
       if (runs.at(-1)?.term !== term) runs.push({ index, term })
-      end = index + count - 1n
+      lastIndex = index + count - 1n
     },
-    reset: (next) => {
-      runs = [next]
-      end = next.index
+    reset: (nextBase) => {
+      runs = [nextBase]
+      lastIndex = nextBase.index
     },
-    copy: () => termRuns(base, end, runs),
+    copy: () => termRuns(base, lastIndex, runs),
   }
 }

@@ -1,3 +1,6 @@
+// Creates or opens an encrypted log: it locks the directory, unwraps the data key, and verifies the files. With a
+// rollback anchor, it also proves that they are no older copy. Only then does `live-log.ts` take calls.
+
 import { copyArgument } from '@leastwise/base'
 import { type AnchorGuard, openAnchorGuard } from '../anchor/anchor-guard.ts'
 import type { Anchoring } from '../anchor/anchoring.ts'
@@ -81,26 +84,27 @@ async function whileLocked(
  *   keys cannot be opened. With an anchor also an `ANCHOR_` code, or `ROLLED_BACK` if the anchor already knows a log.
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
-export async function createSealedLog(parts: SealedLogParts): Promise<SealedLog> {
-  const copied = copyArgument(parts)
-  checkParts(copied)
-  checkLock(copied.wrapper)
-  await copied.files.enter({ create: true })
-  return await whileLocked(copied, async (names, unlock) => {
+export async function createSealedLog(givenParts: SealedLogParts): Promise<SealedLog> {
+  const parts = copyArgument(givenParts)
+  checkParts(parts)
+  checkLock(parts.wrapper)
+  await parts.files.enter({ create: true })
+  return await whileLocked(parts, async (names, unlock) => {
     if (holdsLog(names)) {
       throw new RaftLogError('LOG_EXISTS', 'the directory already holds a log; open it, or give another directory')
     }
-    const guard = await guardOf(copied, 'create')
-    const log: LogContext = { ...copied, keys: await createLogKeys(keyParts(copied, guard)) }
-    const segments = guarded(openSegments(log, noSegments(), copied.segmentBytes ?? SEGMENT_BYTES), guard)
+    const guard = await anchorGuardOf(parts, 'create')
+    const log: LogContext = { ...parts, keys: await createLogKeys(keyParts(parts, guard)) }
+    const emptySegments = openSegments(log, noSegments(), parts.segmentBytes ?? SEGMENT_BYTES)
+    const segments = withAnchor(emptySegments, guard)
     if (guard !== null) {
-      await proveKeys(copied.keys, guard)
-      await settleKeys(copied.keys, copied.wrapper, guard)
+      await proveKeys(parts.keys, guard)
+      await settleKeys(parts.keys, parts.wrapper, guard)
       await guard.begin(segments.place())
     }
     // Write the first segment now, so that an empty log can be distinguished from an empty directory.
     await segments.roll()
-    return liveLog({ log, segments, snapshot: null, repair: null, turn: copied.turn, unlock })
+    return liveLog({ log, segments, snapshot: null, repair: null, turn: parts.turn, unlock })
   })
 }
 
@@ -113,40 +117,40 @@ export async function createSealedLog(parts: SealedLogParts): Promise<SealedLog>
  *   also `ROLLED_BACK` or an `ANCHOR_` code.
  * @throws RangeError if an id or `segmentBytes` is out of range.
  */
-export async function openSealedLog(parts: SealedLogParts): Promise<SealedLog> {
-  const copied = copyArgument(parts)
-  checkParts(copied)
-  if (!(await copied.files.enter({ create: false }))) {
+export async function openSealedLog(givenParts: SealedLogParts): Promise<SealedLog> {
+  const parts = copyArgument(givenParts)
+  checkParts(parts)
+  if (!(await parts.files.enter({ create: false }))) {
     throw new RaftLogError(
       'LOG_MISSING',
       'the directory does not exist; create the log first, or give the right directory',
     )
   }
-  return await whileLocked(copied, async (names, unlock) => {
+  return await whileLocked(parts, async (names, unlock) => {
     // Without a log there is nothing to compare with the anchor. `scanDirectory` then throws `LOG_MISSING`.
-    const guard = holdsLog(names) ? await guardOf(copied, 'open') : null
-    const log: LogContext = { ...copied, keys: await openLogKeys(keyParts(copied, guard)) }
-    if (guard !== null) await proveKeys(copied.keys, guard)
+    const guard = holdsLog(names) ? await anchorGuardOf(parts, 'open') : null
+    const log: LogContext = { ...parts, keys: await openLogKeys(keyParts(parts, guard)) }
+    if (guard !== null) await proveKeys(parts.keys, guard)
     await takeNextFiles(log)
     const scanned = await scanDirectory(log, guard?.watch)
     const { repair, snapshot } = scanned
-    const proven = openSegments(log, scanned, copied.segmentBytes ?? SEGMENT_BYTES)
-    const segments = guarded(proven, guard)
+    const verifiedSegments = openSegments(log, scanned, parts.segmentBytes ?? SEGMENT_BYTES)
+    const segments = withAnchor(verifiedSegments, guard)
     if (guard !== null) {
-      await settleKeys(copied.keys, copied.wrapper, guard)
+      await settleKeys(parts.keys, parts.wrapper, guard)
       // After the operator has accepted a rollback, start a new segment and anchor the log there. The abandoned copy of
       // the log lacks this segment, so the anchor refuses that copy from now on.
-      if (guard.hasAccepted()) await proven.roll()
+      if (guard.hasAccepted()) await verifiedSegments.roll()
       // A file name may exist only in the page cache, and the anchor must never point to data that is not durable.
-      await copied.files.syncDirectory()
-      await guard.begin(proven.place())
+      await parts.files.syncDirectory()
+      await guard.begin(verifiedSegments.place())
     }
     // Up to release 0.7, a snapshot could be stored with a wrong term. The segments have the right one.
-    const kept = snapshot && {
+    const newestSnapshot = snapshot && {
       at: { index: snapshot.index, term: scanned.terms.at(snapshot.index) ?? snapshot.term },
-      anchor: snapshot.sequence,
+      baseSequence: snapshot.sequence,
     }
-    return liveLog({ log, segments, snapshot: kept, repair, turn: copied.turn, unlock })
+    return liveLog({ log, segments, snapshot: newestSnapshot, repair, turn: parts.turn, unlock })
   })
 }
 
@@ -165,13 +169,13 @@ const keyParts = (
   return { store, wrapper, cache, random, suite, owner: { clusterId, logId } } as const
 }
 
-const guardOf = async (
+const anchorGuardOf = async (
   { anchoring, clusterId, logId, suite }: SealedLogParts,
   use: 'create' | 'open',
 ): Promise<AnchorGuard | null> =>
   anchoring === undefined ? null : await openAnchorGuard({ anchoring, clusterId, logId, suite, use })
 
-const guarded = (segments: Segments, guard: AnchorGuard | null): Segments =>
+const withAnchor = (segments: Segments, guard: AnchorGuard | null): Segments =>
   guard === null ? segments : anchoredSegments(segments, guard)
 
 function checkParts({ clusterId, logId, wrapper, segmentBytes }: SealedLogParts): void {

@@ -49,7 +49,7 @@ export const keyChange =
         const outcome = await segments.reseal(key, snapshot, first)
         if (outcome === null && snapshot !== null) {
           const { index, term } = snapshot
-          keep({ at: { index, term }, anchor: segments.list().at(-1)?.header.sequence ?? 0n })
+          keep({ at: { index, term }, baseSequence: segments.list().at(-1)?.header.sequence ?? 0n })
         }
         return outcome
       })

@@ -1,3 +1,6 @@
+// Assembles the methods of an open log. Appends go through the commit loop. Snapshots, compactions and key changes take
+// turns in the queue `maintain`, beside the appends. After a failed write, the log refuses all further writes.
+
 import { createSerialQueue, lendFields } from '@leastwise/base'
 import { closedLog } from '../contract/append-rules.ts'
 import type { Repair, SealedLog } from '../contract/sealed-log.ts'
@@ -23,34 +26,41 @@ export interface LiveLogParts {
 }
 
 /** Implements {@link SealedLog} on verified segments. It validates the arguments of calls, and orders the calls. */
-export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }: LiveLogParts): SealedLog {
+export function liveLog({ log, segments, snapshot: snapshotAtOpening, repair, turn, unlock }: LiveLogParts): SealedLog {
   const maintain = createSerialQueue()
   const loop = commitLoop({ nextIndex: segments.last().index + 1n, turn, commit: segments.commit })
-  const snapshots = logSnapshots(log, segments, loop, found)
+  const snapshots = logSnapshots(log, segments, loop, snapshotAtOpening)
   let closing: Promise<void> | null = null
 
-  const check = (): void => {
+  const checkNotClosed = (): void => {
     if (closing !== null) throw closedLog()
   }
   const checkWritable = (): void => {
-    check()
+    checkNotClosed()
     const failure = loop.failure()
     if (failure !== null) throw failure
   }
   const parts = { log, segments, loop, snapshots, maintain, checkWritable }
 
-  const close = async (): Promise<void> => {
+  const writeEndFrame = async (): Promise<void> => {
+    await segments.end().catch((error: unknown) => {
+      // A program may remove the directory before it closes the log. `close` loses no entry then, so it succeeds.
+      const isDirectoryGone = error instanceof RaftLogError && error.code === 'LOG_MISSING'
+      if (!isDirectoryGone) throw error
+    })
+  }
+  const drainAndRelease = async (): Promise<void> => {
     try {
       await maintain(loop.drained)
-      if (loop.failure() === null)
-        await segments.end().catch((error: unknown) => {
-          // A program may remove the directory before it closes the log. `close` loses no entry then, so it succeeds.
-          if (!(error instanceof RaftLogError && error.code === 'LOG_MISSING')) throw error
-        })
+      if (loop.failure() === null) await writeEndFrame()
     } finally {
       log.keys.close()
       await segments.close().finally(unlock)
     }
+  }
+  const close = async (): Promise<void> => {
+    closing ??= drainAndRelease()
+    await closing
   }
 
   return {
@@ -77,17 +87,17 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
     },
     repair,
     ...logWrites(parts),
-    ...logReads(segments, snapshots.at, check),
+    ...logReads(segments, snapshots.at, checkNotClosed),
     ...keyMethods(parts),
-    saveSnapshot: async (given) => {
+    saveSnapshot: async (givenSnapshot) => {
       checkWritable()
-      const snapshot = copySnapshot(given)
+      const snapshot = copySnapshot(givenSnapshot)
       await maintain(async () => {
         await snapshots.save(snapshot)
       }).finally(snapshot.wipe)
     },
     loadSnapshot: async () => {
-      check()
+      checkNotClosed()
       // This call bypasses the `maintain` queue. A running rotation may wait for a snapshot from the application, and
       // the application may call `loadSnapshot` to make that snapshot.
       return await readNewest(log, snapshots.at)
@@ -96,11 +106,7 @@ export function liveLog({ log, segments, snapshot: found, repair, turn, unlock }
       checkWritable()
       await maintain(() => snapshots.compact(upTo))
     },
-    close: async () => {
-      await (closing ??= close())
-    },
-    [Symbol.asyncDispose]: async () => {
-      await (closing ??= close())
-    },
+    close,
+    [Symbol.asyncDispose]: close,
   }
 }

@@ -1,3 +1,6 @@
+// Saves and installs the snapshots of an open log. An older snapshot or segment is removed only after the snapshot that
+// replaces it is durable under its final name.
+
 import { checkCompaction, checkSnapshot, withTrueTerm } from '../contract/append-rules.ts'
 import type { SealedLog } from '../contract/sealed-log.ts'
 import type { Position, Snapshot } from '../entry.ts'
@@ -9,12 +12,11 @@ import { publishSnapshot, sealSnapshot, writeSnapshot } from '../files/snapshot-
 import { snapshotName } from '../format/file-names.ts'
 import type { HardState } from '../format/hard-state.ts'
 
-/**
- * The position of the newest snapshot. `anchor` is the sequence number of its base segment, which must not be removed.
- */
+/** The newest durable snapshot. */
 export interface KeptSnapshot {
   readonly at: Position
-  readonly anchor: bigint
+  /** The sequence number of the segment that was begun for this snapshot. That segment must not be removed. */
+  readonly baseSequence: bigint
 }
 
 /** The snapshot file of an open log. The caller must not run two of the methods that write at the same time. */
@@ -39,25 +41,25 @@ export function logSnapshots(
   log: LogContext,
   segments: Segments,
   loop: Pick<CommitLoop, 'exclusive'>,
-  found: KeptSnapshot | null,
+  snapshotAtOpening: KeptSnapshot | null,
 ): LogSnapshots {
-  let kept = found
-  let covered = found?.at.index ?? 0n
+  let kept = snapshotAtOpening
+  let covered = snapshotAtOpening?.at.index ?? 0n
 
-  const save: SealedLog['saveSnapshot'] = async (given) => {
-    const checkIt = (): void => {
+  const save: SealedLog['saveSnapshot'] = async (givenSnapshot) => {
+    const checkPosition = (): void => {
       const last = segments.last()
-      checkSnapshot(given, kept?.at.index ?? 1n, last.index, last.term)
+      checkSnapshot(givenSnapshot, kept?.at.index ?? 1n, last.index, last.term)
     }
-    checkIt()
-    covered = given.index
-    const anchor = await loop.exclusive(segments.roll)
-    const snapshot = withTrueTerm(given, segments.terms.at(given.index))
+    checkPosition()
+    covered = givenSnapshot.index
+    const baseSegment = await loop.exclusive(segments.roll)
+    const snapshot = withTrueTerm(givenSnapshot, segments.terms.at(givenSnapshot.index))
     let file: SealedFile
     try {
       // Check again, because an append that was queued earlier may have replaced entries.
-      checkIt()
-      file = await sealSnapshot(log, snapshot, anchor)
+      checkPosition()
+      file = await sealSnapshot(log, snapshot, baseSegment)
     } catch (error) {
       // The snapshot file does not have its final name yet. So the log continues as if there had been no call.
       covered = kept?.at.index ?? 0n
@@ -65,10 +67,11 @@ export function logSnapshots(
     }
     const publish = async (): Promise<void> => {
       await publishSnapshot(file)
-      const older = kept
-      kept = { at: { index: snapshot.index, term: snapshot.term }, anchor: anchor.sequence }
+      const formerSnapshot = kept
+      kept = { at: { index: snapshot.index, term: snapshot.term }, baseSequence: baseSegment.sequence }
       // The removal is not synced. If a crash brings the old snapshot back, the next opening of the log removes it.
-      if (older !== null && older.at.index !== snapshot.index) await log.files.remove(snapshotName(older.at.index))
+      if (formerSnapshot !== null && formerSnapshot.at.index !== snapshot.index)
+        await log.files.remove(snapshotName(formerSnapshot.at.index))
     }
     // Runs between two frames, so that a failure stops the log. After a failure it is unknown which snapshots the
     // directory lists.
@@ -91,20 +94,20 @@ export function logSnapshots(
     save,
     replaceLog: async (snapshot, state) => {
       const { index, term } = snapshot
-      const older = kept
-      const gone = await segments.restart({ index, term }, state, async (anchor) => {
-        await writeSnapshot(log, snapshot, anchor)
-        kept = { at: { index, term }, anchor: anchor.sequence }
+      const formerSnapshot = kept
+      const obsoleteSegments = await segments.restart({ index, term }, state, async (baseSegment) => {
+        await writeSnapshot(log, snapshot, baseSegment)
+        kept = { at: { index, term }, baseSequence: baseSegment.sequence }
       })
-      for (const segment of gone) await log.files.remove(segment.name)
-      if (older !== null) await log.files.remove(snapshotName(older.at.index))
+      for (const segment of obsoleteSegments) await log.files.remove(segment.name)
+      if (formerSnapshot !== null) await log.files.remove(snapshotName(formerSnapshot.at.index))
       await log.files.syncDirectory()
     },
     compact: async (upTo) => {
       checkCompaction(upTo, kept?.at.index ?? 0n)
-      const anchor = kept?.anchor ?? 0n
+      const baseSequence = kept?.baseSequence ?? 0n
       await loop.exclusive(async () => {
-        await segments.drop((segment, reach) => reach <= upTo + 1n && segment.header.sequence < anchor)
+        await segments.drop((segment, endIndex) => endIndex <= upTo + 1n && segment.header.sequence < baseSequence)
       })
     },
   }

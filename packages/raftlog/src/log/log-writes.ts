@@ -1,4 +1,8 @@
+// Applies the rules of `append-rules.ts` to each write, and hands it to the commit loop. A check and the queueing of
+// its write are one synchronous step, so no other call can come between them.
+
 import {
+  type AppendBounds,
   checkAt,
   checkEntries,
   checkInstalled,
@@ -13,24 +17,20 @@ import type { HardState } from '../format/hard-state.ts'
 import type { OpenLogParts } from './open-log-parts.ts'
 import { copySnapshot, copyState } from './own-copies.ts'
 
+type LogWrites = Pick<Required<SealedLog>, 'append' | 'installSnapshot' | 'saveState' | 'truncate'>
+
 /**
  * Creates the methods that move the end of an open log, or its hard state. Each call is validated against the log as it
  * will be after all queued writes.
  */
-export function logWrites({
-  segments,
-  loop,
-  snapshots,
-  maintain,
-  checkWritable,
-}: OpenLogParts): Pick<Required<SealedLog>, 'append' | 'installSnapshot' | 'saveState' | 'truncate'> {
+export function logWrites({ segments, loop, snapshots, maintain, checkWritable }: OpenLogParts): LogWrites {
   // The terms and the hard state that the log will have when all queued writes are durable.
-  const queued = segments.terms.copy()
+  const queuedTerms = segments.terms.copy()
   let queuedState = segments.state()
   let installing: Promise<unknown> | null = null
 
   // Waits until no snapshot is being installed. A write that is queued earlier would get an outdated index.
-  const installed = async (): Promise<void> => {
+  const waitForInstallation = async (): Promise<void> => {
     while (installing !== null) await installing
     checkWritable()
   }
@@ -42,21 +42,30 @@ export function logWrites({
     const { index, term } = snapshot
     await loop.exclusive(() => snapshots.replaceLog(snapshot, queuedState))
     snapshots.cover(index)
-    queued.reset({ index, term })
+    queuedTerms.reset({ index, term })
     loop.skipTo(index + 1n)
   }
 
-  const add = (entries: readonly Uint8Array[], term?: bigint, at?: bigint, state?: HardState): Queued => {
-    const { index: last, term: lastTerm } = queued.last()
-    const first = at ?? last + 1n
-    if (at !== undefined) checkAt(at, { snapshot: snapshots.covered(), commit: queuedState?.commit ?? 0n, last })
-    const chosen = term ?? (lastTerm === 0n ? 1n : lastTerm)
-    checkTerm(chosen, at === undefined ? lastTerm : (queued.at(at - 1n) ?? 0n))
+  /** No write may replace an entry up to one of these indices. */
+  const settledIndices = (): Omit<AppendBounds, 'last'> => ({
+    snapshot: snapshots.covered(),
+    commit: queuedState?.commit ?? 0n,
+  })
+
+  const queueEntries = (entries: readonly Uint8Array[], givenTerm?: bigint, at?: bigint, state?: HardState): Queued => {
+    const { index: lastIndex, term: lastTerm } = queuedTerms.last()
+    if (at !== undefined) checkAt(at, { ...settledIndices(), last: lastIndex })
+    const firstIndex = at ?? lastIndex + 1n
+    const defaultTerm = lastTerm === 0n ? 1n : lastTerm
+    const term = givenTerm ?? defaultTerm
+    const previousTerm = at === undefined ? lastTerm : queuedTerms.at(at - 1n)
+    checkTerm(term, previousTerm ?? 0n)
     const count = BigInt(entries.length)
-    if (state !== undefined) checkState(state, queuedState, first + count - 1n)
+    if (state !== undefined) checkState(state, queuedState, firstIndex + count - 1n)
+
     queuedState = state ?? queuedState
-    queued.put(first, chosen, count)
-    return loop.append(entries, chosen, { at, state })
+    queuedTerms.put(firstIndex, term, count)
+    return loop.append(entries, term, { at, state })
   }
 
   return {
@@ -66,46 +75,47 @@ export function logWrites({
       checkEntries(entries)
       const { term, at } = options
       const state = copyState(options.state)
-      let own = entries
+      let payloads = entries
       if (installing !== null) {
-        own = entries.map((data) => new Uint8Array(data))
-        await installed()
+        // The caller may reuse its buffers during the wait.
+        payloads = entries.map((data) => new Uint8Array(data))
+        await waitForInstallation()
       }
-      const { first, last, durable } = add(own, term, at, state)
+      const { first, last, durable } = queueEntries(payloads, term, at, state)
       await durable
       return { first, last }
     },
-    saveState: async (given) => {
+    saveState: async (givenState) => {
       checkWritable()
-      const state = copyState(given)
-      if (installing !== null) await installed()
-      checkState(state, queuedState, queued.last().index)
+      const state = copyState(givenState)
+      if (installing !== null) await waitForInstallation()
+      checkState(state, queuedState, queuedTerms.last().index)
       queuedState = state
-      await loop.append([], queued.last().term, { state }).durable
+      await loop.append([], queuedTerms.last().term, { state }).durable
     },
     truncate: async (from) => {
       checkWritable()
-      if (installing !== null) await installed()
-      checkTruncation(from, { snapshot: snapshots.covered(), commit: queuedState?.commit ?? 0n })
-      if (from > queued.last().index) {
+      if (installing !== null) await waitForInstallation()
+      checkTruncation(from, settledIndices())
+      if (from > queuedTerms.last().index) {
         // An earlier call may have dropped the entries, and may not be durable yet.
         await loop.exclusive(() => Promise.resolve())
         return
       }
-      const term = queued.at(from - 1n) ?? 0n
-      queued.put(from, term, 0n)
+      const term = queuedTerms.at(from - 1n) ?? 0n
+      queuedTerms.put(from, term, 0n)
       await loop.append([], term, { at: from }).durable
     },
-    installSnapshot: async (given, options = {}) => {
+    installSnapshot: async (givenSnapshot, options = {}) => {
       checkWritable()
       const state = copyState(options.state)
-      const snapshot = copySnapshot(given)
+      const snapshot = copySnapshot(givenSnapshot)
       await maintain(async () => {
-        const running = install(snapshot, state).finally(() => {
+        const installation = install(snapshot, state).finally(() => {
           installing = null
         })
-        installing = running.catch(() => undefined)
-        await running
+        installing = installation.catch(() => undefined)
+        await installation
       }).finally(snapshot.wipe)
     },
   }

@@ -9,23 +9,23 @@ export const copyState = <State extends HardState | null | undefined>(state: Sta
   state && { ...state, term: state.term, vote: state.vote, commit: state.commit }
 
 /** Copies a snapshot, unless it is handed over. `wipe` overwrites only a copy. */
-export function copySnapshot(given: Snapshot): Snapshot & { readonly wipe: () => void } {
-  const { index, term, data } = given
-  const own = isHandedOver(given) ? data : copyBytes(data)
+export function copySnapshot(snapshot: Snapshot): Snapshot & { readonly wipe: () => void } {
+  const { index, term, data } = snapshot
+  const logData = isHandedOver(snapshot) ? data : copyBytes(data)
   const wipe = (): void => {
-    if (own !== data && isBytes(own)) own.fill(0)
+    if (logData !== data && isBytes(logData)) logData.fill(0)
   }
-  return { index, term, data: own, wipe }
+  return { index, term, data: logData, wipe }
 }
 
 /** Lets a function work on a copy of a key, and wipes that copy afterwards. */
 export const onKeyCopy =
   <Result>(use: (key: Uint8Array) => Promise<Result>) =>
   async (key: Uint8Array): Promise<Result> => {
-    const own = copyBytes(key)
+    const keyCopy = copyBytes(key)
     try {
-      return await use(own)
+      return await use(keyCopy)
     } finally {
-      if (isBytes(own)) own.fill(0)
+      if (isBytes(keyCopy)) keyCopy.fill(0)
     }
   }

@@ -1,3 +1,6 @@
+// Checks an update of a Raft library before any part of it is written. Whatever the library sends, the log gets no gap,
+// no committed entry is replaced, and no term or vote is taken back.
+
 import {
   checkArray,
   checkBytes,
@@ -13,7 +16,7 @@ import type { HardState } from '../format/hard-state.ts'
 import type { RaftEntry, RaftHardState, RaftSnapshot, RaftStorage, RaftUpdate } from './raft-storage-types.ts'
 
 /** A {@link RaftUpdate} whose types are checked, and whose bytes are copied. */
-export interface OwnUpdate {
+export interface CopiedUpdate {
   readonly state: HardState | null
   readonly snapshot: RaftSnapshot | null
   readonly entries: readonly RaftEntry[]
@@ -23,16 +26,19 @@ const UPDATE_FIELDS = { entries: 'anything?', hardState: 'anything?', snapshot: 
 
 const ENTRY_FIELDS: readonly string[] = ['index', 'term', 'data']
 
-/** Copies an entry or a snapshot. Another field, such as a library's `type` or `confState`, would be lost, and is refused. */
+/**
+ * Copies an entry or a snapshot. Another field, such as a library's `type` or `confState`, would be lost, and is
+ * refused.
+ */
 export function copyEntry(entry: RaftEntry): RaftEntry {
   const { index, term, data } = entry
   checkWholeNumber('index', index)
   checkWholeNumber('term', term)
   checkBytes('data', data)
-  const other = Object.keys(entry).find((name) => !ENTRY_FIELDS.includes(name))
-  if (other !== undefined)
+  const unknownField = Object.keys(entry).find((name) => !ENTRY_FIELDS.includes(name))
+  if (unknownField !== undefined)
     throw new TypeError(
-      `the field ${JSON.stringify(hideCredentials(other))} of an entry or snapshot is not stored; encode it in data`,
+      `the field ${JSON.stringify(hideCredentials(unknownField))} of an entry or snapshot is not stored; encode it in data`,
     )
   return { index, term, data: new Uint8Array(data) }
 }
@@ -49,7 +55,7 @@ function toLogState({ term, vote, commit }: RaftHardState): HardState {
  *
  * @throws TypeError for a field of a wrong name or type.
  */
-export function copyUpdate(update: RaftUpdate): OwnUpdate {
+export function copyUpdate(update: RaftUpdate): CopiedUpdate {
   const {
     hardState = null,
     snapshot = null,
@@ -63,52 +69,77 @@ export function copyUpdate(update: RaftUpdate): OwnUpdate {
   }
 }
 
+/** The log to which the entries of an update are added. */
+interface LogBeforeEntries extends Pick<RaftStorage, 'lastIndex' | 'termAt'> {
+  readonly commitIndex: number
+}
+
+/** A snapshot in the update replaces all stored entries first. */
+function logBeforeEntries(storage: RaftStorage, snapshot: RaftSnapshot | null): LogBeforeEntries {
+  if (snapshot === null)
+    return { commitIndex: storage.hardState.commit, lastIndex: storage.lastIndex, termAt: storage.termAt }
+  const termAt = (index: number): number | null => (index === snapshot.index ? snapshot.term : null)
+  return { commitIndex: snapshot.index, lastIndex: snapshot.index, termAt }
+}
+
 /**
- * Validates a whole update before any part of it is written. Returns the entries that have to be written: a library may
- * send entries again that are committed already.
+ * Validates a whole update. Returns the entries that have to be written: a library may send entries again that are
+ * committed already.
  */
 export function checkUpdate(
-  { state, snapshot, entries }: OwnUpdate,
+  { state, snapshot, entries }: CopiedUpdate,
   storage: RaftStorage,
-  before: HardState | null,
+  storedState: HardState | null,
 ): readonly RaftEntry[] {
-  const settled = snapshot?.index ?? storage.hardState.commit
-  const last = snapshot?.index ?? storage.lastIndex
-  const termAt = (index: number): number | null =>
-    snapshot === null ? storage.termAt(index) : index === snapshot.index ? snapshot.term : null
-  const first = entries[0]?.index ?? last + 1
-  if (first < 1 || first > last + 1 || entries.some(({ index }, at) => index !== first + at))
-    throw new RangeError(`entries must be consecutive, and begin between 1 and ${last + 1}`)
-  if (entries.some(({ index, term }) => index <= settled && (termAt(index) ?? term) !== term))
-    throw new RangeError(`entries up to ${settled} are committed, and cannot be replaced`)
-  const fresh = entries.filter(({ index }) => index > settled)
-  let termBefore = termAt(Math.max(first - 1, settled)) ?? 0
-  for (const { term, data } of fresh) {
-    checkTerm(BigInt(term), BigInt(termBefore))
-    checkEntries([data])
-    termBefore = term
+  const { commitIndex, lastIndex, termAt } = logBeforeEntries(storage, snapshot)
+  const firstIndex = entries[0]?.index ?? lastIndex + 1
+  const beginsInLog = firstIndex >= 1 && firstIndex <= lastIndex + 1
+  const isConsecutive = entries.every(({ index }, offset) => index === firstIndex + offset)
+  if (!beginsInLog || !isConsecutive)
+    throw new RangeError(`entries must be consecutive, and begin between 1 and ${lastIndex + 1}`)
+
+  for (const { index, term } of entries) {
+    if (index > commitIndex) break
+    // The term of a compacted entry is unknown.
+    const committedTerm = termAt(index)
+    if (committedTerm !== null && committedTerm !== term)
+      throw new RangeError(`entries up to ${commitIndex} are committed, and cannot be replaced`)
   }
-  if (state !== null) checkState(state, before, BigInt(fresh.at(-1)?.index ?? last))
-  return fresh
+
+  const newEntries = entries.filter(({ index }) => index > commitIndex)
+  let previousTerm = termAt(Math.max(firstIndex - 1, commitIndex)) ?? 0
+  for (const { term, data } of newEntries) {
+    checkTerm(BigInt(term), BigInt(previousTerm))
+    checkEntries([data])
+    previousTerm = term
+  }
+
+  const newLastIndex = newEntries.at(-1)?.index ?? lastIndex
+  if (state !== null) checkState(state, storedState, BigInt(newLastIndex))
+  return newEntries
 }
 
 /** Splits entries into the groups that one append of the log takes: each has one term, and a bounded size. */
 export function groupForAppends(entries: readonly RaftEntry[]): readonly (readonly [RaftEntry, ...RaftEntry[]])[] {
   const groups: [RaftEntry, ...RaftEntry[]][] = []
-  let bytes = 0
+  let groupBytes = 0
   for (const entry of entries) {
     const group = groups.at(-1)
-    bytes += entry.data.length
-    if (group?.[0].term === entry.term && group.length < MAX_FRAME_ENTRIES && bytes <= GROUP_COMMIT_BYTES)
+    groupBytes += entry.data.length
+    const hasRoom = group !== undefined && group.length < MAX_FRAME_ENTRIES && groupBytes <= GROUP_COMMIT_BYTES
+    if (hasRoom && group[0].term === entry.term) {
       group.push(entry)
-    else {
+    } else {
       groups.push([entry])
-      bytes = entry.data.length
+      groupBytes = entry.data.length
     }
   }
   return groups
 }
 
-/** Returns the option `state` for a write that ends at the index `last`. The commit index is limited to `last`. */
-export const stateUpTo = (state: HardState | null, last: number): { readonly state?: HardState } =>
-  state === null ? {} : { state: state.commit > last ? { ...state, commit: BigInt(last) } : state }
+/** Returns the option `state` for a write that ends at `lastIndex`. It must not commit an entry of a later write. */
+export function stateUpTo(state: HardState | null, lastIndex: number): { readonly state?: HardState } {
+  if (state === null) return {}
+  if (state.commit <= lastIndex) return { state }
+  return { state: { ...state, commit: BigInt(lastIndex) } }
+}

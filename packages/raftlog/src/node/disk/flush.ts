@@ -5,9 +5,9 @@ import { syncDescriptor } from '@leastwise/base/node'
 /** Flushes may run synchronously, and block the event loop, only while they take at most this long. */
 const MAX_BLOCK_MS = 1
 // After a slow flush, this many flushes in a row must be fast before a flush is synchronous again.
-const QUICK_IN_A_ROW = 8
+const MIN_FAST_FLUSHES = 8
 // At least one of this many flushes runs in the thread pool, to measure how busy the event loop is.
-const FLUSHES_A_LOOK = 16
+const FLUSHES_PER_MEASUREMENT = 16
 // The event loop counts as idle if it was busy for at most this fraction of an asynchronous flush.
 const MAX_BUSY_SHARE = 0.2
 
@@ -34,20 +34,23 @@ export function flusher({
   now = () => performance.now(),
   idleMs = () => performance.nodeTiming.idleTime,
 }: FlushParts = {}): (fd: number) => Promise<void> {
-  let quick = 0
-  let mayBlock = 0
+  let fastFlushesInARow = 0
+  let syncFlushesLeft = 0
   return async (fd) => {
-    const began = now()
-    if (quick >= QUICK_IN_A_ROW && mayBlock > 0) {
-      mayBlock -= 1
+    const beganAt = now()
+    const isDiskFast = fastFlushesInARow >= MIN_FAST_FLUSHES
+    if (isDiskFast && syncFlushesLeft > 0) {
+      syncFlushesLeft -= 1
       fdatasyncSync(fd)
     } else {
       const idleBefore = idleMs()
       await syncDescriptor(fd, 'data')
-      const tookMs = now() - began
+      const tookMs = now() - beganAt
       const busyMs = tookMs - (idleMs() - idleBefore)
-      mayBlock = busyMs <= MAX_BUSY_SHARE * tookMs ? FLUSHES_A_LOOK - 1 : 0
+      const wasIdle = busyMs <= MAX_BUSY_SHARE * tookMs
+      syncFlushesLeft = wasIdle ? FLUSHES_PER_MEASUREMENT - 1 : 0
     }
-    quick = now() - began <= MAX_BLOCK_MS ? quick + 1 : 0
+    const wasFast = now() - beganAt <= MAX_BLOCK_MS
+    fastFlushesInARow = wasFast ? fastFlushesInARow + 1 : 0
   }
 }

@@ -1,10 +1,14 @@
-import { constants, fstatSync, ftruncateSync, writeSync, writevSync } from 'node:fs'
+// The files of a log on a real disk. No call follows a symbolic link, and each change first checks that no other
+// process has taken the directory over. Errors of the system become coded errors.
+
+import { constants } from 'node:fs'
 import { type FileHandle, open, readdir, rename, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceAtomically, syncDescriptor, syncDirectory, syncFile } from '@leastwise/base/node'
+import { replaceAtomically, syncDirectory, syncFile } from '@leastwise/base/node'
 import { RaftLogError } from '../../errors.ts'
 import { temporaryName } from '../../format/file-names.ts'
-import type { AppendHandle, LogFiles, ReadHandle, WriteAhead } from '../../ports.ts'
+import type { LogFiles, ReadHandle } from '../../ports.ts'
+import { appendHandle } from './append-handle.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { enterDirectory } from './enter-directory.ts'
 import { flusher } from './flush.ts'
@@ -13,121 +17,18 @@ import { guarded, ifThere, systemError } from './system-error.ts'
 import { type TakeoverWatch, watchForTakeover } from './takeover.ts'
 
 const PRIVATE_FILE = 0o600
-// Writes are synchronous up to this size between two flushes. For more, as in a snapshot, the copy into the page cache
-// would block the event loop for longer than the overhead of the thread pool.
-const SYNC_WRITE_BYTES = 2 * 1024 * 1024
 
-// The zeros for one step of preallocation. A flush of 1 KiB into preallocated blocks takes about three quarters of the
-// usual time. 256 KiB have room for about 240 such flushes. Writing the zeros blocks the event loop for less time than
-// the next flush takes.
-const ZEROS: Uint8Array = new Uint8Array(256 * 1024)
-
-// The smallest unit that common file systems write.
-const BLOCK_BYTES = 4096
-
-/** Writes all parts with one system call. After a short write, it writes the rest with further calls. */
-async function writeAll(
-  handle: FileHandle,
-  parts: readonly Uint8Array[],
-  total: number,
-  at: number,
-  unflushed: number,
-): Promise<void> {
-  let rest = parts.filter((part) => part.length > 0)
-  for (let written = 0; written < total; ) {
-    const taken =
-      unflushed + total <= SYNC_WRITE_BYTES
-        ? writevSync(handle.fd, rest, at + written)
-        : (await handle.writev(rest, at + written)).bytesWritten
-    written += taken
-    if (written === total) return
-    let left = taken
-    rest = rest.flatMap((part) => {
-      const gone = Math.min(left, part.length)
-      left -= gone
-      return gone === part.length ? [] : [part.subarray(gone)]
-    })
-  }
-}
-
-function appendHandle(
-  handle: FileHandle,
-  flush: ReturnType<typeof flusher>,
-  doubt: () => void,
-  check: () => void,
-): AppendHandle & { readonly ahead: WriteAhead } {
-  let at = 0
-  let flushedAt = 0
-  // Some network file systems report no links for any file.
-  const countsLinks = fstatSync(handle.fd).nlink > 0
-  return {
-    append: async (parts, zeros = 0) => {
-      check()
-      const total = parts.reduce((sum, part) => sum + part.length, 0)
-      const written = zeros === 0 ? parts : [...parts, ZEROS.subarray(0, zeros)]
-      try {
-        await writeAll(handle, written, total + zeros, at, at - flushedAt)
-      } catch (error) {
-        throw systemError(error)
-      }
-      at += total
-    },
-    sync: async () => {
-      flushedAt = at
-      try {
-        await flush(handle.fd)
-      } catch (error) {
-        doubt()
-        throw systemError(error)
-      }
-      check()
-      // The system accepts writes to a removed file, and drops them when the file is closed.
-      if (countsLinks && fstatSync(handle.fd).nlink === 0)
-        throw new RaftLogError(
-          'LOG_MISSING',
-          'a file of the open log was removed or replaced; restore the whole directory while the log is closed',
-        )
-    },
-    close: async () => {
-      await guarded(async () => {
-        await handle.close()
-      })
-    },
-    ahead: {
-      stepBytes: ZEROS.length,
-      blockBytes: BLOCK_BYTES,
-      fill: async () => {
-        await guarded(() => {
-          check()
-          for (let written = 0; written < ZEROS.length; )
-            written += writeSync(handle.fd, ZEROS, written, ZEROS.length - written, at + written)
-        })
-      },
-      cut: async () => {
-        await guarded(async () => {
-          check()
-          ftruncateSync(handle.fd, at)
-          await syncDescriptor(handle.fd, 'data').catch((error: unknown) => {
-            doubt()
-            throw error
-          })
-        })
-      },
-    },
-  }
-}
-
-function readHandle(handle: FileHandle, sizeBytes: number, left: SpareBuffer): ReadHandle {
-  const fill = async (into: Uint8Array, offset: number): Promise<number> => {
-    let filled = 0
-    while (filled < into.length) {
-      const { bytesRead } = await handle.read(into, filled, into.length - filled, offset + filled)
+function readHandle(handle: FileHandle, sizeBytes: number, spareBuffer: SpareBuffer): ReadHandle {
+  const fill = async (buffer: Uint8Array, offset: number): Promise<number> => {
+    let filledBytes = 0
+    while (filledBytes < buffer.length) {
+      const { bytesRead } = await handle.read(buffer, filledBytes, buffer.length - filledBytes, offset + filledBytes)
       if (bytesRead === 0) break
-      filled += bytesRead
+      filledBytes += bytesRead
     }
-    return filled
+    return filledBytes
   }
-  const { read, settled } = readAhead(sizeBytes, fill, left)
+  const { read, settled } = readAhead(sizeBytes, fill, spareBuffer)
   return {
     sizeBytes,
     read: async (offset, length) => await guarded(async () => await read(offset, length)),
@@ -141,11 +42,11 @@ function readHandle(handle: FileHandle, sizeBytes: number, left: SpareBuffer): R
 }
 
 /** Opens a file for reading. It does not block if the file was replaced by a pipe. */
-async function openRegular(path: string, file: string, left: SpareBuffer): Promise<ReadHandle> {
+async function openRegular(path: string, file: string, spareBuffer: SpareBuffer): Promise<ReadHandle> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
-    const found = await handle.stat()
-    if (found.isFile()) return readHandle(handle, found.size, left)
+    const stats = await handle.stat()
+    if (stats.isFile()) return readHandle(handle, stats.size, spareBuffer)
   } catch (error) {
     await handle.close()
     throw error
@@ -180,15 +81,15 @@ async function* readPieces(file: FileHandle): AsyncGenerator<Uint8Array, void, v
  * such a failure, the kernel marks the pages as clean, so a further flush succeeds and writes nothing. Overwriting the
  * file with the same bytes is not enough either: on ext4 they are lost at the next mount.
  */
-async function writeAnew(path: string, temporary: string): Promise<void> {
-  const from = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+async function replaceByCopy(path: string, temporary: string): Promise<void> {
+  const original = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     // Anything that is not a regular file is refused later, by its reader.
-    if (!(await from.stat()).isFile()) return
+    if (!(await original.stat()).isFile()) return
     await rm(temporary, { force: true })
-    await replaceAtomically(path, temporary, readPieces(from))
+    await replaceAtomically(path, temporary, readPieces(original))
   } finally {
-    await from.close()
+    await original.close()
   }
 }
 
@@ -197,18 +98,24 @@ async function writeAnew(path: string, temporary: string): Promise<void> {
  */
 export function nodeFiles(directory: string): LogFiles {
   const flush = flusher()
-  const left: SpareBuffer = { buffer: null }
+  const spareBuffer: SpareBuffer = { buffer: null }
   // Whether the last writes may exist only in the page cache. The system reports a failed flush only once.
   let isInDoubt = false
-  const doubt = (): void => {
+  const noteFailedFlush = (): void => {
     isInDoubt = true
   }
   const path = (name: string): string => join(directory, name)
-  let watch: TakeoverWatch | undefined
-  const check = (): void => watch?.check()
+  let takeoverWatch: TakeoverWatch | undefined
+  const checkStillHeld = (): void => takeoverWatch?.check()
   const pathToChange = (name: string): string => {
-    check()
+    checkStillHeld()
     return path(name)
+  }
+  const openForWriting = async (name: string, extraFlags = 0): Promise<ReturnType<typeof appendHandle>> => {
+    // Do not follow a symbolic link that an attacker may have put there.
+    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | extraFlags
+    const handle = await open(pathToChange(name), flags, PRIVATE_FILE)
+    return appendHandle(handle, { flush, noteFailedFlush, checkStillHeld })
   }
   return {
     enter: async ({ create }) => await enterDirectory(directory, create),
@@ -216,13 +123,13 @@ export function nodeFiles(directory: string): LogFiles {
       const lock = await guarded(async () => await lockDirectory(directory))
       isInDoubt = lock.isInherited
       const release = async (): Promise<void> => {
-        watch = undefined
+        takeoverWatch = undefined
         await guarded(async () => {
           await lock.release(isInDoubt ? 'in-doubt' : 'in-order')
         })
       }
       try {
-        watch = watchForTakeover(directory, lock)
+        takeoverWatch = watchForTakeover(directory, lock)
       } catch (error) {
         await release()
         throw systemError(error)
@@ -232,25 +139,15 @@ export function nodeFiles(directory: string): LogFiles {
     renew: async (name) => {
       if (!isInDoubt) return
       await guarded(async () => {
-        await writeAnew(pathToChange(name), path(temporaryName(name)))
+        await replaceByCopy(pathToChange(name), path(temporaryName(name)))
       })
       isInDoubt = false
     },
     list: async () => await guarded(async () => await readdir(directory)),
-    create: async (name) =>
-      await guarded(async () => {
-        // Do not follow a symbolic link that an attacker may have put there.
-        const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW
-        return appendHandle(await open(pathToChange(name), flags, PRIVATE_FILE), flush, doubt, check)
-      }),
-    reuse: async (name) =>
-      await guarded(async () => {
-        // A spare file has a temporary name, so an operator may have removed it.
-        const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW
-        const handle = await open(pathToChange(name), flags, PRIVATE_FILE)
-        return appendHandle(handle, flush, doubt, check)
-      }),
-    open: async (name) => await guarded(async () => await ifThere(openRegular(path(name), name, left))),
+    create: async (name) => await guarded(async () => await openForWriting(name, constants.O_TRUNC)),
+    // A spare file has a temporary name, so an operator may have removed it. It is then created again.
+    reuse: async (name) => await guarded(async () => await openForWriting(name)),
+    open: async (name) => await guarded(async () => await ifThere(openRegular(path(name), name, spareBuffer))),
     truncate: async (name, sizeBytes) => {
       await guarded(async () => {
         const handle = await open(pathToChange(name), constants.O_RDWR | constants.O_NOFOLLOW)
@@ -258,7 +155,7 @@ export function nodeFiles(directory: string): LogFiles {
           if ((await handle.stat()).size > sizeBytes) await handle.truncate(sizeBytes)
           await syncFile(handle)
         } catch (error) {
-          doubt()
+          noteFailedFlush()
           throw error
         } finally {
           await handle.close()
@@ -267,8 +164,8 @@ export function nodeFiles(directory: string): LogFiles {
     },
     rename: async (from, to) => {
       await guarded(async () => {
-        check()
-        watch?.renaming(from, to)
+        checkStillHeld()
+        takeoverWatch?.renaming(from, to)
         await rename(path(from), path(to))
       })
     },
@@ -280,7 +177,7 @@ export function nodeFiles(directory: string): LogFiles {
     syncDirectory: async () => {
       await guarded(async () => {
         await syncDirectory(directory)
-        check()
+        checkStillHeld()
       })
     },
   }

@@ -27,13 +27,13 @@ export const isPresent = (error: unknown): boolean => codeOf(error) === 'EEXIST'
 /** Converts the error of a system call into a {@link RaftLogError}. */
 export function systemError(error: unknown): RaftLogError {
   if (error instanceof RaftLogError) return error
-  const found = codeOf(error)
-  const [, code, message] = MEANINGS.find(([codes]) => codes.includes(found)) ?? [
+  const systemCode = codeOf(error)
+  const [, code, message] = MEANINGS.find(([codes]) => codes.includes(systemCode)) ?? [
     [],
     'LOG_FAILED',
     'disk failed (CODE); check it and open the log again',
   ]
-  return new RaftLogError(code, message.replace('CODE', found), { cause: error })
+  return new RaftLogError(code, message.replace('CODE', systemCode), { cause: error })
 }
 
 /** Returns the result of a system call, or null if the call fails because the file does not exist. */

@@ -8,7 +8,9 @@ import type { DirectoryLock } from './directory-lock.ts'
 
 /** Finds a second writer of a locked directory. */
 export interface TakeoverWatch {
-  /** Throws after a takeover. The new holder locks before it reads, so it has each write that precedes a passed check. */
+  /**
+   * Throws after a takeover. The new holder locks before it reads, so it has each write that precedes a passed check.
+   */
   readonly check: () => void
   /** Call it before each own rename. */
   readonly renaming: (from: string, to: string) => void
@@ -20,38 +22,42 @@ const statOf = (path: string): Stats | undefined => lstatSync(path, { throwIfNoE
 
 /** It looks up paths, because gVisor does not refresh the number of links of an open file. */
 export function watchForTakeover(directory: string, lock: DirectoryLock): TakeoverWatch {
-  const lastSegment = (): string => readdirSync(directory).filter(isSegment).sort().at(-1) ?? ''
-  let newest: { readonly name: string; readonly ino?: number | undefined } = { name: lastSegment() }
+  const lastSegmentOnDisk = (): string => readdirSync(directory).filter(isSegment).sort().at(-1) ?? ''
+  let newestSegment: { readonly name: string; readonly ino?: number | undefined } = { name: lastSegmentOnDisk() }
   /** The lock file as it was when it last named this holder. */
-  let own: Stats | undefined
-  let isTaken = false
+  let ownLockFile: Stats | undefined
+  let isTakenOver = false
 
-  const isForeign = (found: Stats): boolean => {
-    if (found.ino === own?.ino && found.mtimeMs === own.mtimeMs) return false
+  const isForeign = (lockFile: Stats): boolean => {
+    if (lockFile.ino === ownLockFile?.ino && lockFile.mtimeMs === ownLockFile.mtimeMs) return false
     if (readFileSync(lock.path, 'utf8') !== lock.text) return true
-    own = found
+    ownLockFile = lockFile
     return false
   }
-  const look = (): boolean => {
-    const found = statOf(lock.path)
-    if (found?.isFile() === true) return isForeign(found)
+  const findsOtherHolder = (): boolean => {
+    const lockFile = statOf(lock.path)
+    if (lockFile?.isFile() === true) return isForeign(lockFile)
     // Either the other holder has closed the log again, or somebody has only removed the file.
-    const { name, ino } = newest
-    return lastSegment() > name || (ino !== undefined && (statOf(join(directory, name))?.ino ?? ino) !== ino)
+    // Another holder would have added a segment, or replaced the newest one by a copy.
+    if (lastSegmentOnDisk() > newestSegment.name) return true
+    const { name, ino: ownInode } = newestSegment
+    const inodeOnDisk = statOf(join(directory, name))?.ino ?? ownInode
+    return ownInode !== undefined && inodeOnDisk !== ownInode
   }
   return {
     check: () => {
       try {
-        isTaken ||= look()
+        isTakenOver ||= findsOtherHolder()
       } catch {
         // A moved directory, or a lack of descriptors, proves no second writer.
       }
       // No recovery follows this code, so two writers do not take the log from each other in turns.
-      if (isTaken)
+      if (isTakenOver)
         throw new RaftLogError('LOG_MISSING', 'another process has opened this log; run only one, and restart it')
     },
     renaming: (from, to) => {
-      if (isSegment(to) && to >= newest.name) newest = { name: to, ino: statOf(join(directory, from))?.ino }
+      if (isSegment(to) && to >= newestSegment.name)
+        newestSegment = { name: to, ino: statOf(join(directory, from))?.ino }
     },
   }
 }

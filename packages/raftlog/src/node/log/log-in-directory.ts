@@ -1,3 +1,6 @@
+// Opens the directory of a journal or a Raft storage: the file `keys` with the wrapped data key, and the folder `log`.
+// A directory that has lost one of them is refused, because an empty log would forget votes and entries.
+
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -49,30 +52,35 @@ async function refuseUnlockKeyIfNotLocked(options: LogOptions): Promise<void> {
 /** A marker file that exists while a log is being created. */
 const CREATION_MARKER_FILE = 'creating'
 
-/**
- * Opens the log, or creates it if the directory never held one. A log that has lost files is refused, so that it does
- * not reopen empty.
- */
+/** Creates the log, unless the directory has the remains of one whose creation was completed. */
+async function createIfNeverUsed(directory: string, options: LogOptions, cause: unknown): Promise<SealedLog> {
+  const { directory: logFolder, logId: kind } = options
+  const markerPath = join(directory, CREATION_MARKER_FILE)
+  const hasKeys = existsSync(join(directory, 'keys'))
+  const isHalfCreated = existsSync(markerPath)
+  if (!isHalfCreated && (hasKeys || (existsSync(logFolder) && readdirSync(logFolder).length > 0))) {
+    const lostPart = hasKeys ? 'the files in its folder log' : 'its file keys'
+    throw new RaftLogError(
+      'LOG_MISSING',
+      `the ${kind} has lost ${lostPart}; restore the whole directory, or remove it to start with an empty ${kind}`,
+      { cause },
+    )
+  }
+  writeFileSync(markerPath, '', { mode: 0o600 })
+  await syncDirectory(directory)
+  return await createLog(options)
+}
+
 async function openOrCreateLog(directory: string, options: LogOptions): Promise<SealedLog> {
-  const { directory: folder, logId: kind } = options
-  const keys = join(directory, 'keys')
-  const mark = join(directory, CREATION_MARKER_FILE)
+  const markerPath = join(directory, CREATION_MARKER_FILE)
   const log = await openLog(options).catch(async (error: unknown) => {
     if (hasLogErrorCode(error, 'KEYS_WRONG')) await refuseUnlockKeyIfNotLocked(options)
     if (!hasLogErrorCode(error, 'LOG_MISSING')) throw error
-    if (!existsSync(mark) && (existsSync(keys) || (existsSync(folder) && readdirSync(folder).length > 0)))
-      throw new RaftLogError(
-        'LOG_MISSING',
-        `the ${kind} has lost ${existsSync(keys) ? 'the files in its folder log' : 'its file keys'}; restore the whole directory, or remove it to start with an empty ${kind}`,
-        { cause: error },
-      )
-    writeFileSync(mark, '', { mode: 0o600 })
-    await syncDirectory(directory)
-    return await createLog(options)
+    return await createIfNeverUsed(directory, options, error)
   })
   try {
-    if (existsSync(mark)) {
-      rmSync(mark, { force: true })
+    if (existsSync(markerPath)) {
+      rmSync(markerPath, { force: true })
       await syncDirectory(directory)
     }
     return log
@@ -85,33 +93,7 @@ async function openOrCreateLog(directory: string, options: LogOptions): Promise<
 /** A log that is open only for reading has no lock file. Its process listens on this socket instead. */
 const READER_SOCKET = 'reader.sock'
 
-/** A log in a directory, which can be opened again until `release` is called. */
-export interface DirectoryLog extends ReopenableLog {
-  /** Whether the opening has changed the unlock key. */
-  readonly hasNewKey: boolean
-  /** Call it after the log was closed. */
-  readonly release: () => Promise<void>
-}
-
-async function openWithKeys(
-  kind: LogKind,
-  directory: string,
-  given: UnlockKeys | null,
-  clock: Clock | undefined,
-): Promise<DirectoryLog> {
-  if (existsSync(join(directory, READER_SOCKET)) && (await isListening(directory, READER_SOCKET)))
-    throw new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
-  const file = fileKeyStore(join(directory, 'keys'))
-  let unlocking = given
-  let wrapper = given?.opener ?? clearWrapper
-  const keys: KeyStore = {
-    load: file.load,
-    save: async (ring, next) => {
-      await file.save(ring, next)
-      wrapper = next
-    },
-  }
-  const place = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
+function createReaderSocket(directory: string): Record<'listen' | 'unlisten', () => Promise<void>> {
   let stopListening: (() => Promise<void>) | null = null
   const listen = async (): Promise<void> => {
     if (stopListening !== null) return
@@ -123,12 +105,45 @@ async function openWithKeys(
     stopListening = null
     await stop?.()
   }
+  return { listen, unlisten }
+}
+
+/** A log in a directory, which can be opened again until `release` is called. */
+export interface DirectoryLog extends ReopenableLog {
+  /** Whether the opening has changed the unlock key. */
+  readonly hasNewKey: boolean
+  /** Call it after the log was closed. */
+  readonly release: () => Promise<void>
+}
+
+async function openWithKeys(
+  kind: LogKind,
+  directory: string,
+  unlockKeys: UnlockKeys | null,
+  clock: Clock | undefined,
+): Promise<DirectoryLog> {
+  if (existsSync(join(directory, READER_SOCKET)) && (await isListening(directory, READER_SOCKET)))
+    throw new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
+  const keyFile = fileKeyStore(join(directory, 'keys'))
+  /** The host's unlock keys, until the first opening for writing has used and wiped them. */
+  let pendingKeys = unlockKeys
+  let wrapper = unlockKeys?.opener ?? clearWrapper
+  const keys: KeyStore = {
+    load: keyFile.load,
+    save: async (ring, nextWrapper) => {
+      await keyFile.save(ring, nextWrapper)
+      wrapper = nextWrapper
+    },
+  }
+  const logOptions = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
+  const { listen, unlisten } = createReaderSocket(directory)
   let hasNewKey = false
   let wasWritable = false
-  const opened = await openReopenableLog({
-    options: () => ({ ...place, wrapper }),
+  const reopenable = await openReopenableLog({
+    options: () => ({ ...logOptions, wrapper }),
     openForWriting: async (isFirst) => {
-      const log = await (isFirst ? openOrCreateLog(directory, { ...place, wrapper }) : openLog({ ...place, wrapper }))
+      const options = { ...logOptions, wrapper }
+      const log = isFirst ? await openOrCreateLog(directory, options) : await openLog(options)
       // A later repair drops only a write whose failure this process has reported.
       if (!wasWritable && log.repair !== null)
         emitWarning(
@@ -136,13 +151,13 @@ async function openWithKeys(
           { code: 'LEASTWISE_LOG_REPAIRED' },
         )
       wasWritable = true
-      hasNewKey ||= unlocking?.isLockedWithFormer() === true
-      await unlocking?.lockWithNext(log).catch(async (error: unknown) => {
+      hasNewKey ||= pendingKeys?.isLockedWithFormer() === true
+      await pendingKeys?.lockWithNext(log).catch(async (error: unknown) => {
         await log.close().catch(() => undefined)
         throw error
       })
-      unlocking?.forget()
-      unlocking = null
+      pendingKeys?.forget()
+      pendingKeys = null
       await unlisten()
       return log
     },
@@ -150,23 +165,23 @@ async function openWithKeys(
     mayOpenForReading:
       kind === 'journal' && existsSync(join(directory, 'keys')) && !existsSync(join(directory, CREATION_MARKER_FILE)),
   })
-  if (opened.startFailure !== null) {
-    // The caller of a change of the key relies on it that the former key opens the log no more.
-    if (given?.isLockedWithFormer() === true) {
-      await opened.log.close().catch(() => undefined)
-      throw opened.startFailure
+  if (reopenable.startFailure !== null) {
+    // The log is open only for reading, so its key has not changed. The caller must not believe that it has.
+    if (unlockKeys?.isLockedWithFormer() === true) {
+      await reopenable.log.close().catch(() => undefined)
+      throw reopenable.startFailure
     }
     await listen()
   }
   return {
-    ...opened,
+    ...reopenable,
     hasNewKey,
     reopen: async () => {
       await listen()
-      await opened.reopen()
+      await reopenable.reopen()
     },
     release: async () => {
-      unlocking?.forget()
+      pendingKeys?.forget()
       await unlisten()
     },
   }
@@ -180,16 +195,16 @@ export async function openLogInDirectory(kind: LogKind, options: LogDirectoryOpt
   const { directory: path, unlockKey, waitForDirectoryMs, clock } = options
   if (unlockKey === undefined && 'unlockKey' in options)
     emitWarning(`unlockKey is undefined, so a new ${kind} in ${path} is not locked`)
-  const given = unlockKey === undefined ? null : createUnlockKeys(unlockKey)
+  const unlockKeys = unlockKey === undefined ? null : createUnlockKeys(unlockKey)
   try {
     const directory = resolveDataDirectory(path)
     prepareDataDirectory(directory, 'journal', RaftLogError)
     return await retryUntilDirectoryFree(
       { waitForDirectoryMs },
-      async () => await openWithKeys(kind, directory, given, clock),
+      async () => await openWithKeys(kind, directory, unlockKeys, clock),
     )
   } catch (error) {
-    given?.forget()
+    unlockKeys?.forget()
     throw withCallerStack(error, RaftLogError)
   }
 }

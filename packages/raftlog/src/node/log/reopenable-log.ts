@@ -1,3 +1,6 @@
+// A log stops for good after a failed write. This file lets its owner replace it with a new opening, once the disk
+// works again. A new opening with fewer entries is refused, because those entries were acknowledged.
+
 import { open, rm } from 'node:fs/promises'
 import { asError } from '@leastwise/base'
 import { isDiskFullError, syncFile, systemRandom } from '@leastwise/base/node'
@@ -67,7 +70,7 @@ async function writeAndRemove(path: string): Promise<void> {
   await rm(path, { force: true })
   const file = await open(path, 'wx', 0o600)
   try {
-    for (let written = 0; written < TEST_WRITE_BYTES; written += 65_536)
+    for (let writtenBytes = 0; writtenBytes < TEST_WRITE_BYTES; writtenBytes += 65_536)
       await file.writeFile(systemRandom.bytes(65_536))
     await syncFile(file, 'data')
   } finally {
@@ -79,21 +82,21 @@ async function writeAndRemove(path: string): Promise<void> {
 export async function openReopenableLog(given: ReopenableLogOptions): Promise<ReopenableLog> {
   const { options, openForWriting } = given
   let startFailure: Error | null = null
-  let current = await openForWriting(true).catch(async (error: unknown) => {
+  let currentLog = await openForWriting(true).catch(async (error: unknown) => {
     if (!given.mayOpenForReading || !isDiskFullError(error)) throw error
     startFailure = asError(error)
     return await openForReading(options())
   })
 
-  const replaceWith = async (next: SealedLog): Promise<void> => {
-    if (next.lastIndex < current.lastIndex) {
-      await next.close()
+  const replaceWith = async (nextLog: SealedLog): Promise<void> => {
+    if (nextLog.lastIndex < currentLog.lastIndex) {
+      await nextLog.close()
       throw new RaftLogError('LOG_GAP', 'the log has lost entries while it was open; restart the program')
     }
-    current = next
+    currentLog = nextLog
   }
   return {
-    log: new Proxy(current, { get: (_, name): unknown => Reflect.get(current, name) }),
+    log: new Proxy(currentLog, { get: (_, name): unknown => Reflect.get(currentLog, name) }),
     startFailure,
     testWrite: async () => {
       const { directory, anchoring } = options()
@@ -101,7 +104,7 @@ export async function openReopenableLog(given: ReopenableLogOptions): Promise<Re
       await anchoring?.anchor.read()
     },
     reopen: async () => {
-      await current.close().catch(() => undefined)
+      await currentLog.close().catch(() => undefined)
       try {
         await replaceWith(await openForWriting(false))
       } catch (error) {
