@@ -27,7 +27,7 @@ export function checkEntries(entries: readonly Uint8Array[]): void {
   if (totalBytes > MAX_ENTRY_BYTES) {
     throw new RaftLogError(
       'ENTRY_TOO_LARGE',
-      `entries hold ${totalBytes} bytes together; keep them to ${MAX_ENTRY_BYTES}`,
+      `entries hold ${totalBytes} bytes together; append at most ${MAX_ENTRY_BYTES} bytes in one call`,
     )
   }
 }
@@ -143,13 +143,17 @@ export function toLastIndex(to: bigint | number): bigint {
 export function checkFrom(from: bigint, firstIndex: bigint): void {
   if (typeof from !== 'bigint') throw new TypeError('from must be a bigint')
   if (from < firstIndex)
-    throw new RaftLogError('LOG_GAP', 'entries from there on are compacted away; load the snapshot first')
+    throw new RaftLogError(
+      'LOG_GAP',
+      'the requested entries are compacted away; load the snapshot first, and read from firstIndex on',
+    )
 }
 
 /** Checks that a compaction removes only entries that the newest snapshot covers. */
 export function checkCompaction(upTo: bigint, snapshotIndex: bigint): void {
   if (typeof upTo !== 'bigint') throw new TypeError('upTo must be a bigint')
-  if (upTo > snapshotIndex) throw new RangeError('only what the newest snapshot covers can be compacted')
+  if (upTo > snapshotIndex)
+    throw new RangeError('only what the newest snapshot covers can be compacted; call saveSnapshot first')
 }
 
 /** Creates the `LOG_CLOSED` error for a call on a closed log. */

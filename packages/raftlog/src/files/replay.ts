@@ -44,7 +44,10 @@ export async function* replay(
     if (before !== null) proveSuccession(before, segment)
     const file = await openProven(log, segment.name, 'segment', segment.header.sequence)
     if (file === null)
-      throw new RaftLogError('LOG_GAP', 'entries were compacted away while they were read; start again')
+      throw new RaftLogError(
+        'LOG_GAP',
+        'entries were compacted away while they were read; load the snapshot, and read again from firstIndex',
+      )
     try {
       const walk = segmentWalk(file, Math.min(segment.sizeBytes, file.handle.sizeBytes), log.suite)
       before = walk

@@ -43,7 +43,8 @@ export const isClear = (id: string): boolean => id === CLEAR_ID
 export function checkLock(wrapper: KeyWrapper): void {
   checkWrapper(wrapper)
   if (wrapper.isPublic !== true) return
-  const message = 'recipients are public, so an attacker could forge a log for them; lock it with a key or a passphrase'
+  const message =
+    'this wrapper encrypts to public recipients, so an attacker could forge a log that it opens; lock the log with a key or a passphrase'
   throw new RaftLogError('KEEPER_PUBLIC', message)
 }
 

@@ -53,13 +53,17 @@ export interface RaftStorage extends AsyncDisposable {
    * Stores an update, and resolves when it is durable. After a crash, the storage may have the update's snapshot and
    * only some of its first entries. The hard state is always consistent with the stored entries.
    *
-   * A committed entry that comes again with its term is skipped, whatever its data.
+   * If the update repeats a committed entry with the same term, the stored entry stays, even if the data differs.
    *
    * @throws RangeError if the update leaves a gap, gives a committed entry another term, lowers the term or the commit
    *   index, or changes the vote of a term. Nothing is stored then.
    */
   readonly save: (update: RaftUpdate) => Promise<void>
-  /** Stores a snapshot of this node's own state machine. The entries stay until `compact`. */
+  /**
+   * Stores a snapshot of this node's own state machine. The entries stay until `compact`. If `index` is committed, a
+   * later `save` of entries or a hard state does not wait for the snapshot. So only this promise tells you that the
+   * snapshot is durable.
+   */
   readonly saveSnapshot: (snapshot: Pick<RaftSnapshot, 'data' | 'index'>) => Promise<void>
   /** Drops the entries up to and including `upTo`, which the snapshot must cover. */
   readonly compact: (upTo: number) => Promise<void>

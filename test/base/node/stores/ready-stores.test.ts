@@ -59,7 +59,7 @@ describe.each(Object.entries(OPEN))('%s', (call, open) => {
 
 it.each([undefined, null, '', {}, Promise.resolve(EMPTY)])('each ready-made store refuses the handle %o', (handle) => {
   for (const open of [postgresStore, mysqlStore, sqliteStore, mongoStore, redisStore])
-    expect(() => open(handle as never)).toThrow(/Store: the \w+ is of no known kind; give/)
+    expect(() => open(handle as never)).toThrow(/Store: the first argument is not a supported \w+; give/)
 })
 
 it('storeTables puts the prefix before each table, and refuses an unknown dialect', () => {

@@ -102,7 +102,7 @@ export function checkEntrySize(
   if (entry.length <= maxBytes) return entry
   throw new Refusal(
     'ENTRY_TOO_LARGE',
-    `this would take ${entry.length} bytes in the log; ask for less at once, at most ${maxBytes} bytes`,
+    `this would take ${entry.length} bytes in the log; split the change, so that each call takes at most ${maxBytes} bytes`,
   )
 }
 

@@ -198,7 +198,9 @@ function trackWork(): Pick<Block, 'holdOpen' | 'settled'> {
 function reportKeyChange({ name, emit, store }: Pick<Block, 'emit' | 'name' | 'store'>): void {
   emit?.({ event: 'changed', operation: 'autolock/rotate', targets: [{ kind: 'block', name }] })
   if (store !== null && store.trim === undefined)
-    emitWarning(`the store has no method trim, so the older records of "${name}" still open as before; add trim`)
+    emitWarning(
+      `the store has no method trim, so the older records of "${name}" still open without the new unlock key; add trim`,
+    )
 }
 
 function throwUnlessKeyFitsLock(

@@ -110,8 +110,8 @@ async function checkTrim({ stores: [store, other], name }: Subject): Promise<voi
  * broken rule. It leaves about 50 records under names that begin with `check-`, and touches no others. It cannot test
  * whether a record survives a power failure.
  *
- * It cannot see a store that first looks for the last index and then inserts. A slow insert of such a store can take an
- * index that was trimmed meanwhile. The source of `mongoStore` shows an atomic append without transactions.
+ * It also misses one race. If your `append` reads the last index and inserts in a second step, a slow insert can take
+ * an index that was trimmed meanwhile. The source of `mongoStore` shows an atomic append without transactions.
  *
  * @param store - The store, or a function that opens it. Each call of the function must connect to the same storage,
  * as another process would.

@@ -51,14 +51,18 @@ const memberOf = (value: unknown, ...path: readonly string[]): unknown =>
 
 export const hasMethod = (handle: unknown, name: string): boolean => typeof memberOf(handle, name) === 'function'
 
-/** Each of these methods belongs to one connection or transaction, in `mysql2`, `pg`, `postgres`, TypeORM or Drizzle. */
+/**
+ * Each of these methods belongs to one connection or transaction, in `mysql2`, `pg`, `postgres`, TypeORM or Drizzle.
+ */
 const OF_ONE_CONNECTION = ['beginTransaction', 'escapeLiteral', 'release', 'rollback', 'savepoint']
 
 /** The host's rollback would take back a record that was acknowledged. */
 function refuseOneConnection(call: string, handle: unknown): void {
   const isTransaction = memberOf(handle, 'isTransaction') === true || memberOf(handle, 'queryRunner') !== undefined
   if (isTransaction || OF_ONE_CONNECTION.some((name) => hasMethod(handle, name)))
-    throw new TypeError(`${call}: a single connection or a transaction is not safe; give the pool or the ORM`)
+    throw new TypeError(
+      `${call}: a single connection or a transaction is not safe, because your rollback would undo a stored change; give the pool or the ORM`,
+    )
 }
 
 const isKnex = (handle: unknown): boolean => hasMethod(handle, 'raw') && hasMethod(handle, 'queryBuilder')
@@ -87,11 +91,13 @@ export function recognizeServer(call: string, given: unknown): SqlDatabase {
   if (hasMethod(handle, 'execute') && hasMethod(handle, 'getConnection')) return { library: 'mysql2', handle }
   if (hasMethod(handle, 'query')) return { library: 'query', handle }
   throw new TypeError(
-    `${call}: the database is of no known kind; give a pool, an ORM, or { query(sql, parameters) }, and for Kysely or Prisma the pool of their driver`,
+    `${call}: the first argument is not a supported database; give a pool, an ORM, or { query(sql, parameters) }, and for Kysely or Prisma the pool of their driver`,
   )
 }
 
-/** The package `sqlite3` has `parallelize`. A statement on its connection would join an open transaction of the host. */
+/**
+ * The package `sqlite3` has `parallelize`. A statement on its connection would join an open transaction of the host.
+ */
 const isSynchronousSqlite = (handle: unknown): boolean =>
   hasMethod(handle, 'prepare') && hasMethod(handle, 'exec') && !hasMethod(handle, 'parallelize')
 
@@ -113,7 +119,7 @@ export function recognizeSqlite(given: unknown): SqlDatabase {
   if (memberOf(handle, 'options', 'type') === 'better-sqlite3') return { library: 'typeorm-on-sqlite', handle }
   if (hasMethod(handle, 'query') && !isTypeorm(handle)) return { library: 'query', handle }
   throw new TypeError(
-    'sqliteStore: the database is of no known kind; give one of node:sqlite or better-sqlite3, an ORM on these, Knex, Sequelize, or a path',
+    'sqliteStore: the first argument is not a supported database; give one of node:sqlite or better-sqlite3, an ORM on these, Knex, Sequelize, or a path',
   )
 }
 

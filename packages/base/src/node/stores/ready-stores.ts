@@ -100,8 +100,9 @@ function storeInMemory(handle: object, prefix: string): ReadyStore {
 }
 
 /**
- * Creates a `Store` in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize, Drizzle
- * or TypeORM. It also takes the path of a file that no other SQLite library of this process opens, on Node 22.13 or newer.
+ * Creates a `Store` in SQLite. Give it a database of `node:sqlite` or `better-sqlite3`, or your Knex, Sequelize,
+ * Drizzle or TypeORM. On Node 22.13 or newer, you can also give the path of a file. No other SQLite library in this
+ * process may open that file, because two libraries ignore each other's locks.
  *
  * @example
  * ```ts
@@ -135,13 +136,15 @@ export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {
  */
 export function mongoStore(db: MongoHandle, options: StoreOptions = {}): ReadyStore {
   if (!hasMethod(db, 'collection'))
-    throw new TypeError('mongoStore: the database is of no known kind; give client.db(NAME) of the package mongodb')
+    throw new TypeError(
+      'mongoStore: the first argument is not a supported database; give client.db(NAME) of the package mongodb',
+    )
   const prefix = readPrefix('mongoStore', options)
   return loadOnFirstCall(options, (engines) => engines.openMongoStore(db, prefix))
 }
 
 /**
- * Creates a `Store` in Redis. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
+ * Creates a `Store` in Redis or Valkey. Give it a client of `redis` or `ioredis`. The server needs `appendonly yes` and
  * `appendfsync always`, and must not evict keys.
  *
  * @example
@@ -160,7 +163,9 @@ export function redisStore(
   options: StoreOptions = {},
 ): ReadyStore {
   if (!hasMethod(client, 'sendCommand'))
-    throw new TypeError('redisStore: the client is of no known kind; give a client of the package redis or ioredis')
+    throw new TypeError(
+      'redisStore: the first argument is not a supported client; give a client of the package redis or ioredis',
+    )
   const prefix = readPrefix('redisStore', options)
   return loadOnFirstCall(options, (engines) => engines.openRedisStore(client as RedisHandle, prefix))
 }

@@ -1,14 +1,18 @@
 import { checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
 import type { Store } from './store.ts'
 
-/** A {@link Store} in your database, which always has `trim`. It has nothing to close: close the database after its users. */
+/**
+ * A {@link Store} in your database, which always has `trim`. You do not close the store. Close your blocks and journals
+ * first, and then your database.
+ */
 export type ReadyStore = Store & Required<Pick<Store, 'trim'>>
 
 /** The options of each ready-made store. */
 export interface StoreOptions {
   /**
    * Comes before the name of each table, collection or key, such as `shop_`. One prefix holds one cluster. In an SQL
-   * database it may begin with a schema, such as `fleet.`. The store creates a missing schema in PostgreSQL and MariaDB.
+   * database it may begin with a schema, such as `fleet.`. The store creates a missing schema in PostgreSQL and
+   * MariaDB.
    */
   readonly prefix?: string
   /**
@@ -20,7 +24,9 @@ export interface StoreOptions {
 
 /** The options of a ready-made store in an SQL database. */
 export interface SqlStoreOptions extends StoreOptions {
-  /** False if your migrations create the tables, from `storeTables`. By default, missing tables are created. */
+  /**
+   * By default, the store creates missing tables. Set this to false if your migrations run the SQL of `storeTables`.
+   */
   readonly createTables?: boolean
 }
 

@@ -31,7 +31,7 @@ export function systemError(error: unknown): RaftLogError {
   const [, code, message] = MEANINGS.find(([codes]) => codes.includes(systemCode)) ?? [
     [],
     'LOG_FAILED',
-    'disk failed (CODE); check it and open the log again',
+    'the disk failed (CODE); check the disk, and open the log again',
   ]
   return new RaftLogError(code, message.replace('CODE', systemCode), { cause: error })
 }

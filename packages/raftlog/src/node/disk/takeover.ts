@@ -53,7 +53,10 @@ export function watchForTakeover(directory: string, lock: DirectoryLock): Takeov
       }
       // No recovery follows this code, so two writers do not take the log from each other in turns.
       if (isTakenOver)
-        throw new RaftLogError('LOG_MISSING', 'another process has opened this log; run only one, and restart it')
+        throw new RaftLogError(
+          'LOG_MISSING',
+          'another process has opened this log; stop one of the two processes, and restart the other',
+        )
     },
     renaming: (from, to) => {
       if (isSegment(to) && to >= newestSegment.name)
