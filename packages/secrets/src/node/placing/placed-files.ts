@@ -1,7 +1,7 @@
-import { constants, lstatSync } from 'node:fs'
-import { open, readdir } from 'node:fs/promises'
+import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { equalBytes } from '@leastwise/base'
+import { inSlices } from '@leastwise/base/node'
 import type { SecretFile } from '../../secret-file.ts'
 
 // Compares the files on the tmpfs with the expected files. A task or a system clean-up job may have changed them.
@@ -16,26 +16,30 @@ export function isOwnDirectory(path: string): boolean {
   }
 }
 
-async function isInPlace(directory: string, { name, value, mode }: SecretFile): Promise<boolean> {
-  const file = await open(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+/** A worker checks all its files every ten seconds. In memory, a synchronous call costs much less than the thread pool. */
+function isInPlace(directory: string, { name, value, mode }: SecretFile): boolean {
+  const descriptor = openSync(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   const found = new Uint8Array(value.sizeBytes)
   try {
-    const stats = await file.stat()
+    const stats = fstatSync(descriptor)
     if (stats.size !== found.length || stats.mode !== (constants.S_IFREG | mode)) return false
-    await file.read(found, 0, found.length, 0)
+    readSync(descriptor, found, 0, found.length, 0)
     return value.expose((wanted) => equalBytes(wanted, found))
   } finally {
     found.fill(0)
-    await file.close()
+    closeSync(descriptor)
   }
 }
 
 /** Whether a directory has these files with their values and modes, and no others. A file that cannot be read differs. */
 export async function holdsExactly(directory: string, files: readonly SecretFile[]): Promise<boolean> {
   try {
-    if ((await readdir(directory)).length !== files.length) return false
-    for (const file of files) if (!(await isInPlace(directory, file))) return false
-    return true
+    if (readdirSync(directory).length !== files.length) return false
+    let areAllInPlace = true
+    await inSlices(files, (file) => {
+      areAllInPlace &&= isInPlace(directory, file)
+    })
+    return areAllInPlace
   } catch {
     return false
   }
