@@ -56,11 +56,8 @@ function hashOf(tasks: NodeView['tasks'], secrets: NodeView['secrets']): string 
   return formatHex(digest, 0, HASH_BYTES)
 }
 
-function secretIdsOf(tasks: NodeView['tasks']): Set<string> {
-  const secretIds = new Set<string>()
-  for (const task of tasks) for (const secretId of task.secretIds) secretIds.add(secretId)
-  return secretIds
-}
+const secretIdsOf = (tasks: readonly GrantedTask[]): ReadonlySet<string> =>
+  new Set(tasks.flatMap(({ secretIds }) => secretIds))
 
 /** Whether a view is still right, apart from the tasks that were granted or released since. */
 function isReusable({ source, tasks, secrets }: NodeView, allSecrets: AllSecrets, zone: string): boolean {
@@ -72,26 +69,38 @@ function isReusable({ source, tasks, secrets }: NodeView, allSecrets: AllSecrets
   )
 }
 
-function listTasks(state: SecretsState, { grantedTasks, zone }: ViewSource, baseView?: NodeView): NodeView['tasks'] {
+/** Takes the unchanged tasks from the base view, and decides each changed one anew. */
+function listTasks(
+  state: SecretsState,
+  { grantedTasks, zone }: ViewSource,
+  changedTaskIds: ReadonlySet<string>,
+  baseView?: NodeView,
+): NodeView['tasks'] {
   const allSecrets = partsOf(state.catalogue).secrets
-  const changedTaskIds = new Set(grantedTasks.changedSince(baseView?.source.grantedTasks ?? PersistentMap.empty()))
   const tasks = baseView?.tasks.filter(({ taskId }) => !changedTaskIds.has(taskId)) ?? []
   for (const taskId of changedTaskIds) {
     const task = grantedTasks.get(taskId)
     if (task === undefined || !fitsZone(allSecrets, task, zone)) continue
-    tasks.push({ ...task, id: state.grantIds.get(taskId) ?? '', taskId })
+    // A loop over a frozen array is slow, so the view has its own copy.
+    const secretIds = [...task.secretIds]
+    tasks.push({ ...task, secretIds, id: state.grantIds.get(taskId) ?? '', taskId })
   }
   return tasks.sort((a, b) => byText(a.taskId, b.taskId))
 }
 
-function listSecrets(allSecrets: AllSecrets, tasks: NodeView['tasks'], baseView?: NodeView): NodeView['secrets'] {
-  const unlistedIds = secretIdsOf(tasks)
-  const secrets: ListedSecret[] = []
-  for (const secret of baseView?.secrets ?? []) {
-    const isStillNeeded = unlistedIds.delete(secret.id)
-    if (isStillNeeded) secrets.push(secret)
+/** Takes the unaffected secrets from the base view. An affected secret is listed only if one of the tasks needs it. */
+function listSecrets(
+  allSecrets: AllSecrets,
+  tasks: NodeView['tasks'],
+  affectedIds: ReadonlySet<string>,
+  baseView?: NodeView,
+): NodeView['secrets'] {
+  const secrets = baseView?.secrets.filter(({ id }) => !affectedIds.has(id)) ?? []
+  const neededIds = new Set<string>()
+  for (const { secretIds } of tasks) {
+    for (const id of secretIds) if (affectedIds.has(id)) neededIds.add(id)
   }
-  for (const id of unlistedIds) {
+  for (const id of neededIds) {
     const secret = allSecrets.get(id)
     if (secret === undefined) continue
     const version = secret.valueVersion
@@ -113,8 +122,13 @@ export function computeView(state: SecretsState, nodeId: string, zone: string, l
   const baseView = lastView !== undefined && isReusable(lastView, allSecrets, zone) ? lastView : undefined
   if (baseView?.source.grantedTasks === grantedTasks) return { ...baseView, source }
 
-  const tasks = listTasks(state, source, baseView)
-  const secrets = listSecrets(allSecrets, tasks, baseView)
+  // Without a base view, each task counts as changed.
+  const formerTasks: TaskSet = baseView?.source.grantedTasks ?? PersistentMap.empty()
+  const changedTaskIds = grantedTasks.changedSince(formerTasks)
+  const endedGrants = changedTaskIds.flatMap((taskId) => formerTasks.get(taskId) ?? [])
+  const newGrants = changedTaskIds.flatMap((taskId) => grantedTasks.get(taskId) ?? [])
+  const tasks = listTasks(state, source, new Set(changedTaskIds), baseView)
+  const secrets = listSecrets(allSecrets, tasks, secretIdsOf([...endedGrants, ...newGrants]), baseView)
   return { tasks, secrets, hash: hashOf(tasks, secrets), source }
 }
 
