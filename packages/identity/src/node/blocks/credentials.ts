@@ -15,7 +15,7 @@ import { systemVerifier } from '../keys/signer.ts'
 import { secureContextOptions, type TlsIdentity } from '../tls/tls-options.ts'
 import { certifiedZone } from './certified-zone.ts'
 import { readPem, TYPES } from './given-files.ts'
-import type { IdentityRequestOptions, RequestCertificate } from './identity/identity-types.ts'
+import type { IdentityRequestOptions, RequestCertificate } from './request-types.ts'
 
 /**
  * A node's private key, certificate chain and trust bundle, with the identity and the validity period of the

@@ -9,23 +9,8 @@ import type { PeerIdentity } from '../../../verifying/verify.ts'
 import type { GrpcCall, GrpcServer, GrpcServerModule } from '../../tls/grpc-server.ts'
 import type { Ca, CaGrant } from '../ca/ca-types.ts'
 import type { X509Input } from '../given-files.ts'
+import type { IdentityRequestOptions, RequestCertificate } from '../request-types.ts'
 import type { IdentityClients, ZoneClients } from './identity-clients.ts'
-
-/**
- * Options for `request` of `node:https`, which your `join` and `renew` functions receive. Use them to call your server.
- */
-export interface IdentityRequestOptions {
-  /**
-   * An HTTPS agent that accepts only a server with a manager's certificate from the CA. For a renewal, it also presents
-   * the machine's current certificate, unless that has expired.
-   */
-  readonly agent: Agent
-  /** Aborts after a minute, and when the identity is closed. */
-  readonly signal: AbortSignal
-}
-
-/** Sends a certificate signing request (CSR) in PEM to your server, and returns the result of `ca.sign`. */
-export type RequestCertificate = (csr: string, options: IdentityRequestOptions) => Promise<X509Input>
 
 /** A {@link RequestCertificate} that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
 type RequestWithClients = (csr: string, options: IdentityRequestOptions & IdentityClients) => Promise<X509Input>

@@ -12,8 +12,9 @@ import type { GrpcChannel } from '../../tls/hot-grpc.ts'
 import type { Dialer } from '../../tls/hot-tls-types.ts'
 import type { ManagerTrust } from '../../tls/manager-check.ts'
 import { anonymousContextOptions } from '../../tls/tls-options.ts'
+import type { RequestCertificate } from '../request-types.ts'
 import { type ClientDialer, createIdentityClients, type IdentityClients } from './identity-clients.ts'
-import type { JoiningIdentityOptions, RequestCertificate } from './identity-types.ts'
+import type { JoiningIdentityOptions } from './identity-types.ts'
 import { agentThrough, type Connect, dialThrough } from './own-connection.ts'
 
 const attemptHasEnded = (): IdentityError =>
