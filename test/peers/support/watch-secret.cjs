@@ -12,7 +12,7 @@ async function watchSecret(load, directory, report) {
   for (const library of ['chokidar3', 'chokidar6'])
     for (const [place, path] of Object.entries(paths)) {
       const name = `${library} on the ${place}`
-      // The watchers of one copy of chokidar 3 share their watch of a file, and then cannot follow a replaced file.
+      // The watchers of one copy of chokidar 3 share their watches, so each gets its own copy.
       const watcher = load(`${library}-${place}`).watch(path, { ignoreInitial: true })
       watcher.on('all', reloadFor(name)).on('error', (error) => report(`error of ${name}: ${error.message}`))
       watchers.push(watcher)

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import fs, { readdirSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
@@ -182,6 +183,18 @@ describe('exchanged files', requires('tmpfs'), () => {
       }
     },
   )
+
+  it('give a late event to a watcher that has dropped the first ones, and keep their time of change', async () => {
+    const { root, mount } = opened()
+    for (const values of [OLD, NEW, LAST]) await mount.place('t1', OWNER, filesOf(values), { signal, replace: true })
+    const path = join(root, 't1', '..data', 'both')
+    const { atimeMs, mtimeMs, mode } = real.statSync(path)
+    expect(atimeMs).toBeGreaterThan(mtimeMs)
+    const watcher = real.watch(path)
+    onTestFinished(() => watcher.close())
+    await once(watcher, 'change')
+    expect(real.statSync(path)).toMatchObject({ mtimeMs, mode })
+  })
 
   it('keep the newest values if an earlier exchange is retired last', async () => {
     const { root, mount } = opened()

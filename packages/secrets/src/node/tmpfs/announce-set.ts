@@ -2,11 +2,24 @@
 // If that set was reused, its events came before the new values could be read. So after the swap, each set gets an
 // event for each file.
 
-import { lutimesSync, readdirSync, renameSync } from 'node:fs'
+import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'
+import { checkDevice, deviceAbove } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
 import { COMING_FILE, removeIfPresent, type SetWork, whileOpen, whileWritable } from './task-sets.ts'
 import { writeSecretFile } from './write-secret-file.ts'
+
+/** The time until {@link remindWatchers}. chokidar 3 drops the events of a file for 5 ms after the first one. */
+export const REMINDER_DELAY_MS = 25
+
+/**
+ * Sets the times of a file. The time of access is the later one. Otherwise chokidar takes an event before the next swap
+ * for the change, and drops the real change as a repetition.
+ */
+function touch(path: string): void {
+  const now = Date.now()
+  lutimesSync(path, new Date(now + 1), new Date(now))
+}
 
 /** Renames a second copy over each current file. The first copy is unlinked, so nothing can overwrite it later. */
 async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files: readonly SecretFile[]): Promise<void> {
@@ -17,6 +30,7 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
       await whileWritable(`${taskPath}/${sets.current}`, sets.owner, async (setPath) => {
         await inTurns(files, mayGoOn, (file) => {
           writeSecretFile(taskPath, file, COMING_FILE)
+          touch(copyPath)
           renameSync(copyPath, `${setPath}/${file.name}`)
           return file.value.sizeBytes
         })
@@ -29,10 +43,9 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
 
 async function touchFiles({ directory, mayGoOn }: SetWork, setName: string): Promise<void> {
   mayGoOn()
-  const now = new Date()
   await whileOpen(`${directory}/${setName}`, async (setPath) => {
     await inTurns(readdirSync(setPath), mayGoOn, (name) => {
-      lutimesSync(`${setPath}/${name}`, now, now)
+      touch(`${setPath}/${name}`)
       return 0
     })
   })
@@ -55,4 +68,29 @@ export async function announceSet(
   // A full tmpfs has no room for the second copy.
   else await rewriteCurrentFiles(work, rewritableFiles).catch(touchCurrentFiles)
   for (const setName of [formerSet, ...sets.redirected, ...sets.free]) await touchFiles(work, setName)
+}
+
+/**
+ * Gives each current file one more event, for a watcher that throttles. Such a watcher may have reacted to the filling
+ * of a reused set, and dropped the events after the swap. Each file gets the mode that it has, so that a watcher that
+ * compares times does not reload twice.
+ */
+export async function remindWatchers({ directory, sets, mayGoOn }: SetWork): Promise<void> {
+  const device = deviceAbove(directory)
+  await whileOpen(`${directory}/${sets.current}`, async (setPath) => {
+    await inTurns(sets.names, mayGoOn, (name) => {
+      const descriptor = openSync(
+        `${setPath}/${name}`,
+        constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+      )
+      try {
+        const stats = fstatSync(descriptor)
+        checkDevice(stats, device)
+        fchmodSync(descriptor, stats.mode)
+      } finally {
+        closeSync(descriptor)
+      }
+      return 0
+    })
+  })
 }
