@@ -36,8 +36,13 @@ it('decide of a journal or a manager does not see the user of another request', 
       session.set('user', 'admin')
       return await commit('admin')
     }
+    // The administrator's command must find the queue idle, which a new manager's is not.
+    await asRequest(async () => await commit('anonymous'))
     seen.clear()
-    await asRequest(async () => await Promise.all([session.runAndReturn(commitAsAdmin), commit('anonymous')]))
+    await Promise.all([
+      asRequest(async () => await session.runAndReturn(commitAsAdmin)),
+      asRequest(async () => await commit('anonymous')),
+    ])
     expect([...seen]).toEqual(['admin true', 'anonymous false'])
   }
 })
