@@ -164,7 +164,7 @@ describePeer('the production example of the blocks', PEERS, () => {
     await expect(project.run(`node repair.mjs ${Date.now()} torn`)).rejects.toThrow('line 2 of torn')
   })
 
-  it('has recipes that derive a key, admit a JWT once, and list the online workers', SLOW, async () => {
+  it('has recipes that derive a key, and admit a JWT once', SLOW, async () => {
     const { write, run } = await openProject()
     const recipes = blocks(readPage('blocks/temporary-nodes.md') + readPage('blocks/unlock-key.md'))
     for (const { flags, text } of recipes) if (flags[0]?.endsWith('.mjs') === true) write(flags[0], text)
