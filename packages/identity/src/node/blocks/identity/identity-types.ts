@@ -9,10 +9,10 @@ import type { PeerIdentity } from '../../../verifying/verify.ts'
 import type { GrpcCall, GrpcServer, GrpcServerModule } from '../../tls/grpc-server.ts'
 import type { Ca, CaGrant } from '../ca/ca-types.ts'
 import type { X509Input } from '../given-files.ts'
-import type { IdentityRequestOptions, RequestCertificate } from '../request-types.ts'
+import type { IdentityRequestOptions } from '../request-types.ts'
 import type { IdentityClients, ZoneClients } from './identity-clients.ts'
 
-/** A {@link RequestCertificate} that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
+/** A `RequestCertificate` that may also use the clients for gRPC and `fetch`. They are closed when it has ended. */
 type RequestWithClients = (csr: string, options: IdentityRequestOptions & IdentityClients) => Promise<X509Input>
 
 interface SharedIdentityOptions extends BlockOptions {
