@@ -46,6 +46,6 @@ describe('examples/own-orchestrator', () => {
   })
 
   it('passes its unit tests without leaving a file', () => {
-    expect(run('--test', '--test-reporter=tap', join(built, 'own-transport.test.js'))).toMatch(/^# pass 3$/m)
+    expect(run('--test', '--test-reporter=tap', join(built, 'own-transport.test.js'))).toMatch(/^# pass 4$/m)
   })
 })

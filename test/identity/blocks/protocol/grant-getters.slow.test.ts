@@ -3,7 +3,7 @@ import { newCsr } from '../support.ts'
 import { ANONYMOUS, call, openServer } from './support.ts'
 
 it("the CA reads the fields of a grant's class, and none of its other getters", async () => {
-  const loadOwner = vi.fn()
+  const loadOwner = vi.fn<() => unknown>()
   class Row {
     get owner(): unknown {
       return loadOwner()

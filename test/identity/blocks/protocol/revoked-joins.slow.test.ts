@@ -40,7 +40,7 @@ async function setUp(wrap: Wrap = (tokens) => tokens) {
     await step?.()
   }
   const root = createNodeKey()
-  const key: Signer = { ...root, sign: async (data) => await waitAt('signer').then(async () => await root.sign(data)) }
+  const key: Signer = { ...root, sign: async (data) => await waitAt('signer').then(() => root.sign(data)) }
   const records = memoryStore()
   const store: Store = {
     read: records.read,

@@ -1,7 +1,7 @@
 // Lets a CA find the join tokens of its process by the `tokenId` of a grant. A host may wrap the tokens and copy the
 // grant, so no object leads from one block to the other. The channel also reaches other copies of this package.
 
-import { channel } from 'node:diagnostics_channel'
+import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel'
 
 /** What a CA may ask of a result of `openJoinTokens`. Only `sync` reads the store. */
 export interface OpenTokens {
@@ -23,8 +23,8 @@ const searches = /* @__PURE__ */ channel('leastwise.open-tokens.1')
 /** Lets {@link findOpenTokens} find these tokens until they close. */
 export function registerOpenTokens(tokens: OpenTokens, closing: AbortSignal): void {
   const addTo = (found: unknown): void => void (found as OpenTokens[]).push(tokens)
-  searches.subscribe(addTo)
-  closing.addEventListener('abort', () => searches.unsubscribe(addTo))
+  subscribe(searches.name, addTo)
+  closing.addEventListener('abort', () => unsubscribe(searches.name, addTo))
 }
 
 /** Returns the open blocks that have this token. The block that has last redeemed a token comes first. */

@@ -140,7 +140,7 @@ async function openInDirectory(block: Block): Promise<IdentityFile> {
       return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
     // Release 0.4 changes the lock without this companion, which is then lost.
     const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
-    const isJson = more !== null && more[0] === OPENING_BRACE
+    const isJson = more?.[0] === OPENING_BRACE
     const otherFields = isJson ? decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord) : EMPTY
     return { ...otherFields, credentials: credentialsOf({ ...stored, certificateChain }) }
   }
