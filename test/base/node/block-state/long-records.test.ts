@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { IdentityError } from '@leastwise/identity'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
@@ -31,6 +32,14 @@ it('a state file opens with a snapshot of several pieces of base64', async () =>
   await table.set('large', 'x'.repeat(2 * MIB))
   await table.close()
   expect((await openTable({ directory })).state()['large']).toHaveLength(2 * MIB)
+})
+
+it('a line of a state file is damaged if it has text that a decoder of base64 would skip', async () => {
+  const directory = tempDir()
+  const path = `${directory}/tokens.state`
+  await (await openTable({ directory })).close()
+  writeFileSync(path, readFileSync(path, 'latin1').replace(/\n$/, '=!\n'))
+  await expect(openTable({ directory })).rejects.toThrowCode('STATE_FILE_DAMAGED')
 })
 
 it('a snapshot takes items that are JSON already, at any place', async () => {
