@@ -22,7 +22,9 @@ export interface DemoWorker {
   readonly order: (order: WorkerOrder) => void
 }
 
-export const workDirectory = mkdtempSync(join(tmpdir(), 'lw-demo-'))
+// A block locks its directory with a socket, and the temporary directory of a Mac is too long for the path of one.
+const parentDirectory = process.platform === 'darwin' ? '/tmp' : tmpdir()
+export const workDirectory = mkdtempSync(join(parentDirectory, 'lw-demo-'))
 const errorOutputs = new Map<ChildProcess, string>()
 
 const isRunning = (child: ChildProcess): boolean => child.exitCode === null && child.signalCode === null
