@@ -1,10 +1,11 @@
 // The administrator's command. Only its first run needs JOIN_TOKEN.
 
-import { text } from 'node:stream/consumers'
+import { isUtf8 } from 'node:buffer'
+import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openIdentity } from 'leastwise/identity/node'
 import { type Body, createClient, describeError } from './http.ts'
-import type { Job } from './jobs.ts'
+import type { Job, JobSummary, Result } from './jobs.ts'
 import type { Worker } from './presence.ts'
 
 const USAGE = `commands:
@@ -12,11 +13,14 @@ const USAGE = `commands:
   secret ZONE NAME                 set a secret to the standard input
   submit ZONE COMMAND [SECRET...]  submit a job, and print its id
   output JOB                       wait for a job, and print its output
+  jobs                             list the jobs
+  cancel JOB                       stop a job that has not ended
   workers                          list the workers
   remove NODE                      evict a worker`
+const OUTAGE_CODES = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EHOSTUNREACH', 'ABORT_ERR'])
 const MONTH_MS = 30 * 86_400_000
 
-const { SERVER_URL: url = 'https://127.0.0.1:8443', JOIN_TOKEN: token } = process.env
+const { SERVER_URL: url = 'https://127.0.0.1:8443', JOIN_TOKEN: token, LIMIT_SECONDS } = process.env
 
 /** Only one process can have the identity open. So each call closes it, and other commands get their turn. */
 async function call<Answer>(path: string, body?: Body): Promise<Answer> {
@@ -30,6 +34,28 @@ async function call<Answer>(path: string, body?: Body): Promise<Answer> {
   }
 }
 
+async function readSecret(): Promise<string> {
+  const input = await buffer(process.stdin)
+  if (!isUtf8(input)) throw new Error('a secret must be UTF-8 text; encode other files with base64')
+  // A single line loses the line end that `echo` adds. A key file needs its last one.
+  return input.toString().replace(/^(.*)\r?\n$/, '$1')
+}
+
+async function waitForResult(id: string | undefined): Promise<Result> {
+  while (true) {
+    try {
+      const { result } = await call<Job>('/job', { id })
+      if (result) return result
+    } catch (error) {
+      // The job goes on while the server restarts.
+      const { code = '' } = error as { code?: string }
+      if (!OUTAGE_CODES.has(code)) throw error
+      console.error(`still waiting: ${describeError(error)}`)
+    }
+    await sleep(500)
+  }
+}
+
 const commands: Record<string, (args: string[]) => Promise<void>> = {
   async token([zone]) {
     const created = await call<{ token: string }>('/token', { zone })
@@ -37,22 +63,25 @@ const commands: Record<string, (args: string[]) => Promise<void>> = {
   },
   async secret([zone, name]) {
     // An argument would show the value to each user of this machine.
-    const input = await text(process.stdin)
-    await call('/secret', { zone, name, value: input.replace(/\r?\n$/, '') })
+    await call('/secret', { zone, name, value: await readSecret() })
   },
   async submit([zone, command, ...secretNames]) {
-    const job = await call<Job>('/submit', { zone, command, secretNames })
+    const limitSeconds = LIMIT_SECONDS ? Number(LIMIT_SECONDS) : undefined
+    const job = await call<Job>('/submit', { zone, command, secretNames, limitSeconds })
     console.log(job.id)
   },
   async output([id]) {
-    let job = await call<Job>('/job', { id })
-    while (!job.result) {
-      await sleep(500)
-      job = await call<Job>('/job', { id })
-    }
+    const result = await waitForResult(id)
     // A worker must not send control codes to your terminal.
-    process.stdout.write(job.result.output.replace(/(?![\n\t])\p{Cc}/gu, ''))
-    process.exitCode = job.result.exitCode ?? 1
+    process.stdout.write(result.output.replace(/(?![\n\t])\p{Cc}/gu, ''))
+    process.exitCode = result.exitCode ?? 1
+  },
+  async jobs() {
+    const jobs = await call<JobSummary[]>('/jobs')
+    for (const { id, zone, state, command } of jobs) console.log(id, zone, state, JSON.stringify(command))
+  },
+  async cancel([id]) {
+    await call('/cancel', { id })
   },
   async workers() {
     for (const { nodeId, zone, state } of await call<Worker[]>('/workers')) console.log(nodeId, zone, state)

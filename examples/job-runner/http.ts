@@ -19,7 +19,10 @@ async function readBody(request: IncomingMessage): Promise<Body> {
   // Node reads no more than the announced length.
   const length = Number(request.headers['content-length'] ?? Infinity)
   if (length > MAX_BODY_BYTES) throw new Error(`the body needs a length of at most ${MAX_BODY_BYTES} bytes`)
-  return (await json(request)) as Body
+  // The parser's own message would quote the body, which may hold a secret.
+  const body = await json(request).catch(() => null)
+  if (typeof body !== 'object' || body === null) throw new Error('the body must be a JSON object')
+  return body as Body
 }
 
 export function serveJson(route: (request: IncomingMessage, body: Body) => unknown): RequestListener {
