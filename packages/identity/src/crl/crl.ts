@@ -110,7 +110,7 @@ export async function createCrl(
   if (entries.length > MAX_CRL_ENTRIES) {
     throw new IdentityError(
       'CRL_TOO_LARGE',
-      `a CRL must have at most ${MAX_CRL_ENTRIES} entries; use the signed eviction lists`,
+      `a CRL must have at most ${MAX_CRL_ENTRIES} entries; let your nodes check signed eviction lists in place of a CRL`,
     )
   }
   const algorithm = encodeSignatureAlgorithm(signatureAlgorithmOf(signer.keyType))

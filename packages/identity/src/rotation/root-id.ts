@@ -11,7 +11,7 @@ export function rootIdOf(root: Certificate): string {
   if (root.subjectKeyId === null) {
     throw new IdentityError(
       'AUTHORITY_UNFIT',
-      'the root has no subject key identifier, without which TLS cannot tell roots apart; make one that has',
+      'the root has no subject key identifier, without which TLS cannot tell roots apart; create a root with that extension',
     )
   }
   return formatHex(root.subjectKeyId)

@@ -32,7 +32,7 @@ export function planAdvance(
  */
 export function checkOwner(stored: AnchorHead, log: { readonly clusterId: string; readonly logId: string }): void {
   if (stored.clusterId !== log.clusterId || stored.logId !== log.logId) {
-    throw new RaftLogError('LOG_FOREIGN', 'the anchor belongs to another cluster or log; give the anchor of this one')
+    throw new RaftLogError('LOG_FOREIGN', 'the anchor belongs to another cluster or log; give the anchor of this log')
   }
 }
 

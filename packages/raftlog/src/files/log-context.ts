@@ -48,7 +48,7 @@ export async function proveHeader(
   if (header.clusterId !== log.clusterId || header.logId !== log.logId) {
     throw new RaftLogError(
       'LOG_FOREIGN',
-      'the file belongs to another cluster or log; give the directory of this one',
+      'the file belongs to another cluster or log; give the directory of this log',
       {
         place: { file: name, offset: 0 },
       },

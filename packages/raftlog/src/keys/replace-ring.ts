@@ -19,7 +19,7 @@ const changedByOther = (): RaftLogError =>
 const changedByStore = (): RaftLogError =>
   new RaftLogError(
     'STORE_FAILED',
-    'keys.load does not return what keys.save was given; keep the former key, and check that the store neither changes bytes nor cuts a long value',
+    'keys.load does not return what keys.save was given; keep the previous key, and check that the store neither changes bytes nor cuts a long value',
   )
 
 export function createRingReplacer(store: KeyStore): ReplaceRing {

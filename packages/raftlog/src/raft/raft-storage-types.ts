@@ -71,7 +71,10 @@ export interface RaftStorage extends AsyncDisposable {
   readonly close: () => Promise<void>
 }
 
-/** The result of `openRaftStorage`. Later releases add members here, so give a mock the type {@link RaftStorage}. */
+/**
+ * The result of `openRaftStorage`. Later releases add methods and fields here, so give a mock the type
+ * {@link RaftStorage}.
+ */
 export interface OpenRaftStorage extends RaftStorage {
   /**
    * Drops all entries from the index `from` on, atomically, and resolves when that is durable. The hard state stays.
@@ -80,10 +83,10 @@ export interface OpenRaftStorage extends RaftStorage {
    */
   readonly truncate: (from: number) => Promise<void>
   /**
-   * Turns autolock on, or changes the unlock key (KEK). It also replaces the data key (DEK), and encrypts the snapshot
-   * and all entries again, including uncommitted ones. Reads go on, and writes wait.
+   * Sets or changes the unlock key (KEK). It also replaces the data key (DEK), and encrypts the snapshot and all
+   * entries again, including uncommitted ones. Reads go on, and writes wait.
    *
-   * Store the key safely first. After a crash or a rejection, the storage needs either this key or its former one.
+   * Store the key safely first. After a crash or a rejection, the storage needs either this key or the previous key.
    *
    * @throws RaftLogError `UNLOCK_KEY_MALFORMED`, `DISK_FULL`.
    */

@@ -81,7 +81,7 @@ export class StateReplica {
     } catch (error) {
       throw new Refusal(
         'STATE_UNREADABLE',
-        `${name} cannot be computed from what is stored; correct evolve or migrate, or give recover`,
+        `${name} cannot be computed from what is stored; correct your function evolve or migrate, or pass the option recover`,
         { cause: error },
       )
     }

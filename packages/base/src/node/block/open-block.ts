@@ -36,7 +36,10 @@ type UnlockKey = string | Uint8Array
 
 /** The options of a block, with `directory` or `store`, and with one unlock key or a pair. */
 export type WithStorage<Options extends BlockOptions> = Omit<Options, 'directory' | 'unlockKey'> & {
-  /** The key encryption key (KEK). To rotate it, pass `[next, former]`: either opens the state, and `next` locks it. */
+  /**
+   * The key encryption key (KEK). To rotate it, pass `[next, previous]`. The state then opens with either key, and is
+   * locked with `next`.
+   */
   readonly unlockKey?: UnlockKey | readonly UnlockKey[]
 } & (
     | {

@@ -82,7 +82,10 @@ export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClas
     // The lock of the source also holds a target in the same place. The operator would look for a server in vain.
     const id = errorCodeOf(error) === 'ALREADY_RUNNING' ? await directoryIdOf(from) : null
     throw id !== null && id === (await directoryIdOf(to))
-      ? new Refusal('ALREADY_RUNNING', 'moveBlocks: from and to are the same directory; give another one as to')
+      ? new Refusal(
+          'ALREADY_RUNNING',
+          'moveBlocks: from and to are the same directory; pass another directory in the option "to"',
+        )
       : error
   })
 }

@@ -59,7 +59,7 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
     if (Math.abs(log.times().now - at) > MAX_RETURN_SKEW_MS)
       throw new IdentityError(
         'RECOVERY_CHALLENGE_EXPIRED',
-        'the time in the request of an expired node is over an hour off; check the clocks of the node and the CA',
+        'the time in the request of an expired node is wrong by more than an hour; check the clocks of the node and the CA',
       )
     await verifyCsr(csr, systemVerifier)
     const { node: provenNode, certificate: provenCertificate } = findReturningNode(await log.sync(), nodeId)

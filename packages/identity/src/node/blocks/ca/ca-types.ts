@@ -11,7 +11,7 @@ export interface CaOptions extends BlockOptions, CaRootOptions {
    * or store is then refused, and gets no new CA.
    */
   readonly clusterId?: string | undefined
-  /** The lifetime of the certificates, from 10 seconds up. The default is 90 days. */
+  /** The lifetime of the certificates, at least 10 seconds. The default is 90 days. */
   readonly lifetimeMs?: number
   /**
    * How long after the expiry of its certificate a worker may still renew without a new token. The default and the
@@ -90,14 +90,16 @@ export interface Ca extends BlockMethods {
    */
   readonly sign: (csr: X509Input | Csr, grant: CaGrant) => Promise<string>
   /**
-   * Answers a machine's renewal request on your own transport, and returns the new certificate in PEM. Normally the CA
-   * calls `peerOf` to learn which node is asking. A worker whose certificate has expired cannot show it in TLS. Its
-   * request proves that it has the node's last key, and `peerOf` is not called.
+   * Answers a node's renewal request on your own transport, and returns the new certificate in PEM. Normally the CA
+   * calls `peerOf` to learn which node is asking. A worker whose certificate has expired cannot use that certificate
+   * for TLS. So the worker's request contains a proof that the worker has its last private key, and `peerOf` is not
+   * called.
    *
    * @param peerOf - `() => identity.peerOf(request)`
    * @throws IdentityError with the codes of `sign` and `peerOf`. For an expired node also `NODE_UNKNOWN`,
    *   `RECOVERY_KEY_SUPERSEDED`, `RECOVERY_CHALLENGE_EXPIRED`, or `IDENTITY_EXPIRED` for a manager and after the grace
-   *   period. While a root is exposed, a peer can get `NODE_UNKNOWN`, `RECOVERY_KEY_SUPERSEDED` or `PEER_WRONG_ROLE`.
+   *   period. After `rotateRoot({ exposed: true })`, a peer can get `NODE_UNKNOWN`, `RECOVERY_KEY_SUPERSEDED` or
+   *   `PEER_WRONG_ROLE`.
    */
   readonly renew: (csr: X509Input | Csr, peerOf: () => CaGrant | Promise<CaGrant>) => Promise<string>
   /**
@@ -110,8 +112,8 @@ export interface Ca extends BlockMethods {
    */
   readonly evict: (nodeId: string) => Promise<{ readonly revoked: number }>
   /**
-   * Promotes a node to `manager`, or demotes it to `worker`. The node learns of the change with its next list of
-   * evictions, and renews its certificate. Until then, `peerOf` treats it as a worker.
+   * Promotes a node to `manager`, or demotes it to `worker`. The node learns of the change with its next eviction list,
+   * and renews its certificate. Until then, `peerOf` treats it as a worker.
    *
    * @throws IdentityError `NODE_UNKNOWN`, `NODE_EVICTED`.
    */
@@ -126,8 +128,8 @@ export interface Ca extends BlockMethods {
    * when each node uses a certificate of the new root, has expired, or is evicted.
    *
    * Set `exposed` if the old root's key has leaked, because its thief can forge certificates. Until a day after the
-   * rotation, the CA then renews only the last certificate that it has recorded for each node, and no manager's
-   * certificate of the old root. The new root must have a new key.
+   * rotation, the CA then renews only the last certificate that it has recorded for each node. It renews no certificate
+   * of the old root that has the role `manager`. The new root must have a new key.
    *
    * @throws IdentityError `ROTATION_PHASE` if a rotation to another root or without `exposed` is under way,
    *   `ROTATION_TARGET_UNFIT`, and the `AUTHORITY_` codes of {@link openCa}.
@@ -141,8 +143,8 @@ export interface Ca extends BlockMethods {
    */
   readonly finishRotation: () => Promise<void>
   /**
-   * Returns the signed list of evictions in base64. It also announces changes of roles and roots, and is valid for a
-   * day. With your own transport, send it to each machine, which passes it to `identity.updateEvictions`.
+   * Returns the signed eviction list in base64. It also announces changes of roles and roots, and is valid for a day.
+   * With your own transport, send it to each node, which passes it to `identity.updateEvictions`.
    */
   readonly evictions: () => Promise<string>
   /**
@@ -152,7 +154,7 @@ export interface Ca extends BlockMethods {
   readonly crl: (options?: { readonly lifetimeMs?: number }) => Promise<string>
 }
 
-/** The result of {@link openCa}. Later releases add members here, so give a mock the type {@link Ca}. */
+/** The result of {@link openCa}. Later releases add methods and fields here, so give a mock the type {@link Ca}. */
 export interface OpenCa extends Ca {
   /**
    * Issues a TLS server certificate for DNS names and IP addresses, and returns its chain in PEM. It names no node, and
@@ -165,8 +167,8 @@ export interface OpenCa extends Ca {
     grant: { readonly hosts: readonly string[]; readonly lifetimeMs?: number | undefined },
   ) => Promise<string>
   /**
-   * Returns the nodes in the list of evictions, the oldest first. Keep a copy of the result: restoring a backup undoes
-   * the later evictions, and you must then repeat them.
+   * Returns the nodes in the eviction list, the oldest first. Keep a copy of the result: restoring a backup undoes the
+   * later evictions, and you must then repeat them.
    */
   readonly evictedNodes: () => Promise<readonly { readonly nodeId: string; readonly evictedAt: number }[]>
 }

@@ -79,7 +79,7 @@ export function checkGrant(grant: CaGrant, clusterId: string, signerId: string):
   if (grant.nodeId === signerId)
     throw new IdentityError(
       'NODE_EXISTS',
-      'this node id is reserved, because the CA signs its lists of evictions with it; choose another id',
+      'this node id is reserved, because the CA signs its eviction lists with it; choose another id',
     )
 }
 

@@ -89,7 +89,7 @@ function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findi
   if (node?.role === 'manager' && hasExposedRoot(state, node, times))
     throw new IdentityError(
       'PEER_WRONG_ROLE',
-      'a manager cannot renew a certificate from a compromised root; demote it until it has renewed',
+      'a manager cannot renew a certificate from a compromised root; demote it to a worker with ca.setRole, and promote it again after it has renewed',
     )
   if (isCopy === true) throw superseded()
   if (!isProven)

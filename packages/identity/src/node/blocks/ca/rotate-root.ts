@@ -79,7 +79,7 @@ export async function rotateRoot(
   if (next.intermediates.length + 2 > MAX_CHAIN_CERTIFICATES)
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',
-      'the external CA has two intermediates; let it sign with the upper one',
+      'the external CA has two intermediates; configure it to sign with the intermediate that is directly below the root',
     )
   let isFirst = false as boolean
   const after = await log.commit((newest) => {

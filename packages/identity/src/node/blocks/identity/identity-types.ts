@@ -22,16 +22,16 @@ interface SharedIdentityOptions extends BlockOptions {
   readonly onRenewalFailed?: (error: Error) => void
 }
 
-/** Options of {@link openIdentity} for a machine that joins over your own transport, and not at a `url`. */
+/** Options of {@link openIdentity} for a node that joins over your own transport, and not at a `url`. */
 export interface JoiningIdentityOptions extends SharedIdentityOptions {
   /**
-   * The join token. A machine needs it only to join: at its first start, or after its certificate has expired and
-   * cannot be renewed. The token has a digest of the CA's root, which `trustBundle` must match.
+   * The join token. A node needs it only to join: at its first start, or after its certificate has expired and cannot
+   * be renewed. The token has a digest of the CA's root, which `trustBundle` must match.
    */
   readonly token?: string | Uint8Array | undefined
   /**
    * The CA's root in PEM, the `https:` URL of it, or a function that fetches it. A URL and a function need `token`.
-   * They are used only until the machine has joined.
+   * They are used only until the node has joined.
    */
   readonly trustBundle?:
     | string
@@ -51,11 +51,12 @@ export interface JoiningIdentityOptions extends SharedIdentityOptions {
     | undefined
 }
 
-/** Options of {@link openIdentity} for a machine whose server uses {@link OpenIdentity.serveHttps}. */
+/** Options of {@link openIdentity} for a node whose server uses {@link OpenIdentity.serveHttps}. */
 export interface UrlIdentityOptions extends Omit<JoiningIdentityOptions, 'join' | 'renew' | 'trustBundle'> {
   /**
-   * The `https:` origin of the server. The identity joins and renews there, and fetches the evictions. With several, it
-   * fails over to the next one when a server is down. `HTTPS_PROXY` is ignored: use `connect` for a proxy.
+   * The `https:` origin of the server. The identity joins and renews there, and fetches the evictions. If you pass
+   * several URLs, the identity fails over to the next one when a server is down. `HTTPS_PROXY` is ignored: use
+   * `connect` for a proxy.
    */
   readonly url: string | URL | readonly (string | URL)[]
   /** Aborts `openIdentity` while it waits for a server that is down. It has no effect on an open identity. */
@@ -67,11 +68,11 @@ export type FetchToken = (options: {
   readonly signal: AbortSignal
 }) => string | Uint8Array | Promise<string | Uint8Array>
 
-/** Options of {@link openIdentity} for a machine that fetches its token when it needs one. */
+/** Options of {@link openIdentity} for a node that fetches its token when it needs one. */
 export interface FetchedTokenOptions extends Omit<UrlIdentityOptions, 'token'> {
   /**
    * The join token, or a function that returns one. The function is called for each attempt to join, and not while the
-   * machine can keep its stored identity.
+   * node can keep its stored identity.
    */
   readonly token: FetchToken | UrlIdentityOptions['token']
   /** The CA's root in PEM. With it, the function `token` may return any credential for your `redeem`, such as a JWT. */
@@ -89,7 +90,7 @@ export type IdentityOptions = JoiningIdentityOptions | CaIdentityOptions
 
 /** Options of {@link OpenIdentity.serveHttps}. Both need an identity that was opened with `ca`. */
 export interface ServeHttpsOptions {
-  /** A result of `openJoinTokens`, or an object with its `redeem`. Without it, no machine joins here. */
+  /** A result of `openJoinTokens`, or an object with its `redeem`. Without it, no node joins here. */
   readonly tokens?: { readonly redeem: (token: string, of: { readonly csr: string }) => Promise<CaGrant> } | undefined
   /**
    * The result of `openSecrets`, not a wrapper of it. Without it, this server delivers no secrets, and each worker must
@@ -109,7 +110,7 @@ export interface IdentityServer extends HttpsServer {
   readonly accept: (stream: Duplex, options?: { readonly address?: string | undefined }) => void
 }
 
-/** The identity of a machine: a private key that stays in its directory, and a certificate that renews automatically. */
+/** The identity of a node: a private key that stays in its directory, and a certificate that renews automatically. */
 export interface Identity extends BlockMethods, IdentityClients {
   readonly nodeId: string
   readonly clusterId: string
@@ -117,22 +118,22 @@ export interface Identity extends BlockMethods, IdentityClients {
   /** The zone in the certificate, if it has one. */
   readonly zone?: string | undefined
   /**
-   * True if this machine knows that it is evicted. It learns that from a list of evictions, or when your server refuses
-   * its renewal with `NODE_EVICTED` or `PEER_EVICTED`.
+   * True if this node knows that it is evicted. It learns that from an eviction list, or when your server refuses its
+   * renewal with `NODE_EVICTED` or `PEER_EVICTED`.
    */
   readonly isEvicted?: boolean
   /** The current certificate in PEM. */
   readonly certificate: string
   /** The expiry of the current certificate, in epoch milliseconds. */
   readonly expiresAt: number
-  /** The CA's root in PEM. During a root rotation, the new root follows. */
+  /** The CA's root in PEM. During a root rotation, the text has both roots, the old one first. */
   readonly trustBundle: string
   /** Renews the certificate with a new key now. The promise may be ignored. It rejects if this attempt fails. */
   readonly renewNow: () => Promise<void>
   /**
    * Returns options for `createServer` of `node:https`, where {@link OpenIdentity.serveHttps} does not fit. After a
    * renewal, the server uses the new certificate automatically. It also accepts clients without a certificate, because
-   * a joining machine has none. So call {@link Identity.peerOf} for each other request.
+   * a joining node has none. So call {@link Identity.peerOf} for each other request.
    */
   readonly serverOptions: () => TlsOptions
   /**
@@ -149,7 +150,7 @@ export interface Identity extends BlockMethods, IdentityClients {
   ) => { readonly agent: Agent }
   /**
    * Serves a gRPC server with this identity. Pass the module `@grpc/grpc-js` itself. The server also accepts clients
-   * without a certificate. So call {@link Identity.peerOf} in each handler that needs a member.
+   * without a certificate. So call {@link Identity.peerOf} in each handler that only your nodes may call.
    *
    * @returns A server on which to call `listen`. Its `close` lets the open calls finish.
    */
@@ -161,7 +162,7 @@ export interface Identity extends BlockMethods, IdentityClients {
    *
    * @param wanted - The role that the sender must have, or its zone, or both.
    * @throws IdentityError `PEER_UNKNOWN` without a certificate, `PEER_UNTRUSTED`, `PEER_EXPIRED`, `PEER_EVICTED`,
-   *   `PEER_WRONG_ROLE`, `PEER_WRONG_ZONE`, or `EVICTIONS_STALE` without a current list of evictions.
+   *   `PEER_WRONG_ROLE`, `PEER_WRONG_ZONE`, or `EVICTIONS_STALE` without a current eviction list.
    * @throws TypeError if `role` or `zone` is present and `undefined`.
    */
   readonly peerOf: (
@@ -180,10 +181,13 @@ export interface Identity extends BlockMethods, IdentityClients {
   readonly updateEvictions: (list: string | Uint8Array) => Promise<void>
 }
 
-/** The result of {@link openIdentity}. Later releases add members here, so give a mock the type {@link Identity}. */
+/**
+ * The result of {@link openIdentity}. Later releases add methods and fields here, so give a mock the type
+ * {@link Identity}.
+ */
 export interface OpenIdentity extends Identity {
   /**
-   * Returns an HTTPS server that passes only the requests and upgrades of the cluster's members to your listeners. Call
+   * Returns an HTTPS server that passes only the requests and upgrades of the cluster's nodes to your listeners. Call
    * `listen` on the result, or give it streams with `accept`.
    *
    * If this identity was opened with `ca`, the server also answers the workers that have its address as their `url`:
@@ -202,8 +206,8 @@ export interface OpenIdentity extends Identity {
    * const store = memoryStore()
    * await using ca = await openCa({ store })
    * await using tokens = await openJoinTokens({ store, trustBundle: () => ca.trustBundle })
-   * await using me = await openIdentity({ store: memoryStore(), ca }) // Each server needs its own key.
-   * const server = me.serveHttps({ tokens }).listen(0, '127.0.0.1')
+   * await using identity = await openIdentity({ store: memoryStore(), ca }) // Each server needs its own key.
+   * const server = identity.serveHttps({ tokens }).listen(0, '127.0.0.1')
    * await once(server, 'listening')
    *
    * const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -215,7 +219,7 @@ export interface OpenIdentity extends Identity {
    */
   readonly serveHttps: (options?: ServeHttpsOptions, listener?: RequestListener) => IdentityServer
   /**
-   * Gets a TLS server certificate for this machine's host names, for clients such as browsers and curl. The names come
+   * Gets a TLS server certificate for this node's host names, for clients such as browsers and curl. The names come
    * from the option `hosts` of `openCa`. The certificate has its own key, and lasts a week at most. An eviction does
    * not revoke it.
    *
@@ -241,7 +245,7 @@ export interface OpenIdentity extends Identity {
   /** As {@link IdentityClients.dispatcher}. With only a `zone`, the server may have either role. */
   readonly dispatcher: ZoneClients['dispatcher']
   /**
-   * Returns TLS options with which this machine logs in to a server outside the cluster, such as a database. The result
+   * Returns TLS options with which this node logs in to a server outside the cluster, such as a database. The result
    * has your `options`, and the getters `cert` and `key`. A driver that reads the getters for each connection always
    * uses the current certificate. After `close`, both are empty. These connections do not use the option `connect`.
    *

@@ -31,7 +31,7 @@ function withoutFormerRoots(givenRoots: string, file: IdentityFile): string {
   if (remainingRoots !== '') return remainingRoots
   throw new IdentityError(
     'CA_DIGEST_MISMATCH',
-    'the token or the trust bundle is for a former root; get a new one, or remove the identity if the CA has that root again',
+    'the token or the trust bundle is for a previous root; get a new one, or remove the identity if the CA has that root again',
   )
 }
 
@@ -103,5 +103,5 @@ export function unknownRootsIn(
 export const identityOfAnotherCa = (): IdentityError =>
   new IdentityError(
     'IDENTITY_OF_ANOTHER_CA',
-    'the stored identity is of another CA than the options name; if your server has lost its ca.state, restore it; to join the new CA, remove the identity',
+    'the stored identity is of another CA than the one in the options; if your server has lost its ca.state, restore it; to join the new CA, remove the identity',
   )

@@ -11,6 +11,10 @@ export async function fetchToken(token: FetchToken, stopped: AbortSignal | undef
   const given = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)
   checkOption('openIdentity', 'the result of token', given, 'a string or bytes', OPTION_TYPES)
   const text = (typeof given === 'string' ? given : decodeText(given)).trim()
-  if (text === '') throw new IdentityError('TOKEN_MALFORMED', 'the result of token is empty; return a token')
+  if (text === '')
+    throw new IdentityError(
+      'TOKEN_MALFORMED',
+      'the result of token is empty; return a token from your function "token"',
+    )
   return text
 }
