@@ -30,6 +30,7 @@ export const RAFT_LOG_ERROR_CODES = [
   // A part of the log fails authentication: it was changed, moved, repeated, or copied from another log. Remedy:
   // Restore a backup, and find out who can write to this disk.
   // Give an envelope the name with which the record was encrypted.
+  // For a journal in a store, [go back to the last whole state](../operations/damaged-state.md).
   'RECORD_NOT_AUTHENTIC',
   // A file of the log is truncated, in a way that a crash cannot cause. Remedy: Restore a backup, and find out who can
   // write to this disk.
@@ -155,8 +156,9 @@ export const RAFT_LOG_ERROR_CODES = [
   // this one again.
   'STORE_FAILED',
   // The `store` has lost records that this process has read. Cause: The database was restored, or a replica has
-  // answered. Remedy: Open the block or the journal again. Repeat the lost changes, above all evictions and
-  // revocations.
+  // answered. Or a driver or a column has changed a record. Remedy: If you have restored the database, open the block
+  // or the journal again. Then repeat the lost changes, above all evictions and revocations. Otherwise check that you
+  // reach the primary, and [test the store](../operations/damaged-state.md) before you restart.
   'STORE_ROLLED_BACK',
 ] as const
 
