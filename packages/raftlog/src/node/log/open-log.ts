@@ -6,6 +6,7 @@ import type { Clock, LogFiles, RandomSource } from '../../ports.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import { nodeCipherSuite } from '../keys/cipher-suite.ts'
 import { dataKeyCache } from '../keys/data-key-cache.ts'
+import { patientKeyStore } from '../keys/patient-key-store.ts'
 
 /** Options of {@link createLog} and {@link openLog}: the log's directory, ids and keys. */
 export interface LogOptions
@@ -41,6 +42,7 @@ export function logParts(options: LogOptions): SealedLogParts {
   warnOfIgnored('a log', options, ['anchor'], 'give it in the option anchoring')
   return {
     ...options,
+    keys: patientKeyStore(options.keys),
     files: options.files ?? nodeFiles(options.directory),
     suite: nodeCipherSuite,
     random: options.random ?? systemRandom,
