@@ -104,6 +104,7 @@ describe('after an append has failed with EIO', requires('Linux'), () => {
   it.each([
     ['EIO', 'tokens.state.tmp'],
     ['ENOSPC', 'tokens.state'],
+    ['EBUSY', 'tokens.state'],
   ])('and that copy fails with %s, the block opens, and its next change goes to %s', async (code, file) => {
     const { directory, flushes, size } = await failAppendAndClose({ canCut: false })
     await failOnce('writeFile', code)

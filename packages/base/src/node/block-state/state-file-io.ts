@@ -82,6 +82,8 @@ export async function renewIfUnflushed(block: Block, content: Buffer): Promise<b
     block.stateFile.mayBeUnflushed = false
     return true
   } catch (error) {
+    // A file that is mounted into a container on its own takes appends, but can never be replaced.
+    if (errorCodeOf(error) === 'EBUSY') return true
     // A disk without room for the copy may still have room for an eviction.
     return isDiskFullError(error)
   }
