@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { withVerifiedTrim } from '../../../../packages/base/src/node/block-state/verified-trim.ts'
 import { checkStore } from '../../../../packages/base/src/node/stores/check-store.ts'
+import type { Store } from '../../../../packages/base/src/node/stores/store.ts'
 import { DAMAGES, damagingStore } from '../../../support/damaging-store.ts'
 import { catchWarnings, IN_PARTS, newKey, openTable, spiedStore } from './support.ts'
 
@@ -25,6 +26,16 @@ describe('a trim', () => {
     await store.append('a', 1, Uint8Array.of(2))
     await expect(store.trim('a', 1)).rejects.toThrow('changed or cut record 1 of "a"')
     expect(spies.trim).not.toHaveBeenCalled()
+  })
+
+  it('repeats a read that fails or lags', async () => {
+    const { store: spies } = spiedStore()
+    const store = withVerifiedTrim(spies)
+    await store.append('a', 0, Uint8Array.of(1))
+    await store.append('a', 1, Uint8Array.of(2))
+    spies.read.mockRejectedValueOnce(new Error('reset')).mockResolvedValueOnce([])
+    await store.trim('a', 1)
+    expect(await store.read('a', 0)).toHaveLength(1)
   })
 
   it('does not miss a record that another process has trimmed', async () => {
@@ -66,6 +77,46 @@ describe.each([
     setDamage(null)
     await table.lock({ unlockKey: newKey('A') })
     expect((await reopen('A')).keys()).toEqual(['large', 'more', 'later'])
+  })
+})
+
+describe('lock rejects', () => {
+  const cut = DAMAGES['cuts at 64 KiB']
+
+  /** Only the snapshot of this table is longer than 64 KiB. */
+  async function fillAndLock(store: Store): Promise<void> {
+    catchWarnings()
+    const table = await openTable({ store, unlockKey: newKey('A') }, IN_PARTS)
+    await table.set('one', 'x'.repeat(40_000))
+    await table.set('two', 'x'.repeat(40_000))
+    await table.lock({ unlockKey: newKey('B') })
+  }
+
+  it('if a driver reports a cut part as refused, and the state stays whole', async () => {
+    const { real } = spiedStore()
+    const appendTwiceIfLong: Store['append'] = async (name, index, record) => {
+      if (record.length > 65_535) await real.append(name, index, cut(record))
+      return await real.append(name, index, cut(record))
+    }
+    await expect(fillAndLock({ ...real, append: appendTwiceIfLong })).rejects.toThrow('damage')
+    const reopened = await openTable({ store: real, unlockKey: newKey('A') }, IN_PARTS)
+    expect(reopened.keys()).toEqual(['one', 'two'])
+  })
+
+  it('if a store without trim cuts the snapshot', async () => {
+    const { store, setDamage } = damagingStore()
+    setDamage(cut)
+    await expect(fillAndLock({ read: store.read, append: store.append })).rejects.toThrow('keep both unlock keys')
+  })
+
+  it('if the store takes a snapshot that it cannot return', async () => {
+    const { real } = spiedStore()
+    const read: Store['read'] = async (name, from) => {
+      const records = await real.read(name, from)
+      if (records.some(({ record }) => record.length > 65_535)) throw new Error('response too large')
+      return records
+    }
+    await expect(fillAndLock({ ...real, read })).rejects.toThrow(/keep both unlock keys.*response too large/)
   })
 })
 

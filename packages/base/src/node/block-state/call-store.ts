@@ -42,8 +42,8 @@ interface StoreCalls extends BlockStore {
 }
 
 export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
-  const detachedStore = outsideCallersContext(hostStore)
-  const store = hostStore.trim === undefined ? detachedStore : withVerifiedTrim(detachedStore)
+  // A store without `trim` is read back too, because the host discards the former key after a `lock`.
+  const store = withVerifiedTrim(outsideCallersContext(hostStore))
   let nextLimitMs = STORE_TIMEOUT_MS
   /** The error of the last call that was the second in a row without a response. */
   let silenceError: Error | null = null

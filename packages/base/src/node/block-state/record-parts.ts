@@ -95,6 +95,14 @@ interface Attempt {
   seenAt: number
 }
 
+/** A driver that repeats an append reports a stored part as refused. That part is then read, and no trim checks it. */
+function hasChangedPart(attempt: Attempt | undefined, sentParts: readonly Uint8Array[]): boolean {
+  return sentParts.some((sentPart, partNumber) => {
+    const storedPart = attempt?.parts[partNumber]
+    return storedPart !== undefined && Buffer.compare(storedPart, sentPart) !== 0
+  })
+}
+
 /** All attempts of one process have ids with the same start, so that it never waits for itself. */
 function createAttemptIds(attempts: ReadonlyMap<string, Attempt>) {
   const processId = randomHex()
@@ -215,6 +223,7 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
         if (isStored && partNumber === parts.length - 1) return true
         const hasProgress = isStored || (await readNewParts())
         if (!hasProgress) break
+        if (!isStored && hasChangedPart(attempts.get(id), parts)) throw refuse('damage')
       }
       hasJustRead = true
       return false

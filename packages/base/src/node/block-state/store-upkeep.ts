@@ -5,7 +5,7 @@ import { onAbort } from '../../async/signals.ts'
 import type { Block } from '../block/open-block.ts'
 import { pause } from '../pauses.ts'
 import type { BlockStore } from './call-store.ts'
-import { ChangedRecordError } from './verified-trim.ts'
+import { ReadBackError } from './verified-trim.ts'
 
 interface PolledState {
   readonly read: () => Promise<unknown>
@@ -33,8 +33,8 @@ export function poll(block: Block, pauseMs: number, polled: PolledState): void {
 interface Trim {
   readonly trim: (before: number) => Promise<void>
   readonly repeatTrim: () => Promise<void>
-  /** Returns the error of the last `trim`, if it has found that the store has damaged the snapshot. */
-  readonly snapshotDamage: () => ChangedRecordError | null
+  /** Returns the error of the last `trim`, if the store has not returned the snapshot unchanged. */
+  readonly snapshotDamage: () => ReadBackError | null
 }
 
 const TRIM_PAUSE_MS = 60_000
@@ -43,7 +43,7 @@ const TRIM_PAUSE_MS = 60_000
 export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
   let failedTrim: { readonly before: number; readonly at: number } | null = null
   let trimmedBefore = 0
-  let damage: ChangedRecordError | null = null
+  let damage: ReadBackError | null = null
   const attemptTrim = async (before: number): Promise<void> => {
     if (before <= trimmedBefore) return
     failedTrim = { before, at: clock.now() }
@@ -59,7 +59,7 @@ export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
         await attemptTrim(before)
       } catch (error) {
         const { cause } = error as Error
-        if (cause instanceof ChangedRecordError) damage = cause
+        if (cause instanceof ReadBackError) damage = cause
         process.emitWarning(error as Error)
       }
     },

@@ -1,20 +1,26 @@
 // A driver may change the bytes of a record, and a column may cut a long one, while `append` still reports success. The
 // older records are then the only whole state. So a trim first reads back the records that replace them.
 
+import { setTimeout as pause } from 'node:timers/promises'
+import { reasonOfStoreFailure } from '../../errors/failure-reason.ts'
 import type { StoredRecord } from '../stores/store.ts'
 import { digestOf, recordsIn, type StoreMethods } from './store-context.ts'
 
 /** Ciphertext of this length has each byte value. A shorter record can pass a faulty driver by chance. */
 const MIN_SAMPLE_BYTES = 4096
+/** A read that fails or lags proves no damage, so it is repeated after each of these pauses. */
+const RETRY_PAUSES_MS = [0, 50, 250]
 
 /** The store has acknowledged a record, and does not return it unchanged. */
-export class ChangedRecordError extends Error {
-  constructor(name: string, index: number) {
-    super(
-      `the store has changed or cut record ${index} of "${name}", so the older ones stay; run checkStore, and read docs/operations/damaged-state.md before a restart`,
-    )
-  }
+export class ReadBackError extends Error {}
+
+interface Failure {
+  readonly problem: string
+  /** Whether the store has returned other bytes. A further read would not help then. */
+  readonly isFinal: boolean
 }
+
+const ADVICE = 'so the older ones stay; run checkStore, and read docs/operations/damaged-state.md before a restart'
 
 /**
  * Returns the store of one block, journal or manager, whose `trim` deletes nothing if a later record is damaged. Once
@@ -36,17 +42,39 @@ export function withVerifiedTrim(store: StoreMethods): StoreMethods {
     return records
   }
 
+  /** Describes the first of these records that the store does not return unchanged. */
+  const readBack = async (name: string, indexes: readonly number[]): Promise<Failure | null> => {
+    const firstUnverified = (): number | undefined => indexes.find((index) => unverified.has(index))
+    const from = firstUnverified()
+    if (from === undefined) return null
+    try {
+      const records = recordsIn(await readAndCompare(name, from))
+      const changedIndex = firstUnverified()
+      if (changedIndex === undefined) return null
+      // Another process may have trimmed the record, after a newer snapshot.
+      const [oldest] = recordsIn(await store.read(name, 0))
+      const isTrimmed = oldest !== undefined && oldest.index > changedIndex
+      if (isTrimmed) return null
+      const isFinal = records.some(({ index }) => index === changedIndex)
+      return { problem: `the store has changed or cut record ${changedIndex} of "${name}"`, isFinal }
+    } catch (error) {
+      return {
+        problem: `record ${from} of "${name}" cannot be read back (${reasonOfStoreFailure(error)})`,
+        isFinal: false,
+      }
+    }
+  }
+
   const checkRecordsFrom = async (name: string, from: number): Promise<void> => {
     // A manager appends during its trim. The read may miss those records, so the list is made first.
     const indexes = [...unverified.keys()].filter((index) => index >= from)
-    if (indexes.length === 0) return
-    await readAndCompare(name, from)
-    const changedIndex = indexes.find((index) => unverified.has(index))
-    if (changedIndex === undefined) return
-    // Another process may have trimmed the record, after a newer snapshot.
-    const [oldest] = recordsIn(await store.read(name, 0))
-    const isTrimmed = oldest !== undefined && oldest.index > changedIndex
-    if (!isTrimmed) throw new ChangedRecordError(name, changedIndex)
+    let failure = await readBack(name, indexes)
+    for (const pauseMs of RETRY_PAUSES_MS) {
+      if (failure === null || failure.isFinal) break
+      await pause(pauseMs)
+      failure = await readBack(name, indexes)
+    }
+    if (failure !== null) throw new ReadBackError(`${failure.problem}, ${ADVICE}`)
   }
 
   return {
