@@ -39,7 +39,7 @@ export type PlainClass = 'Date' | 'Map' | 'Object' | 'Set'
 /** The source text of a built-in class. No program can define a function with such a text. */
 const BUILT_IN = /^function (Date|Map|Object|Set)\(\) \{\s+\[native code\]\s+\}$/
 /** Remembers the answer for each prototype, because a large state has millions of objects. */
-const known = new WeakMap<object, PlainClass | null>()
+const classesByPrototype = new WeakMap<object, PlainClass | null>()
 
 function classWith(prototype: object): PlainClass | null {
   // Under `node --frozen-intrinsics`, this property is a getter.
@@ -56,10 +56,10 @@ export function plainClassOf(value: object): PlainClass | null {
   const prototype = Object.getPrototypeOf(value) as object | null
   if (prototype === Object.prototype) return 'Object'
   if (prototype === null) return null
-  let found = known.get(prototype)
-  if (found === undefined) {
-    found = classWith(prototype)
-    known.set(prototype, found)
+  let plainClass = classesByPrototype.get(prototype)
+  if (plainClass === undefined) {
+    plainClass = classWith(prototype)
+    classesByPrototype.set(prototype, plainClass)
   }
-  return found
+  return plainClass
 }

@@ -28,16 +28,16 @@ function follow(signal: AbortSignal): Followers {
  */
 export function onAbort(signal: AbortSignal, run: () => void): Disposable {
   if (signal.aborted) run()
-  const known = followers.get(signal) ?? follow(signal)
-  followers.set(signal, known)
-  const mine = { run }
-  known.all.add(mine)
+  const signalFollowers = followers.get(signal) ?? follow(signal)
+  followers.set(signal, signalFollowers)
+  const follower = { run }
+  signalFollowers.all.add(follower)
   return {
     [Symbol.dispose]: () => {
-      known.all.delete(mine)
-      if (known.all.size > 0 || followers.get(signal) !== known) return
+      signalFollowers.all.delete(follower)
+      if (signalFollowers.all.size > 0 || followers.get(signal) !== signalFollowers) return
       followers.delete(signal)
-      signal.removeEventListener('abort', known.listener)
+      signal.removeEventListener('abort', signalFollowers.listener)
     },
   }
 }
@@ -55,7 +55,7 @@ export function joinSignals(...signals: readonly (AbortSignal | undefined)[]): J
   const control = new AbortController()
   const followed: Disposable[] = []
   const release = (): void => {
-    for (const each of followed.splice(0)) each[Symbol.dispose]()
+    for (const subscription of followed.splice(0)) subscription[Symbol.dispose]()
   }
   const abort = (reason?: unknown): void => {
     release()

@@ -27,8 +27,8 @@ function causeOf({ cause, original, errors }: Failure): unknown {
 
 function chainOf(error: unknown): unknown[] {
   const chain: unknown[] = []
-  for (let each = error; each !== undefined && each !== null && chain.length < MAX_CAUSES; each = causeOf(each))
-    chain.push(each)
+  for (let cause = error; cause !== undefined && cause !== null && chain.length < MAX_CAUSES; cause = causeOf(cause))
+    chain.push(cause)
   return chain
 }
 
@@ -60,8 +60,10 @@ export function reasonOfStoreFailure(error: unknown): string {
 /** Returns an error with only the driver's code and reason. It lacks the query's parameters, and any quoted data. */
 export function withoutQuery(error: unknown): Error {
   const chain = chainOf(error) as readonly Failure[]
-  const words = chain.map(wordsOf).findLast((each) => each !== '') ?? ''
-  const code = chain.map((each) => each.code).findLast((each) => typeof each === 'string' || typeof each === 'number')
+  const words = chain.map(wordsOf).findLast((phrase) => phrase !== '') ?? ''
+  const code = chain
+    .map((failure) => failure.code)
+    .findLast((failureCode) => typeof failureCode === 'string' || typeof failureCode === 'number')
   const plain = new Error(words.replace(/ clear \S+|[\w+/=]{40,}|(?:\b[\da-f]{1,3}[,:" ]+){16,}/gi, ' … '))
   return code === undefined ? plain : Object.assign(plain, { code })
 }
@@ -69,7 +71,8 @@ export function withoutQuery(error: unknown): Error {
 /** Whether the database says that it has no room. The match is exact, because a read-only copy must not pass as full. */
 export const isStoreFull = (error: unknown): boolean =>
   chainOf(error).some(
-    (each) => FULL_CODES.test(errorCodeOf(each) ?? String((each as Failure).code)) || FULL_PHRASES.test(wordsOf(each)),
+    (failure) =>
+      FULL_CODES.test(errorCodeOf(failure) ?? String((failure as Failure).code)) || FULL_PHRASES.test(wordsOf(failure)),
   )
 
 /** Whether the database has refused a write as full, read-only or denied. The record then cannot arrive later. */

@@ -1,3 +1,7 @@
+// Encryption cannot show that a whole log was replaced by an older copy. So a rollback anchor outside the log stores a
+// head: a recent end of the log, and the digests of its key rings. Each advance names the head that it replaces, so a
+// second process on a copy of the log is detected too.
+
 import { createSerialQueue, equalBytes } from '@leastwise/base'
 import { RaftLogError } from '../errors.ts'
 import type { CipherSuite } from '../ports.ts'
@@ -59,59 +63,59 @@ export async function openAnchorGuard(parts: AnchorGuardParts): Promise<AnchorGu
   const { anchor, pace = { kind: 'strict' } } = anchoring
   checkPace(pace)
   const inOrder = createSerialQueue()
-  const anchored = await anchor.read()
-  if (anchored !== null) checkOwner(anchored, { clusterId, logId })
-  const epoch = anchored?.epoch ?? 0
-  const { watch, refuseRing, hasAccepted } = checkRollback(anchoring, anchored, use)
+  const headAtOpening = await anchor.read()
+  if (headAtOpening !== null) checkOwner(headAtOpening, { clusterId, logId })
+  const epoch = headAtOpening?.epoch ?? 0
+  const { watch, refuseRing, hasAccepted } = checkRollback(anchoring, headAtOpening, use)
 
-  let confirmed = anchored
-  let attempted: AnchorHead | null = null
-  let lastCount = (anchored?.count ?? 0n) + OPENING_STEP
-  let place: ChainPlace = use === 'create' ? GENESIS : (anchored ?? GENESIS)
-  let rings: readonly Uint8Array[] = anchored?.rings ?? []
+  let confirmedHead = headAtOpening
+  let attemptedHead: AnchorHead | null = null
+  let lastCount = (headAtOpening?.count ?? 0n) + OPENING_STEP
+  let place: ChainPlace = use === 'create' ? GENESIS : (headAtOpening ?? GENESIS)
+  let rings: readonly Uint8Array[] = headAtOpening?.rings ?? []
   let hasBegun = false
-  let waiting = 0
-  let lastMs = 0
+  let unanchoredCommits = 0
+  let advancedAt = 0
 
   /** Reads the anchor to find out whether a failed advance has stored its head. */
-  const resolveAttempt = async (tried: AnchorHead): Promise<void> => {
-    const stored = await anchor.read()
-    if (isSameHead(stored, tried)) confirmed = tried
-    else if (!isSameHead(stored, confirmed)) throw conflict()
-    attempted = null
+  const resolveAttempt = async (triedHead: AnchorHead): Promise<void> => {
+    const storedHead = await anchor.read()
+    if (isSameHead(storedHead, triedHead)) confirmedHead = triedHead
+    else if (!isSameHead(storedHead, confirmedHead)) throw conflict()
+    attemptedHead = null
   }
 
-  const advance = async (at: ChainPlace, next: readonly Uint8Array[]): Promise<void> => {
-    if (attempted !== null) await resolveAttempt(attempted)
+  const advance = async (at: ChainPlace, nextRings: readonly Uint8Array[]): Promise<void> => {
+    if (attemptedHead !== null) await resolveAttempt(attemptedHead)
     const { sequence, offset, index, term } = at
     lastCount += 1n
     const head: AnchorHead = {
       clusterId,
       logId,
-      epoch: anchored === null || hasAccepted() ? epoch + 1 : epoch,
+      epoch: headAtOpening === null || hasAccepted() ? epoch + 1 : epoch,
       sequence,
       offset,
       index,
       term,
       tag: new Uint8Array(at.tag),
-      rings: [...next],
+      rings: [...nextRings],
       count: lastCount,
     }
-    const stands = confirmed !== null && isSameHead({ ...head, count: confirmed.count }, confirmed)
+    const isUnchanged = confirmedHead !== null && isSameHead({ ...head, count: confirmedHead.count }, confirmedHead)
     // Each opening advances the anchor, even if the position is unchanged. This detects another process that still
     // writes to a copy of the log.
-    if (!(stands && hasBegun)) {
-      attempted = head
-      await anchor.advance(head, confirmed)
-      attempted = null
-      confirmed = head
+    if (!(isUnchanged && hasBegun)) {
+      attemptedHead = head
+      await anchor.advance(head, confirmedHead)
+      attemptedHead = null
+      confirmedHead = head
     }
     place = at
-    waiting = 0
-    if (pace.kind === 'lazy') lastMs = pace.clock.now()
+    unanchoredCommits = 0
+    if (pace.kind === 'lazy') advancedAt = pace.clock.now()
   }
 
-  const take = async (at: () => ChainPlace): Promise<void> => {
+  const advanceInOrder = async (at: () => ChainPlace): Promise<void> => {
     await inOrder(async () => {
       await advance(at(), rings)
     })
@@ -123,7 +127,7 @@ export async function openAnchorGuard(parts: AnchorGuardParts): Promise<AnchorGu
     watch,
     proveRing: (ring) => {
       const digest = suite.sha256(ring)
-      if (rings.some((one) => equalBytes(one, digest))) return
+      if (rings.some((anchoredDigest) => equalBytes(anchoredDigest, digest))) return
       refuseRing()
       rings = [digest]
     },
@@ -132,24 +136,25 @@ export async function openAnchorGuard(parts: AnchorGuardParts): Promise<AnchorGu
         if (rings.length === MAX_ANCHORED_RINGS) {
           throw new RaftLogError('LOG_FAILED', 'saving the keys failed several times; open the log again')
         }
-        const next = [...rings, suite.sha256(ring)]
-        await advance(place, next)
-        rings = next
+        const nextRings = [...rings, suite.sha256(ring)]
+        await advance(place, nextRings)
+        rings = nextRings
       })
     },
     saved: async (ring) => {
       rings = [suite.sha256(ring)]
-      await take(() => place)
+      await advanceInOrder(() => place)
     },
     begin: async (at) => {
-      await take(() => at)
+      await advanceInOrder(() => at)
       hasBegun = true
     },
     moved: async (at) => {
-      waiting += 1
-      if (pace.kind === 'lazy' && waiting < pace.frames && pace.clock.now() - lastMs < pace.everyMs) return
-      await take(at)
+      unanchoredCommits += 1
+      if (pace.kind === 'lazy' && unanchoredCommits < pace.frames && pace.clock.now() - advancedAt < pace.everyMs)
+        return
+      await advanceInOrder(at)
     },
-    settle: take,
+    settle: advanceInOrder,
   }
 }

@@ -64,7 +64,7 @@ export const withTrueTerm = ({ index, term, data }: Snapshot, termOfEntry: bigin
   data,
 })
 
-const higherOf = (one: bigint, other: bigint): bigint => (one > other ? one : other)
+const higherOf = (left: bigint, right: bigint): bigint => (left > right ? left : right)
 
 /** The indices that limit where an append may begin: after `snapshot` and `commit`, and at most at `last + 1`. */
 export interface AppendBounds {

@@ -1,3 +1,6 @@
+// Decides whether an obsolete segment file is removed, or kept for a new segment to overwrite, which is faster. A file
+// is never reused while a reader may have it open, or if it has data under a former key.
+
 import { generationOf } from '../format/file-header.ts'
 import { temporaryName } from '../format/file-names.ts'
 import type { Segment } from './directory-scan.ts'
@@ -64,7 +67,7 @@ export function spareFiles({ files, keys }: LogContext): SpareFiles {
           newSpares.push(spare)
         } else await files.remove(name)
       }
-      const sparesBySize = [...spares, ...newSpares].sort((one, other) => other.sizeBytes - one.sizeBytes)
+      const sparesBySize = [...spares, ...newSpares].sort((spare, otherSpare) => otherSpare.sizeBytes - spare.sizeBytes)
       const keptSpares = sparesBySize.filter(isUnderWriteKey).slice(0, MAX_SPARES)
       const surplusSpares = sparesBySize.filter((spare) => !keptSpares.includes(spare))
       await remove(surplusSpares)

@@ -1,3 +1,5 @@
+// The data key encrypts no file itself. Each file has a derived key, so its frames open in no other file or log.
+
 import { concatBytes, shortText, toBytes, u8, u64 } from '@leastwise/base'
 import type { CipherSuite, RandomSource } from '../ports.ts'
 

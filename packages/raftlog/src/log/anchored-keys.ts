@@ -1,3 +1,5 @@
+// Ties the stored keys of a log to its rollback anchor, so that an attacker cannot bring back an older key ring.
+
 import type { AnchorGuard } from '../anchor/anchor-guard.ts'
 import type { KeyStore, KeyWrapper } from '../ports.ts'
 

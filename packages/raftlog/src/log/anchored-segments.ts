@@ -7,7 +7,7 @@ import type { Segments } from '../files/segments.ts'
  * position that its anchor stores.
  */
 export function anchoredSegments(segments: Segments, guard: AnchorGuard): Segments {
-  const settle = async (): Promise<void> => {
+  const anchorEnd = async (): Promise<void> => {
     await guard.settle(segments.place)
   }
   const { list, firstIndex, last, place, terms, read, state, close } = segments
@@ -29,32 +29,32 @@ export function anchoredSegments(segments: Segments, guard: AnchorGuard): Segmen
       const begun = await segments.roll()
       // A snapshot will name this segment as its base. Opening the log may then skip the earlier segments, so the
       // anchor must not point into them.
-      await settle()
+      await anchorEnd()
       return begun
     },
     restart: async (from, state, keep) => {
       // Anchor the end of the log first. The new segment's header records that last tag. After a crash, the header may
       // be the only place where opening finds the tag.
-      await settle()
+      await anchorEnd()
       const gone = await segments.restart(from, state, keep)
-      await settle()
+      await anchorEnd()
       return gone
     },
     reseal: async (key, snapshot, from) => {
       // Anchor the end of the log first. The first segment under the new key records that last tag. After a crash, its
       // header may be the only place where opening finds the tag.
-      await settle()
+      await anchorEnd()
       const refused = await segments.reseal(key, snapshot, from)
-      await settle()
+      await anchorEnd()
       return refused
     },
     drop: async (unwanted) => {
-      await settle()
+      await anchorEnd()
       await segments.drop(unwanted)
     },
     end: async () => {
       await segments.end()
-      await settle()
+      await anchorEnd()
     },
   }
 }

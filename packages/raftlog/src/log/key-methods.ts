@@ -19,13 +19,13 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
     let wipe = (): void => undefined
     const fromHost = async (atLeast: bigint): Promise<Snapshot | null> => {
       if (atLeast === 0n) return null
-      const given = snapshot(atLeast)
-      const made = copySnapshot(isThenable(given) ? await given : given)
-      wipe = made.wipe
+      const givenSnapshot = snapshot(atLeast)
+      const snapshotCopy = copySnapshot(isThenable(givenSnapshot) ? await givenSnapshot : givenSnapshot)
+      wipe = snapshotCopy.wipe
       const last = segments.last()
       // Refuse a snapshot before `atLeast`. It would leave an unlimited number of entries to encrypt again.
-      checkSnapshot(made, atLeast, last.index, last.term)
-      return made
+      checkSnapshot(snapshotCopy, atLeast, last.index, last.term)
+      return snapshotCopy
     }
     await changeKey(fromHost, { signal, ...(wrapper === undefined ? {} : { wrapper }) }).finally(() => wipe())
   }
@@ -35,9 +35,9 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
   }
 
   return {
-    rotateDek: async (given) => {
+    rotateDek: async (givenOptions) => {
       checkWritable()
-      const options = copyArgument(given)
+      const options = copyArgument(givenOptions)
       // Share a rotation that has not started yet. A running rotation cannot be shared, because it may already have
       // taken its snapshot.
       nextRotation ??= maintain(async () => {
@@ -60,9 +60,9 @@ export function keyMethods(parts: OpenLogParts): Pick<SealedLog, 'lock' | 'rewra
         if (refused !== null) throw refused.refusal
       })
     },
-    lock: async (wrapper, given?: RotationOptions) => {
+    lock: async (wrapper, givenOptions?: RotationOptions) => {
       checkWritable()
-      const options = copyArgument(given)
+      const options = copyArgument(givenOptions)
       checkLock(wrapper)
       await maintain(async () => {
         await (options === undefined ? encryptAllAgain(wrapper) : rotate(options, wrapper))

@@ -40,8 +40,8 @@ export function logReads(
       if (index === snapshot?.index) return snapshot.term
       const first = segments.firstIndex()
       checkFrom(index, first - 1n)
-      const known = segments.terms.at(index)
-      if (known !== null) return known
+      const knownTerm = segments.terms.at(index)
+      if (knownTerm !== null) return knownTerm
       const before = segments.list().find(({ header }) => header.index === first)
       if (index === first - 1n && before !== undefined) return before.header.term
       return (await reads.entry(index))?.term ?? null

@@ -43,13 +43,13 @@ export function logSnapshots(
   loop: Pick<CommitLoop, 'exclusive'>,
   snapshotAtOpening: KeptSnapshot | null,
 ): LogSnapshots {
-  let kept = snapshotAtOpening
+  let keptSnapshot = snapshotAtOpening
   let covered = snapshotAtOpening?.at.index ?? 0n
 
   const save: SealedLog['saveSnapshot'] = async (givenSnapshot) => {
     const checkPosition = (): void => {
       const last = segments.last()
-      checkSnapshot(givenSnapshot, kept?.at.index ?? 1n, last.index, last.term)
+      checkSnapshot(givenSnapshot, keptSnapshot?.at.index ?? 1n, last.index, last.term)
     }
     checkPosition()
     covered = givenSnapshot.index
@@ -62,13 +62,13 @@ export function logSnapshots(
       file = await sealSnapshot(log, snapshot, baseSegment)
     } catch (error) {
       // The snapshot file does not have its final name yet. So the log continues as if there had been no call.
-      covered = kept?.at.index ?? 0n
+      covered = keptSnapshot?.at.index ?? 0n
       throw error
     }
     const publish = async (): Promise<void> => {
       await publishSnapshot(file)
-      const formerSnapshot = kept
-      kept = { at: { index: snapshot.index, term: snapshot.term }, baseSequence: baseSegment.sequence }
+      const formerSnapshot = keptSnapshot
+      keptSnapshot = { at: { index: snapshot.index, term: snapshot.term }, baseSequence: baseSegment.sequence }
       // The removal is not synced. If a crash brings the old snapshot back, the next opening of the log removes it.
       if (formerSnapshot !== null && formerSnapshot.at.index !== snapshot.index)
         await log.files.remove(snapshotName(formerSnapshot.at.index))
@@ -82,30 +82,30 @@ export function logSnapshots(
   }
 
   return {
-    kept: () => kept,
-    at: () => kept?.at ?? null,
+    kept: () => keptSnapshot,
+    at: () => keptSnapshot?.at ?? null,
     covered: () => covered,
     cover: (index) => {
       covered = index
     },
     keep: (snapshot) => {
-      kept = snapshot
+      keptSnapshot = snapshot
     },
     save,
     replaceLog: async (snapshot, state) => {
       const { index, term } = snapshot
-      const formerSnapshot = kept
+      const formerSnapshot = keptSnapshot
       const obsoleteSegments = await segments.restart({ index, term }, state, async (baseSegment) => {
         await writeSnapshot(log, snapshot, baseSegment)
-        kept = { at: { index, term }, baseSequence: baseSegment.sequence }
+        keptSnapshot = { at: { index, term }, baseSequence: baseSegment.sequence }
       })
       for (const segment of obsoleteSegments) await log.files.remove(segment.name)
       if (formerSnapshot !== null) await log.files.remove(snapshotName(formerSnapshot.at.index))
       await log.files.syncDirectory()
     },
     compact: async (upTo) => {
-      checkCompaction(upTo, kept?.at.index ?? 0n)
-      const baseSequence = kept?.baseSequence ?? 0n
+      checkCompaction(upTo, keptSnapshot?.at.index ?? 0n)
+      const baseSequence = keptSnapshot?.baseSequence ?? 0n
       await loop.exclusive(async () => {
         await segments.drop((segment, endIndex) => endIndex <= upTo + 1n && segment.header.sequence < baseSequence)
       })

@@ -24,7 +24,7 @@ export const encodeMarker = (name: string, { kind, id }: MoveMarker): Buffer =>
 /** Returns the marker of a file or a record. Nothing may follow `reserved`, because a move replaces that file. */
 export function markerIn(name: string, bytes: Uint8Array): MoveMarker | null {
   const head = Buffer.from(bytes.subarray(0, MAX_MARKER_BYTES)).toString('latin1')
-  const [, found, reservedId, movedId = ''] = MARKER.exec(head) ?? []
-  if (found !== name) return null
+  const [, markedName, reservedId, movedId = ''] = MARKER.exec(head) ?? []
+  if (markedName !== name) return null
   return reservedId === undefined ? { kind: 'moved', id: movedId } : { kind: 'reserved', id: reservedId }
 }

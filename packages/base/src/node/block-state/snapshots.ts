@@ -1,3 +1,6 @@
+// A snapshot is a list of events that rebuilds the whole state of a block, so that older records can be dropped. These
+// steps are the same for a file and a store. A large or failed routine snapshot causes a warning, and no refusal.
+
 import { asError } from '../../errors/coded-errors.ts'
 import { inSlices } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'
@@ -23,10 +26,10 @@ export async function listSnapshot<State, Event>(
 /** Returns the state after any number of stored events. */
 export async function replay<State, Event>(
   rules: StateRules<State, Event>,
-  before: State,
+  formerState: State,
   events: Iterable<unknown>,
 ): Promise<State> {
-  let state = before
+  let state = formerState
   await inSlices(events, (event) => {
     state = rules.evolve(state, event as Event)
   })

@@ -69,7 +69,9 @@ export async function encodeStateFile({ line, key }: FileHeader, events: readonl
   await inSlices(starts, (start) => {
     const head = start === 0 ? `${line}\n` : ''
     const end = start + BASE64_STEP
-    pieces.push(Buffer.from(`${head}${box.toString('base64', start, end)}${end < box.length ? '' : '\n'}`, 'latin1'))
+    const base64 = box.toString('base64', start, end)
+    const lineEnd = end < box.length ? '' : '\n'
+    pieces.push(Buffer.from(`${head}${base64}${lineEnd}`, 'latin1'))
   })
   return pieces
 }
@@ -165,6 +167,7 @@ async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFil
     return events
   })
   // A record that is complete except for its line end may have been confirmed, so it is kept.
+  // White space or one damaged byte may stand in the place of the line end.
   const tailEvents =
     decodeRecord(header, records.length, trimSpaces(tail)) ?? decodeRecord(header, records.length, tail.subarray(0, -1))
   if (tailEvents !== null) records.push(tailEvents)

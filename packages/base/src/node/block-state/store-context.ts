@@ -15,9 +15,7 @@ export type StoreMethods = Required<Omit<Store, 'pollMs'>>
 
 /** The result of a host's `read` is not checked yet. */
 export const recordsIn = (result: unknown): readonly StoredRecord[] =>
-  Array.isArray(result)
-    ? (result as StoredRecord[]).filter((each) => isBytes((Object(each) as StoredRecord).record))
-    : []
+  Array.isArray(result) ? (result as StoredRecord[]).filter((row) => isBytes((Object(row) as StoredRecord).record)) : []
 
 export const digestOf = ({ record }: StoredRecord): string => hash('sha256', record, 'base64')
 

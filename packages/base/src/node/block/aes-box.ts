@@ -1,3 +1,6 @@
+// Encrypts the stored state of the blocks with AES-256-GCM. A box opens only with its key and its context, a text that
+// names its place. So an attacker with the storage can neither change a record nor move it to another place.
+
 import {
   createCipheriv,
   createDecipheriv,
@@ -21,9 +24,9 @@ const keyObjects = new WeakMap<Uint8Array, KeyObject>()
 
 /** Node starts a cipher faster with a key object than with bytes. No caller changes the bytes of its key. */
 function keyObjectOf(key: Uint8Array): KeyObject {
-  const known = keyObjects.get(key) ?? createSecretKey(key)
-  keyObjects.set(key, known)
-  return known
+  const keyObject = keyObjects.get(key) ?? createSecretKey(key)
+  keyObjects.set(key, keyObject)
+  return keyObject
 }
 
 /** A restored virtual machine repeats its random bytes. So a nonce is a hash of secret random bytes and the content. */

@@ -101,8 +101,8 @@ function socketOf({ text }: Holder): string | null {
 async function readSmall(path: string): Promise<string> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
-    const found = await handle.stat()
-    if (!found.isFile() || found.size > MAX_HOLDER_BYTES) {
+    const stats = await handle.stat()
+    if (!stats.isFile() || stats.size > MAX_HOLDER_BYTES) {
       throw new RaftLogError('DIRECTORY_UNSAFE', 'LOCK in the log directory is not a lock file; remove it')
     }
     return await handle.readFile('utf8')
@@ -149,10 +149,10 @@ async function isAlive(directory: string, holder: Holder): Promise<boolean> {
   return start === undefined || start === '' || seen.start === '' || start === seen.start
 }
 
-/** Links `own` under the name `path`. A link appears atomically, so a reader never sees half of a holder's record. */
-async function claim(own: string, path: string): Promise<boolean> {
+/** Links `ownPath` under the name `path`. A link appears atomically, so a reader never sees half of a holder's record. */
+async function claim(ownPath: string, path: string): Promise<boolean> {
   try {
-    await link(own, path)
+    await link(ownPath, path)
     return true
   } catch (error) {
     if (isPresent(error)) return false
@@ -160,10 +160,10 @@ async function claim(own: string, path: string): Promise<boolean> {
   }
 }
 
-/** Replaces `path` with a link to `own` atomically, so that the name is never free for another process. */
-async function replace(own: string, path: string): Promise<void> {
-  const again = `${own}.again`
-  await link(own, again)
+/** Replaces `path` with a link to `ownPath` atomically, so that the name is never free for another process. */
+async function replace(ownPath: string, path: string): Promise<void> {
+  const again = `${ownPath}.again`
+  await link(ownPath, again)
   await rename(again, path)
 }
 
@@ -175,17 +175,17 @@ async function replace(own: string, path: string): Promise<void> {
  * Otherwise two processes could both see the dead holder, and the slower process would remove the new lock of the
  * faster process. If the holder of a breaker lock has died, a recursive call replaces that lock in the same way.
  */
-async function take(directory: string, own: string, name: string, levels: number): Promise<'free' | 'left' | null> {
+async function take(directory: string, ownPath: string, name: string, levels: number): Promise<'free' | 'left' | null> {
   const path = join(directory, name)
-  if (await claim(own, path)) return 'free'
+  if (await claim(ownPath, path)) return 'free'
   const holder = await readHolder(path)
-  if (holder === null) return (await claim(own, path)) ? 'free' : null
+  if (holder === null) return (await claim(ownPath, path)) ? 'free' : null
   if (levels === 0 || (await isAlive(directory, holder))) return null
   const breaker = `${name}.break`
-  if ((await take(directory, own, breaker, levels - 1)) === null) return null
+  if ((await take(directory, ownPath, breaker, levels - 1)) === null) return null
   try {
-    if ((await readHolder(path))?.text !== holder.text) return (await claim(own, path)) ? 'free' : null
-    await replace(own, path)
+    if ((await readHolder(path))?.text !== holder.text) return (await claim(ownPath, path)) ? 'free' : null
+    await replace(ownPath, path)
   } finally {
     await unlink(join(directory, breaker))
   }
@@ -204,12 +204,12 @@ async function take(directory: string, own: string, name: string, levels: number
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const path = join(directory, LOCK_NAME)
   const word = randomBytes(8).toString('hex')
-  const own = `${path}.${word}`
+  const ownPath = `${path}.${word}`
   const socket = `${LOCK_NAME}.${word}.sock`
   const stopListening = await listenIn(directory, socket)
-  const mine = await describeMyself(stopListening === null ? word : socket)
+  const ownDescription = await describeMyself(stopListening === null ? word : socket)
   const release: DirectoryLock['release'] = async (how = 'in-order') => {
-    if ((await readHolder(path))?.text === mine) {
+    if ((await readHolder(path))?.text === ownDescription) {
       if (how === 'in-order') await unlink(path)
       // Leave the file, so that the next holder inherits the lock. Without a socket, empty the file: its pid would
       // still show a running holder.
@@ -219,11 +219,11 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   }
   let taken: 'free' | 'left' | null = null
   try {
-    await writeFile(own, mine, { mode: PRIVATE_FILE, flag: 'wx' })
-    taken = await take(directory, own, LOCK_NAME, LEVELS)
-    await unlink(own)
+    await writeFile(ownPath, ownDescription, { mode: PRIVATE_FILE, flag: 'wx' })
+    taken = await take(directory, ownPath, LOCK_NAME, LEVELS)
+    await unlink(ownPath)
   } catch (error) {
-    await unlink(own).catch(() => undefined)
+    await unlink(ownPath).catch(() => undefined)
     await release(taken === 'left' ? 'in-doubt' : 'in-order').catch(() => undefined)
     // On a full disk, the caller must still learn that another process has the log.
     const holder = isDiskFullError(error) ? await readHolder(path).catch(() => null) : null
@@ -233,5 +233,5 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     await stopListening?.()
     throw busy()
   }
-  return { path, text: mine, isInherited: taken === 'left', release }
+  return { path, text: ownDescription, isInherited: taken === 'left', release }
 }

@@ -16,11 +16,11 @@ const OTHERS_WRITE = 0o022
 export async function enterDirectory(directory: string, create: boolean): Promise<boolean> {
   try {
     if (create) await makeDirectory(directory)
-    const found = await stat(directory)
-    if (!found.isDirectory()) throw unsafe('is not a directory; give the directory itself')
+    const stats = await stat(directory)
+    if (!stats.isDirectory()) throw unsafe('is not a directory; give the directory itself')
     const me = process.geteuid?.()
-    if (me !== undefined && found.uid !== me) throw unsafe('belongs to another user; run this as that user')
-    if (hasModeBits(found, OTHERS_WRITE)) throw unsafe('can be written by other users; set its mode to 0700')
+    if (me !== undefined && stats.uid !== me) throw unsafe('belongs to another user; run this as that user')
+    if (hasModeBits(stats, OTHERS_WRITE)) throw unsafe('can be written by other users; set its mode to 0700')
     return true
   } catch (error) {
     if (isAbsent(error) && !create) return false

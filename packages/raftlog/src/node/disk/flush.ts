@@ -1,3 +1,6 @@
+// Decides whether a flush blocks the event loop or runs in the thread pool. That affects only speed: in both cases, the
+// data is durable when the promise resolves.
+
 import { fdatasyncSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import { syncDescriptor } from '@leastwise/base/node'

@@ -39,7 +39,7 @@ export function readAhead(
   /** Resolves when no prefetch is running. Do not call `read` afterwards. */
   readonly settled: () => Promise<void>
 } {
-  let held: Stretch = { buffer: new Uint8Array(0), at: 0, offset: 0, length: 0 }
+  let heldStretch: Stretch = { buffer: new Uint8Array(0), at: 0, offset: 0, length: 0 }
   let spare = new Uint8Array(0)
   let lastLength = 0
   // The running prefetch. It resolves with null if it fails. The next `read` of these bytes tries again, and reports
@@ -55,7 +55,7 @@ export function readAhead(
   }
 
   const begin = (): void => {
-    const offset = end(held)
+    const offset = end(heldStretch)
     const length = Math.min(AHEAD_BYTES, sizeBytes - offset)
     if (length <= 0) return
     const buffer = sized(spare, ROOM_BYTES + AHEAD_BYTES)
@@ -68,19 +68,25 @@ export function readAhead(
 
   /** Switches to the prefetched buffer. The held bytes from `offset` on are copied in front of the prefetched bytes. */
   const join = (next: Stretch, offset: number): void => {
-    const rest = end(held) - offset
-    const from = held.at + offset - held.offset
+    const rest = end(heldStretch) - offset
+    const from = heldStretch.at + offset - heldStretch.offset
     const at = next.at - rest
-    next.buffer.set(held.buffer.subarray(from, from + rest), at)
-    spare = held.buffer
-    held = { buffer: next.buffer, at, offset, length: rest + next.length }
+    next.buffer.set(heldStretch.buffer.subarray(from, from + rest), at)
+    spare = heldStretch.buffer
+    heldStretch = { buffer: next.buffer, at, offset, length: rest + next.length }
   }
 
   const load = async (offset: number, length: number): Promise<void> => {
     const next = await ahead
     ahead = null
-    const rest = end(held) - offset
-    if (next !== null && offset >= held.offset && rest >= 0 && rest <= ROOM_BYTES && length <= rest + AHEAD_BYTES) {
+    const rest = end(heldStretch) - offset
+    if (
+      next !== null &&
+      offset >= heldStretch.offset &&
+      rest >= 0 &&
+      rest <= ROOM_BYTES &&
+      length <= rest + AHEAD_BYTES
+    ) {
       join(next, offset)
       return
     }
@@ -89,18 +95,18 @@ export function readAhead(
     const buffer = sized(spare, at + length)
     spare = new Uint8Array(0)
     const filled = await fill(buffer.subarray(at, at + length), offset)
-    spare = held.buffer
-    held = { buffer, at, offset, length: filled }
+    spare = heldStretch.buffer
+    heldStretch = { buffer, at, offset, length: filled }
   }
 
   return {
     read: async (offset, length) => {
-      const goesOn = lastLength >= AHEAD_BYTES && offset > held.offset && offset <= end(held)
+      const goesOn = lastLength >= AHEAD_BYTES && offset > heldStretch.offset && offset <= end(heldStretch)
       lastLength = length
-      if (offset < held.offset || offset + length > end(held)) await load(offset, length)
+      if (offset < heldStretch.offset || offset + length > end(heldStretch)) await load(offset, length)
       if (goesOn && ahead === null) begin()
-      const at = held.at + offset - held.offset
-      return held.buffer.subarray(at, at + Math.min(length, end(held) - offset))
+      const at = heldStretch.at + offset - heldStretch.offset
+      return heldStretch.buffer.subarray(at, at + Math.min(length, end(heldStretch) - offset))
     },
     settled: async () => {
       await ahead

@@ -1,3 +1,6 @@
+// Turns the errors of system calls into coded errors with a remedy, so that a host can tell a full disk from a broken
+// one.
+
 import { errorCodeOf } from '@leastwise/base'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 
@@ -28,7 +31,8 @@ export const isPresent = (error: unknown): boolean => codeOf(error) === 'EEXIST'
 export function systemError(error: unknown): RaftLogError {
   if (error instanceof RaftLogError) return error
   const systemCode = codeOf(error)
-  const [, code, message] = MEANINGS.find(([codes]) => codes.includes(systemCode)) ?? [
+  const meaning = MEANINGS.find(([codes]) => codes.includes(systemCode))
+  const [, code, message] = meaning ?? [
     [],
     'LOG_FAILED',
     'the disk failed (CODE); check the disk, and open the log again',

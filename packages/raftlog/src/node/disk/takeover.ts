@@ -1,4 +1,5 @@
 // A process in another sandbox cannot reach the socket of a lock, and takes the lock over. Its holder must notice that.
+// Two writers would lose each other's entries, so the former holder then refuses all further writes.
 
 import { lstatSync, readdirSync, readFileSync, type Stats } from 'node:fs'
 import { join } from 'node:path'

@@ -40,8 +40,8 @@ export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions):
     set: (id, key) => {
       checkBytes('key', key)
       // A new closure for the same array would make the cache wipe it.
-      const known = cache.peek(id, { allowStale: true })
-      cache.set(id, known?.() === key ? known : () => key)
+      const cachedKey = cache.peek(id, { allowStale: true })
+      cache.set(id, cachedKey?.() === key ? cachedKey : () => key)
     },
     delete: (id) => {
       cache.delete(id)

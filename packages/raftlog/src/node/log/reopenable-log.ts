@@ -62,7 +62,11 @@ const openForReading = async ({ anchoring, keys, ...options }: LogOptions): Prom
     keys: { load: async () => await keys.load(), save: doNothing },
     ...(anchoring === undefined
       ? {}
-      : { anchoring: { anchor: { read: async (given) => await anchoring.anchor.read(given), advance: doNothing } } }),
+      : {
+          anchoring: {
+            anchor: { read: async (readOptions) => await anchoring.anchor.read(readOptions), advance: doNothing },
+          },
+        }),
   })
 
 /** The bytes are random, because a file system may compress zeros. */
@@ -79,11 +83,11 @@ async function writeAndRemove(path: string): Promise<void> {
 }
 
 /** Opens the log of a manager or a journal. */
-export async function openReopenableLog(given: ReopenableLogOptions): Promise<ReopenableLog> {
-  const { options, openForWriting } = given
+export async function openReopenableLog(givenOptions: ReopenableLogOptions): Promise<ReopenableLog> {
+  const { options, openForWriting } = givenOptions
   let startFailure: Error | null = null
   let currentLog = await openForWriting(true).catch(async (error: unknown) => {
-    if (!given.mayOpenForReading || !isDiskFullError(error)) throw error
+    if (!givenOptions.mayOpenForReading || !isDiskFullError(error)) throw error
     startFailure = asError(error)
     return await openForReading(options())
   })
