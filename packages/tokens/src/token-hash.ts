@@ -1,3 +1,5 @@
+// The registry stores only hashes of join tokens. So an attacker who reads its storage gets no token to join with.
+
 import { formatHex } from '@leastwise/base'
 import type { Digest } from './ports.ts'
 import { TOKEN_SECRET_BYTES, type TokenSecret } from './token-secret.ts'

@@ -19,11 +19,11 @@ export class TokenSecret extends SecretBytes {
    * @throws RangeError if there are more or fewer bytes.
    */
   constructor(bytes: Uint8Array) {
-    const given = toBytes('bytes', bytes)
-    if (given.length !== TOKEN_SECRET_BYTES) {
-      throw new RangeError(`a token secret must have ${TOKEN_SECRET_BYTES} bytes, not ${given.length}`)
+    const givenBytes = toBytes('bytes', bytes)
+    if (givenBytes.length !== TOKEN_SECRET_BYTES) {
+      throw new RangeError(`a token secret must have ${TOKEN_SECRET_BYTES} bytes, not ${givenBytes.length}`)
     }
-    super(given)
+    super(givenBytes)
   }
 
   override get kind(): 'token secret' {

@@ -114,7 +114,7 @@ const NONE: readonly string[] = Object.freeze([])
  * Reads and validates the extensions of a certificate (RFC 5280 section 4.1.2.9). Throws if an extension occurs twice.
  */
 export function readExtensions(reader: DerReader): ExtensionsLayout {
-  const found: ExtensionsLayout = {
+  const layout: ExtensionsLayout = {
     isCa: false,
     pathLength: null,
     keyUsage: -1,
@@ -152,8 +152,8 @@ export function readExtensions(reader: DerReader): ExtensionsLayout {
     }
     count += 1
     if (count > MAX_EXTENSIONS) throw fault(reader, `has more than ${MAX_EXTENSIONS} extensions`)
-    if (readKnown(found, type, reader)) {
-      if (critical) found.critical |= 1 << (Number(type) - FIRST_KNOWN)
+    if (readKnown(layout, type, reader)) {
+      if (critical) layout.critical |= 1 << (Number(type) - FIRST_KNOWN)
     } else {
       if (type === DISTRIBUTION_POINTS_TYPE) skipDistributionPoints(reader)
       else if (type === NETSCAPE_TYPE) skipBits(reader)
@@ -161,14 +161,14 @@ export function readExtensions(reader: DerReader): ExtensionsLayout {
       else reader.at = reader.end
       if (critical || MUST_BE_CRITICAL.includes(type)) {
         const dotted = typeof type === 'number' ? `${CERTIFICATE_EXTENSION}.${type}` : type
-        found.unknownCritical = [...found.unknownCritical, dotted]
+        layout.unknownCritical = [...layout.unknownCritical, dotted]
       }
     }
     ascend(reader, afterExtension)
   } while (reader.at < reader.end)
   ascend(reader, afterList)
-  if (found.pathLength !== null && !found.isCa) throw fault(reader, 'has a path length without being a CA')
-  return found
+  if (layout.pathLength !== null && !layout.isCa) throw fault(reader, 'has a path length without being a CA')
+  return layout
 }
 
 const twice = (reader: DerReader): IdentityError => fault(reader, 'has the same extension twice')
@@ -201,38 +201,38 @@ const MUST_BE_CRITICAL: readonly (number | string)[] = [
  */
 const isStandard = (type: number | string): boolean => typeof type === 'number' || type.startsWith(PRIVATE_INTERNET)
 
-function readKnown(found: ExtensionsLayout, type: number | string, reader: DerReader): boolean {
+function readKnown(layout: ExtensionsLayout, type: number | string, reader: DerReader): boolean {
   switch (type) {
     case 14:
-      found.subjectKeyIdAt = skipKeyId(reader, OCTET_STRING)
-      found.subjectKeyIdEnd = reader.at
+      layout.subjectKeyIdAt = skipKeyId(reader, OCTET_STRING)
+      layout.subjectKeyIdEnd = reader.at
       return true
     case 15: {
       const bits = readNamedBits(reader)
       if (bits >= 1 << KEY_USAGES.length) throw fault(reader, 'has an unknown key usage')
-      found.keyUsage = bits
+      layout.keyUsage = bits
       return true
     }
     case 17:
-      found.altNamesAt = skipList(reader, skipAltName)
-      found.altNamesEnd = reader.at
+      layout.altNamesAt = skipList(reader, skipAltName)
+      layout.altNamesEnd = reader.at
       return true
     case 19: {
       const outer = descend(reader, SEQUENCE)
-      if (peekTag(reader) === BOOLEAN) found.isCa = readDefaultFalse(reader)
-      if (peekTag(reader) === INTEGER) found.pathLength = readSmallInteger(reader)
+      if (peekTag(reader) === BOOLEAN) layout.isCa = readDefaultFalse(reader)
+      if (peekTag(reader) === INTEGER) layout.pathLength = readSmallInteger(reader)
       ascend(reader, outer)
       return true
     }
     case NAME_CONSTRAINTS_TYPE:
-      found.nameConstraints = readNameConstraints(reader)
-      return found.nameConstraints !== null
+      layout.nameConstraints = readNameConstraints(reader)
+      return layout.nameConstraints !== null
     case 35:
-      readAuthorityKeyId(found, reader)
+      readAuthorityKeyId(layout, reader)
       return true
     case 37:
-      found.extKeyUsageAt = skipList(reader, skipOid)
-      found.extKeyUsageEnd = reader.at
+      layout.extKeyUsageAt = skipList(reader, skipOid)
+      layout.extKeyUsageEnd = reader.at
       return true
     default:
       return false
@@ -245,13 +245,13 @@ function skipKeyId(reader: DerReader, tag: number): number {
   return start
 }
 
-function readAuthorityKeyId(found: ExtensionsLayout, reader: DerReader): void {
+function readAuthorityKeyId(layout: ExtensionsLayout, reader: DerReader): void {
   const outer = descend(reader, SEQUENCE)
-  found.authorityKeyIdForm = 'other'
+  layout.authorityKeyIdForm = 'other'
   if (peekTag(reader) === KEY_ID) {
-    found.authorityKeyIdAt = skipKeyId(reader, KEY_ID)
-    found.authorityKeyIdEnd = reader.at
-    if (reader.at === reader.end) found.authorityKeyIdForm = 'key'
+    layout.authorityKeyIdAt = skipKeyId(reader, KEY_ID)
+    layout.authorityKeyIdEnd = reader.at
+    if (reader.at === reader.end) layout.authorityKeyIdForm = 'key'
   }
   // An issuer and a serial number may follow, but only together (RFC 5280 section 4.2.1.1). Both are ignored.
   if (peekTag(reader) === explicit(1)) {

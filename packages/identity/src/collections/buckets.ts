@@ -30,7 +30,7 @@ export function withBuckets<Bucket>(
     row[number & 63] = bucket
   }
   // An empty row becomes `null`, so that tables with equal contents have the same structure.
-  for (const [at, row] of fresh) rows[at] = row.every((each) => each === null) ? null : row
+  for (const [at, row] of fresh) rows[at] = row.every((bucket) => bucket === null) ? null : row
   return { rows }
 }
 

@@ -1,3 +1,6 @@
+// Streams signed eviction lists to subscribed peers. Each peer gets the evictions that it lacks at once, and otherwise
+// an empty list as a heartbeat. So it can tell a quiet publisher from one that is cut off.
+
 import type { Clock } from '../ports.ts'
 import { createSchedule } from '../renewal/schedule.ts'
 import { sleepOrWake } from '../renewal/sleep-or-wake.ts'
@@ -15,10 +18,10 @@ export interface SignedPieces {
 export interface FollowersOptions {
   readonly clock: Clock
   /**
-   * Returns the lists for a peer that has all evictions up to the sequence number `known`. A peer that is up to date
-   * gets an empty list as a heartbeat.
+   * Returns the lists for a peer that has all evictions up to the sequence number `knownSequence`. A peer that is up
+   * to date gets an empty list as a heartbeat.
    */
-  readonly owed: (known: number) => readonly SignedPieces[]
+  readonly owed: (knownSequence: number) => readonly SignedPieces[]
   readonly beatMs: number
   /**
    * Returns a random delay until a peer's first heartbeat after an update, at most `beatMs`. It spreads the heartbeats
@@ -30,7 +33,7 @@ export interface FollowersOptions {
 /** The reason to send a list: a heartbeat, or new evictions. */
 type Why = 'beat' | 'news'
 
-const over = (): IteratorReturnResult<undefined> => ({ done: true, value: undefined })
+const endOfStream = (): IteratorReturnResult<undefined> => ({ done: true, value: undefined })
 
 /**
  * The peers that subscribe to the eviction lists of one publisher. An idle peer costs one object and one promise, and
@@ -40,7 +43,7 @@ export class EvictionFollowers {
   readonly #options: FollowersOptions
   /** The subscribed peers. A peer's index is also its id in the schedule of heartbeats. */
   readonly #followers: (Follower | null)[] = []
-  readonly #free: number[] = []
+  readonly #freeNumbers: number[] = []
   readonly #beats = createSchedule()
   /** Aborts the shared timer. It is set while at least one peer waits for a heartbeat. */
   #sleeping: { readonly signal: AbortSignal; readonly abort: () => void } | null = null
@@ -48,25 +51,25 @@ export class EvictionFollowers {
   constructor(options: FollowersOptions) {
     this.#options = options
   }
-  follow(known: number, signal: AbortSignal | undefined): AsyncGenerator<Piece, void, void> {
-    return new Follower(this, known, signal)
+  follow(knownSequence: number, signal: AbortSignal | undefined): AsyncGenerator<Piece, void, void> {
+    return new Follower(this, knownSequence, signal)
   }
   /** Makes all peers check for new lists now. */
   wake(): void {
     for (const follower of this.#followers) follower?.wake('news')
   }
-  owed(known: number): readonly SignedPieces[] {
-    return this.#options.owed(known)
+  owed(knownSequence: number): readonly SignedPieces[] {
+    return this.#options.owed(knownSequence)
   }
   join(follower: Follower): number {
-    const number = this.#free.pop() ?? this.#followers.length
+    const number = this.#freeNumbers.pop() ?? this.#followers.length
     this.#followers[number] = follower
     return number
   }
   leave(number: number): void {
     this.awake(number)
     this.#followers[number] = null
-    this.#free.push(number)
+    this.#freeNumbers.push(number)
   }
   /**
    * Schedules the next heartbeat of a peer. After an update the delay is random, because all peers get an update at the
@@ -88,9 +91,9 @@ export class EvictionFollowers {
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, beatMs } = this.#options
     for (;;) {
-      const slept = clock.now()
+      const sleptAt = clock.now()
       // The wait is at most `beatMs`, even if the clock was set back.
-      const silenceMs = Math.min((this.#beats.nextAt() ?? Infinity) - slept, beatMs)
+      const silenceMs = Math.min((this.#beats.nextAt() ?? Infinity) - sleptAt, beatMs)
       try {
         await sleepOrWake(silenceMs, { clock, signal, wake: this.#beats.earlier })
       } catch {
@@ -99,7 +102,7 @@ export class EvictionFollowers {
         return
       }
       const now = clock.now()
-      const due = this.#beats.take(now < slept ? Number.MAX_VALUE : now, this.#followers.length)
+      const due = this.#beats.take(now < sleptAt ? Number.MAX_VALUE : now, this.#followers.length)
       for (const number of due) this.#followers[number]?.wake('beat')
     }
   }
@@ -107,7 +110,7 @@ export class EvictionFollowers {
 
 class Follower implements AsyncGenerator<Piece, void, void> {
   readonly #all: EvictionFollowers
-  #known: number
+  #knownSequence: number
   readonly #signal: AbortSignal | undefined
   #unhook: (() => void) | null = null
   #number: number | null = null
@@ -120,9 +123,9 @@ class Follower implements AsyncGenerator<Piece, void, void> {
   #resolve: ((result: IteratorResult<Piece, void>) => void) | null = null
   #reject: ((reason: unknown) => void) | null = null
 
-  constructor(all: EvictionFollowers, known: number, signal: AbortSignal | undefined) {
+  constructor(all: EvictionFollowers, knownSequence: number, signal: AbortSignal | undefined) {
     this.#all = all
-    this.#known = known
+    this.#knownSequence = knownSequence
     this.#signal = signal
   }
   [Symbol.asyncIterator](): this {
@@ -133,17 +136,17 @@ class Follower implements AsyncGenerator<Piece, void, void> {
       this.#signal?.throwIfAborted()
       this.#resolve = resolve
       this.#reject = reject
-      if (this.#isOver) resolve(over())
+      if (this.#isOver) resolve(endOfStream())
       else {
         if (this.#number === null) this.#join()
-        this.#go()
+        this.#sendNextPiece()
       }
     })
   }
   async return(): Promise<IteratorResult<Piece, void>> {
     this.#end()
-    this.#resolve?.(over())
-    return await Promise.resolve(over())
+    this.#resolve?.(endOfStream())
+    return await Promise.resolve(endOfStream())
   }
   async throw(error: unknown): Promise<IteratorResult<Piece, void>> {
     await this.return()
@@ -157,7 +160,7 @@ class Follower implements AsyncGenerator<Piece, void, void> {
     if (!this.#isAsleep || this.#number === null) return
     this.#isAsleep = false
     this.#all.awake(this.#number)
-    this.#go()
+    this.#sendNextPiece()
   }
   #join(): void {
     this.#number = this.#all.join(this)
@@ -171,7 +174,7 @@ class Follower implements AsyncGenerator<Piece, void, void> {
       signal.removeEventListener('abort', stop)
     }
   }
-  #go(): void {
+  #sendNextPiece(): void {
     const next = this.#pieces?.next()
     if (next !== undefined && next.done !== true) {
       this.#resolve?.(next)
@@ -185,19 +188,19 @@ class Follower implements AsyncGenerator<Piece, void, void> {
     }
     this.#lastDue = this.#due
     this.#due = null
-    this.#ask().catch((error: unknown) => {
+    this.#fetchOwedPieces().catch((error: unknown) => {
       this.#fail(error)
     })
   }
-  async #ask(): Promise<void> {
+  async #fetchOwedPieces(): Promise<void> {
     const pieces: Piece[] = []
-    for (const made of this.#all.owed(this.#known)) {
-      for (const piece of await made.pieces) pieces.push(piece)
-      this.#known = made.sequence
+    for (const signedList of this.#all.owed(this.#knownSequence)) {
+      for (const piece of await signedList.pieces) pieces.push(piece)
+      this.#knownSequence = signedList.sequence
     }
     if (this.#isOver) return
     this.#pieces = pieces.values()
-    this.#go()
+    this.#sendNextPiece()
   }
   #fail(error: unknown): void {
     this.#end()

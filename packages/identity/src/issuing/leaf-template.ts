@@ -1,3 +1,6 @@
+// Encodes the signed part of a node's certificate. For speed, the common fields are encoded once as a template. Only
+// the public key comes from the request, so a node cannot choose its names or its role.
+
 import type { AltName } from '../certificate/alt-names.ts'
 import type { NameConstraints } from '../certificate/name-constraints.ts'
 import { encodeNodeSubject, type NodeSubject, nodeName } from '../certificate/node-identity.ts'
@@ -120,8 +123,8 @@ const SERIAL_AT = VERSION_3.length + SERIAL.length - SERIAL_BYTES
  * @throws {@link IdentityError} `GRANT_OUTSIDE_ISSUER` if the issuer's name constraints forbid the names.
  */
 export function compileLeaf(parts: IssuerParts, subject: LeafSubject, spiffeId?: SpiffeId): LeafTemplate {
-  const bound = parts.nameConstraints !== null || subject.zone !== undefined
-  const domain = bound ? nodeDomain(subject.clusterId, subject.zone) : ''
+  const needsDomain = parts.nameConstraints !== null || subject.zone !== undefined
+  const domain = needsDomain ? nodeDomain(subject.clusterId, subject.zone) : ''
   checkGrant(parts.nameConstraints, subject, spiffeId)
   const { algorithmDer, authorityKeyId, issuer } = parts
   const head = new Uint8Array(VERSION_3.length + SERIAL.length + algorithmDer.length + issuer.length)

@@ -1,3 +1,6 @@
+// At each renewal, a node's former key signs its next key. That signature is a key link. A CA that was restored from a
+// backup knows only an old key of the node, and can follow the links from that key to the present one.
+
 import { concatBytes, equalBytes, isVerified, toBytes } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
@@ -64,8 +67,8 @@ export async function addKeyLink(
   renewal: LinkOwner & { readonly former: Signer; readonly nextKey: Uint8Array },
 ): Promise<Uint8Array<ArrayBuffer>> {
   const { former, nextKey } = renewal
-  const added = { formerKey: former.publicKey, signature: await former.sign(signedBytes(renewal, nextKey)) }
-  return encodeKeyLinks([...readKeyLinks(links), added].slice(-MAX_KEY_LINKS))
+  const newLink = { formerKey: former.publicKey, signature: await former.sign(signedBytes(renewal, nextKey)) }
+  return encodeKeyLinks([...readKeyLinks(links), newLink].slice(-MAX_KEY_LINKS))
 }
 
 /** Returns only the newest link. It is enough for a CA that has lost no renewal. */
@@ -91,12 +94,12 @@ export async function isLinked(
   if (from.keyType !== to.keyType) return false
   // Anything but bytes could equal the recorded key here, and be another key for the verifier.
   if (equalBytes(from.publicKey, toBytes('publicKey', to.publicKey))) return true
-  const all = readKeyLinks(toBytes('keyLinks', links))
-  const first = all.findIndex(({ formerKey }) => equalBytes(formerKey, from.publicKey))
-  if (first < 0) return false
-  const rest = all.slice(first)
-  for (const [at, { formerKey, signature }] of rest.entries()) {
-    const signed = signedBytes(path, rest[at + 1]?.formerKey ?? to.publicKey)
+  const allLinks = readKeyLinks(toBytes('keyLinks', links))
+  const firstIndex = allLinks.findIndex(({ formerKey }) => equalBytes(formerKey, from.publicKey))
+  if (firstIndex < 0) return false
+  const linksToVerify = allLinks.slice(firstIndex)
+  for (const [at, { formerKey, signature }] of linksToVerify.entries()) {
+    const signed = signedBytes(path, linksToVerify[at + 1]?.formerKey ?? to.publicKey)
     const key = { keyType: from.keyType, publicKey: formerKey }
     if (!isVerified(await verifier.verify(key, signatureAlgorithmOf(key.keyType), signed, signature))) return false
   }

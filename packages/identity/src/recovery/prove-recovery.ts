@@ -1,3 +1,6 @@
+// TLS cannot identify a node whose certificate has expired. This file decides whether its request proves the node by a
+// signature instead. The proof starts at the key in the cluster's own record, and never at one that the request brings.
+
 import { copyArgument } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { ClusterId, NodeId } from '../certificate/node-identity.ts'
@@ -130,15 +133,15 @@ export async function proveRecovery(request: RecoveryRequest, options: ProveReco
   // Managers and temporary nodes return only by their recorded key.
   const mayLink = isNew && node.serial !== serial && node.role === 'worker' && node.removeAfterMs === undefined
   const linked = mayLink ? request.linked : undefined
-  const recorded = linked === undefined ? serial : (node.serial ?? '')
+  const recordedSerial = linked === undefined ? serial : (node.serial ?? '')
   if (isNew) {
-    const from = lastCertificateOf(node, recorded, evictions)
+    const from = lastCertificateOf(node, recordedSerial, evictions)
     const key = linked?.certificate ?? from
     if (linked !== undefined && !(await isLinked(linked.keyLinks, { clusterId, nodeId, from, to: key }, verifier)))
       throw superseded()
     await verifyRecovery({ clusterId, nodeId, serial, challenge, csr }, signature, { key, verifier, digest })
   }
   await verifyCsr(csr, verifier)
-  const facts = { nodeId: node.nodeId, serial: recorded, csr: pem, publicKey: csr.publicKey.slice() }
+  const facts = { nodeId: node.nodeId, serial: recordedSerial, csr: pem, publicKey: csr.publicKey.slice() }
   return (linked === undefined ? facts : { ...facts, isLinked: true }) as ProvenRecovery
 }

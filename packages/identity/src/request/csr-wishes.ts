@@ -1,3 +1,6 @@
+// A certificate request may ask for a subject and for extensions. The issuer's grant decides those, so the parser only
+// checks that they are well formed.
+
 import { skipText } from '../certificate/name.ts'
 import type { DerReader } from '../der/reader.ts'
 import { ascend, descend, fault, peekTag, skipAny, skipContent } from '../der/reader.ts'

@@ -1,3 +1,6 @@
+// Decides whether a root rotation may start with this new root, its target. Each node must still be able to verify its
+// peers, whichever root it trusts. A bridge is a former root with the certificate by which it has signed its successor.
+
 import { equalBytes } from '@leastwise/base'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import { authorityProblem, isFitIntermediate, NODE_RULES, rootProblem } from '../certificate/issuer-rules.ts'
@@ -53,14 +56,14 @@ function checkDistinct(state: FoundedAuthority, current: Certificate, root: Cert
   const { givenUp = [], target = null, hasReissued = false } = state.rotation ?? {}
   // An abandoned target root is compared only if it may have issued certificates. A rotation may return to exactly the
   // same abandoned root.
-  const tried = [...givenUp, ...(hasReissued && target !== null ? [target.root.certificate] : [])]
+  const abandonedRoots = [...givenUp, ...(hasReissued && target !== null ? [target.root.certificate] : [])]
     .map((pem) => parseCertificate(pem))
     .filter(({ der }) => !equalBytes(der, root.der))
-  const gone = state.bridges.map(({ certificate }) => parseCertificate(certificate))
-  for (const known of [current, ...gone, ...tried]) {
-    if (equalBytes(known.publicKey, root.publicKey)) throw unfit('has the key of a root of this cluster')
-    if (equalBytes(known.subject.der, root.subject.der)) throw unfit('has the subject of a root of this cluster')
-    if (rootIdOf(known) === rootIdOf(root)) throw unfit('has the key identifier of a root of this cluster')
+  const formerRoots = state.bridges.map(({ certificate }) => parseCertificate(certificate))
+  for (const knownRoot of [current, ...formerRoots, ...abandonedRoots]) {
+    if (equalBytes(knownRoot.publicKey, root.publicKey)) throw unfit('has the key of a root of this cluster')
+    if (equalBytes(knownRoot.subject.der, root.subject.der)) throw unfit('has the subject of a root of this cluster')
+    if (rootIdOf(knownRoot) === rootIdOf(root)) throw unfit('has the key identifier of a root of this cluster')
   }
 }
 
@@ -86,32 +89,32 @@ function checkFit({ root, intermediates }: TargetParts, lifetimeMs: number, now:
  */
 function checkVouched(state: FoundedAuthority, current: Certificate, parts: TargetParts, now: number): void {
   const { root, crossSigned, intermediates } = parts
-  const twin =
+  const isCopyOfRoot =
     isFitIntermediate(crossSigned, validTimeOf(current, now), NODE_RULES) &&
     equalBytes(crossSigned.subject.der, root.subject.der) &&
     equalBytes(crossSigned.publicKey, root.publicKey) &&
     crossSigned.subjectKeyId !== null &&
     rootIdOf(crossSigned) === rootIdOf(root)
-  const signed =
+  const namesCurrentRoot =
     crossSigned.authorityKeyId !== null && current.subjectKeyId !== null && namesIssuer(crossSigned, current)
-  if (!twin || !signed)
+  if (!isCopyOfRoot || !namesCurrentRoot)
     throw refused(
       'the cross-signed certificate is not the new root signed by the current root, or may not issue for nodes; let the current root sign it again',
     )
-  const isOver = now > current.notAfter
-  if (!isOver && Math.min(crossSigned.notAfter, current.notAfter) - now < state.lifetimeMs)
+  const hasRootExpired = now > current.notAfter
+  if (!hasRootExpired && Math.min(crossSigned.notAfter, current.notAfter) - now < state.lifetimeMs)
     throw refused(
       'the cross-signed certificate, or the root that signed it, expires before a certificate that chains to it; sign it for longer, or shorten lifetimes',
     )
   const bridges = state.bridges.filter(({ until }) => until > now)
-  const ladder = [crossSigned, ...bridges.map((bridge) => parseCertificate(bridge.crossSigned))]
-  const trusted = [current, ...bridges.map(({ certificate }) => parseCertificate(certificate))]
+  const crossSignedRoots = [crossSigned, ...bridges.map((bridge) => parseCertificate(bridge.crossSigned))]
+  const trustedRoots = [current, ...bridges.map(({ certificate }) => parseCertificate(certificate))]
   // The cross-signed root at index `at` has `intermediates.length + at` CAs below it. Its signer has one more.
   const hasRoom = ({ pathLength }: Certificate, below: number): boolean => pathLength === null || pathLength >= below
-  const room =
-    ladder.every((each, at) => hasRoom(each, intermediates.length + at)) &&
-    trusted.every((each, at) => hasRoom(each, intermediates.length + at + 1))
-  if (!room || current.nameConstraints !== null)
+  const fitsPathLengths =
+    crossSignedRoots.every((certificate, at) => hasRoom(certificate, intermediates.length + at)) &&
+    trustedRoots.every((certificate, at) => hasRoom(certificate, intermediates.length + at + 1))
+  if (!fitsPathLengths || current.nameConstraints !== null)
     throw refused(
       'the path length or name constraints of the current root forbid cross-signing this root; import the new root without an intermediate, or bootstrap a new CA with it',
     )

@@ -1,3 +1,6 @@
+// Decides whether a CA certificate from elsewhere, such as a company's, may issue for a cluster. An unfit one is
+// refused here, before the nodes get certificates that their peers would refuse.
+
 import { checkComparableTime, copyData, equalBytes } from '@leastwise/base'
 import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
 import {
@@ -66,9 +69,11 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
   const privateKey = copyData(options.privateKey)
   checkRootKey(privateKey)
   checkComparableTime('now', now)
-  const brought = options.chain.map((pem) => parseCertificate(pem))
+  const givenCertificates = options.chain.map((pem) => parseCertificate(pem))
   // A root and an intermediate are easy to tell apart, so they may come in any order.
-  const chain = [...brought.filter((each) => !isSelfIssued(each)), ...brought.filter(isSelfIssued)]
+  const givenIntermediates = givenCertificates.filter((certificate) => !isSelfIssued(certificate))
+  const givenRoots = givenCertificates.filter(isSelfIssued)
+  const chain = [...givenIntermediates, ...givenRoots]
   const [issuing, root = issuing] = chain
   if (issuing === undefined || root === undefined || chain.length > MAX_IMPORTED) {
     throw new IdentityError(
@@ -107,8 +112,8 @@ export async function importAuthority(options: ImportOptions): Promise<Authority
       'has extended key usages other than serverAuth and clientAuth, or a wrong critical flag on an extension',
     )
   if (!(await isKeyOf(signer, issuing, verifier))) throw keyMismatch(signer, issuing)
-  const kept = { certificate: root.pem, privateKey: privateKey ?? null }
-  return root === issuing ? kept : { ...kept, intermediates: [issuing.pem] }
+  const importedRoot = { certificate: root.pem, privateKey: privateKey ?? null }
+  return root === issuing ? importedRoot : { ...importedRoot, intermediates: [issuing.pem] }
 }
 
 function checkProfile(certificate: Certificate, depth: number): void {

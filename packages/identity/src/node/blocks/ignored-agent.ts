@@ -1,3 +1,6 @@
+// A host's `join` gets an agent that verifies the server against the root in the join token. If its HTTP client ignores
+// that agent, the token may reach a man in the middle. This file notices that mistake, and only warns.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 
@@ -20,14 +23,14 @@ export async function warnOfIgnoredAgent<Result>(
 ): Promise<Result> {
   const inJoin = new AsyncLocalStorage<true>()
   const seen = { hasRequest: false, hasSigning: false }
-  const notice = (): void => {
+  const noteRequest = (): void => {
     seen.hasRequest ||= inJoin.getStore() === true
   }
   const noteSigning = (): void => {
     seen.hasSigning ||= inJoin.getStore() === true
   }
   runningJoins.add(noteSigning)
-  for (const name of REQUEST_CHANNELS) subscribe(name, notice)
+  for (const name of REQUEST_CHANNELS) subscribe(name, noteRequest)
   try {
     const result = await inJoin.run(true, join)
     if (seen.hasRequest && !seen.hasSigning && !hasVerified())
@@ -38,7 +41,7 @@ export async function warnOfIgnoredAgent<Result>(
     return result
   } finally {
     runningJoins.delete(noteSigning)
-    for (const name of REQUEST_CHANNELS) unsubscribe(name, notice)
+    for (const name of REQUEST_CHANNELS) unsubscribe(name, noteRequest)
     // An enabled storage slows down each promise of the process.
     inJoin.disable()
   }

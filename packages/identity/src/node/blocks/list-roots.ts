@@ -1,4 +1,5 @@
-// What the list of `ca.evictions()` adds to the list of a manager: the roots, and the name of its signer.
+// A machine learns of a root rotation from the signed list of evictions, which it fetches anyway.
+// This file puts the roots into that list and reads them back. It also names the list's signer for an external CA.
 
 import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'

@@ -1,3 +1,7 @@
+// During a root rotation, a machine tells the CA that it uses the new root. The CA waits for that before it drops the
+// old root, which would otherwise lock the machine out. The confirmation is a certificate request with a special
+// subject, so that it travels through the host's route for renewals.
+
 import { PRINTABLE_STRING } from '../../der/tags.ts'
 import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
@@ -19,6 +23,8 @@ export const confirmsRoot = (csr: Csr, rootId: string): boolean => hasSubject(cs
 /** Whether the request confirms any root. It may arrive after the end of its rotation. */
 export function isConfirmation(csr: Csr): boolean {
   // The byte after the name looks like a hex digit too, so the length before the name says where it ends.
-  const [, length = '', rest = ''] = /(.)uses ([0-9a-f]+)/s.exec(Buffer.from(csr.tbs).toString('latin1')) ?? []
-  return rest !== '' && confirmsRoot(csr, rest.slice(0, length.charCodeAt(0) - 'uses '.length))
+  const requestText = Buffer.from(csr.tbs).toString('latin1')
+  const [, lengthByte = '', hexDigits = ''] = /(.)uses ([0-9a-f]+)/s.exec(requestText) ?? []
+  const rootIdLength = lengthByte.charCodeAt(0) - 'uses '.length
+  return hexDigits !== '' && confirmsRoot(csr, hexDigits.slice(0, rootIdLength))
 }

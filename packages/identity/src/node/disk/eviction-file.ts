@@ -65,19 +65,20 @@ export async function openEvictionFile(
     })
   return {
     load: place.guard(async () => {
-      const found = await files.read(await place.path(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
+      const storedFile = await files.read(await place.path(), MAX_EVICTION_VIEW_BYTES).catch((error: unknown) => {
         throw failed(error)
       })
-      if (found === null) return null
+      if (storedFile === null) return null
       const user = files.user()
-      const foreign = user !== null && (found.owner !== user || (found.mode & WRITABLE_BY_OTHERS) !== 0)
-      if (found.bytes === null || foreign) {
+      const isOpenToOthers =
+        user !== null && (storedFile.owner !== user || (storedFile.mode & WRITABLE_BY_OTHERS) !== 0)
+      if (storedFile.bytes === null || isOpenToOthers) {
         throw new IdentityError(
           'EVICTION_FILE_MALFORMED',
           'the stored evictions are too large, or not in a regular file that only this user can access; remove them, and the next list of a manager brings all of them again',
         )
       }
-      return decodeEvictionView(found.bytes, clusterId, systemDigest)
+      return decodeEvictionView(storedFile.bytes, clusterId, systemDigest)
     }),
     save: place.guard(async (view) => {
       const bytes = encodeEvictionView(view, clusterId, systemDigest)

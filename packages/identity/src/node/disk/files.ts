@@ -74,9 +74,9 @@ async function orNull<Value>(work: Promise<Value>): Promise<Value | null> {
   }
 }
 
-function factsOf(found: Stats): FileFacts & { readonly size: number } {
-  const kind = found.isFile() ? 'file' : found.isDirectory() ? 'directory' : 'other'
-  return { mode: found.mode & 0o7777, owner: found.uid, kind, size: found.size }
+function factsOf(stats: Stats): FileFacts & { readonly size: number } {
+  const kind = stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'other'
+  return { mode: stats.mode & 0o7777, owner: stats.uid, kind, size: stats.size }
 }
 
 async function readAll(handle: FileHandle, size: number): Promise<Uint8Array<ArrayBuffer>> {
@@ -101,18 +101,18 @@ export const systemFiles: Files = {
       Promise.resolve().then(() => openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)),
     )
     if (descriptor === null) return null
-    const held: HeldDirectory = {
+    const heldDirectory: HeldDirectory = {
       path: `${DESCRIPTORS}/${descriptor}`,
       close: () => {
-        if (unused.unregister(held)) closeSync(descriptor)
+        if (unused.unregister(heldDirectory)) closeSync(descriptor)
       },
     }
-    unused.register(held, descriptor, held)
-    return held
+    unused.register(heldDirectory, descriptor, heldDirectory)
+    return heldDirectory
   },
   facts: async (path) => {
-    const found = await orNull(stat(path))
-    return found === null ? null : factsOf(found)
+    const stats = await orNull(stat(path))
+    return stats === null ? null : factsOf(stats)
   },
   read: async (path, maxBytes) => {
     // With `O_NONBLOCK`, a named pipe at this path cannot hang the reader.

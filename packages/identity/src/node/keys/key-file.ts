@@ -135,21 +135,21 @@ const readFailed = (cause: unknown): IdentityError =>
   new IdentityError('KEY_FILE_READ_FAILED', `cannot read the key file: ${reasonOf(cause)}`, { cause })
 
 async function readSealed(files: Files, path: string): Promise<SealedKeyFile | null> {
-  const found = await files.read(path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
+  const storedFile = await files.read(path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
     throw isSystemError(error, 'ELOOP') ? unsafe('it is a symbolic link; put the file itself there') : readFailed(error)
   })
-  if (found === null) return null
-  checkFile(found, files.user())
-  if (found.bytes === null) {
+  if (storedFile === null) return null
+  checkFile(storedFile, files.user())
+  if (storedFile.bytes === null) {
     throw new IdentityError(
       'KEY_FILE_MALFORMED',
       `the key file has more than ${MAX_KEY_FILE_BYTES} bytes, so it is invalid; restore it from a backup`,
     )
   }
   try {
-    return decodeKeyFile(found.bytes)
+    return decodeKeyFile(storedFile.bytes)
   } catch (error) {
-    const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(found.bytes) : null
+    const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(storedFile.bytes) : null
     throw problem === null ? error : new IdentityError('KEY_FILE_MALFORMED', `the key file ${problem}`)
   }
 }

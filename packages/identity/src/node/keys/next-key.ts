@@ -1,3 +1,6 @@
+// Keeps the key of a node's next certificate. It is saved before a request names it, so that a crash or a lost response
+// never leaves the node without the key of a granted certificate.
+
 import { copyData, equalBytes, errorCodeOf } from '@leastwise/base'
 import { createCsr } from '../../request/csr.ts'
 import { parseCertificateChain } from '../../verifying/chain.ts'
@@ -64,34 +67,38 @@ const NON_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
   'TRUST_BUNDLE_UNRELATED',
 ])
 
-export function createPendingKeyStore({ kept, save, own }: PendingKeyStoreOptions): PendingKeyStore {
-  let current = copyData(kept)
-  if (current !== null && kept !== null) lend(current, kept)
-  let held = false
+export function createPendingKeyStore({
+  kept: savedKey,
+  save,
+  own: currentCredentials,
+}: PendingKeyStoreOptions): PendingKeyStore {
+  let currentKey = copyData(savedKey)
+  if (currentKey !== null && savedKey !== null) lend(currentKey, savedKey)
+  let mustKeepKey = false
   const drop = (): void => {
-    current = null
+    currentKey = null
   }
   const pendingKey = (): PendingKey | null => {
     // The saved key is no longer pending if the node's current certificate was issued for that key.
-    const certified = parseCertificateChain(own().certificateChain)[0]?.publicKey ?? new Uint8Array()
-    return current === null || equalBytes(current.publicKey, certified) ? null : current
+    const certifiedKey = parseCertificateChain(currentCredentials().certificateChain)[0]?.publicKey ?? new Uint8Array()
+    return currentKey === null || equalBytes(currentKey.publicKey, certifiedKey) ? null : currentKey
   }
   return {
     wasAsked: () => pendingKey() !== null,
     take: async () => {
-      held = false
-      const known = pendingKey()
-      if (known !== null) return lend(known)
-      const fresh = await createPendingKey()
-      await save(lend(fresh))
-      current = fresh
-      return lend(fresh)
+      mustKeepKey = false
+      const existingKey = pendingKey()
+      if (existingKey !== null) return lend(existingKey)
+      const newKey = await createPendingKey()
+      await save(lend(newKey))
+      currentKey = newKey
+      return lend(newKey)
     },
     hold: () => {
-      held = true
+      mustKeepKey = true
     },
     failed: (error) => {
-      if (!held && NON_RETRYABLE_ERROR_CODES.has(errorCodeOf(error) ?? '')) drop()
+      if (!mustKeepKey && NON_RETRYABLE_ERROR_CODES.has(errorCodeOf(error) ?? '')) drop()
     },
     drop,
   }

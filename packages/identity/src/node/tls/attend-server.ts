@@ -24,20 +24,20 @@ export interface Attendance {
  * @returns A function that removes the listeners from the server.
  */
 export function attendServer(server: Server, { arrived, finishWith }: Attendance): () => void {
-  const seen = new WeakSet<TLSSocket>()
-  const leaving = new WeakSet<Duplex>()
+  const seenSockets = new WeakSet<TLSSocket>()
+  const drainingSockets = new WeakSet<Duplex>()
   // The latest response of each connection. A draining connection without a response closes after its first response.
   const responses = new WeakMap<Duplex, ServerResponse>()
-  let latest: TLSSocket | null = null
+  let latestSocket: TLSSocket | null = null
 
   const onConnection = (socket: TLSSocket): void => {
     // A server that accepts clients without ALPN emits `secureConnection` again for the same socket.
-    if (seen.has(socket)) return
-    seen.add(socket)
-    latest = arrived(socket) ? socket : null
-    if (latest === null) return
+    if (seenSockets.has(socket)) return
+    seenSockets.add(socket)
+    latestSocket = arrived(socket) ? socket : null
+    if (latestSocket === null) return
     finishWith(socket, () => {
-      leaving.add(socket)
+      drainingSockets.add(socket)
       const response = responses.get(socket)
       if (response !== undefined) lastResponse(response)
     })
@@ -50,8 +50,8 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
       stream.on('error', () => undefined)
       mendHost(headers, ':authority')
     })
-    if (latest === null) return
-    finishWith(latest, () => {
+    if (latestSocket === null) return
+    finishWith(latestSocket, () => {
       drainSession(session)
     })
   }
@@ -60,7 +60,7 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
     const { socket, headers } = request
     mendHost(headers, 'host')
     responses.set(socket, response)
-    if (leaving.has(socket)) lastResponse(response)
+    if (drainingSockets.has(socket)) lastResponse(response)
   }
 
   server.prependListener('secureConnection', onConnection)

@@ -18,10 +18,10 @@ const TIDY = /^(?:-----BEGIN CERTIFICATE-----\n(?:[A-Za-z0-9+/=]{1,64}\n){1,256}
 const READ_DIFFERENTLY = /-----BEGIN TRUSTED |[#;/][ \t]*-----BEGIN /
 
 /** Returns certificates in canonical PEM, because TLS silently skips a root that is indented or has other line ends. */
-export function pemForTls(given: CertificatesInput): string {
-  if (typeof given === 'string' && TIDY.test(given)) return given
-  if (Array.isArray(given)) return given.map(pemForTls).join('\n')
-  const input = (Object(given) as { readonly pem?: unknown }).pem ?? given
+export function pemForTls(certificates: CertificatesInput): string {
+  if (typeof certificates === 'string' && TIDY.test(certificates)) return certificates
+  if (Array.isArray(certificates)) return certificates.map(pemForTls).join('\n')
+  const input = (Object(certificates) as { readonly pem?: unknown }).pem ?? certificates
   // The caller refuses what has no certificates, with its own error.
   if (!isX509Input(input)) return input as string
   const file = fileOf(input)

@@ -1,3 +1,6 @@
+// An open connection is checked again at each eviction. A host that changes its peer object must not hide it from that
+// check.
+
 const PROVEN = ['clusterId', 'nodeId', 'role', 'zone', 'spiffeId', 'serial', 'fingerprint', 'notBefore', 'notAfter']
 
 /**
@@ -8,11 +11,12 @@ const PROVEN = ['clusterId', 'nodeId', 'role', 'zone', 'spiffeId', 'serial', 'fi
 export function keepPeer<Peer>(peer: Peer): () => Peer {
   const fields = Object(peer) as Readonly<Record<string, unknown>>
   if (!('serial' in fields)) return () => peer
-  const proven = PROVEN.map((name) => fields[name])
+  const provenValues = PROVEN.map((name) => fields[name])
   return () => {
-    let kept = peer
-    for (const [at, name] of PROVEN.entries()) if (fields[name] !== proven[at]) kept = { ...kept, [name]: proven[at] }
+    let provenPeer = peer
+    for (const [at, name] of PROVEN.entries())
+      if (fields[name] !== provenValues[at]) provenPeer = { ...provenPeer, [name]: provenValues[at] }
     // A host may demote its peer in place.
-    return kept !== peer && fields['role'] === 'worker' ? { ...kept, role: 'worker' } : kept
+    return provenPeer !== peer && fields['role'] === 'worker' ? { ...provenPeer, role: 'worker' } : provenPeer
   }
 }

@@ -58,7 +58,7 @@ export function createHostSigning(
   emit: Emit | undefined,
 ): HostSigning {
   const issue = async (state: CaState, csr: Csr, grant: HostGrant, endsBy = Infinity): Promise<Certificate> => {
-    const { local } = await issuers.of(state, issuingRootOf(state))
+    const { local } = await issuers.forRoot(state, issuingRootOf(state))
     if (local === null)
       throw new IdentityError('AUTHORITY_UNFIT', 'an external CA has the key of the root; get host certificates there')
     const ports = { now: log.times().now, random: systemRandom, digest: systemDigest, verifier: systemVerifier }
@@ -83,7 +83,7 @@ export function createHostSigning(
     return pem + crossSignedFor(state, requester)
   }
   return {
-    signHost: async (given, grant) => {
+    signHost: async (givenCsr, grant) => {
       const { hosts, lifetimeMs = issuers.lifetimeMs } = checkOptions(
         'ca.signHost',
         copyGrant(grant, GRANT),
@@ -91,12 +91,12 @@ export function createHostSigning(
         TYPES,
       )
       checkLifetime(lifetimeMs)
-      checkOption('ca.signHost', 'csr', requestIn(given), 'PEM, DER or an object of @peculiar/x509', TYPES)
-      const csr = await parseRequest(given, options)
+      checkOption('ca.signHost', 'csr', requestIn(givenCsr), 'PEM, DER or an object of @peculiar/x509', TYPES)
+      const csr = await parseRequest(givenCsr, options)
       return await sign(await log.sync(), csr, { hosts, lifetimeMs })
     },
-    signHostOf: async (given, requester) => {
-      const csr = await parseRequest(given, {})
+    signHostOf: async (givenCsr, requester) => {
+      const csr = await parseRequest(givenCsr, {})
       const state = await log.sync()
       const times = log.times()
       checkRequester(state, requester, csr, times)

@@ -1,5 +1,6 @@
 // Publishes the evictions of a CA: as signed lists for its machines, and as a CRL for other software. A signed list is
 // reused only while its content is unchanged, so each request after an eviction gets that eviction.
+// A step is one version of the list. A base is the step that a machine has, so it needs only the later entries.
 
 import { errorCodeOf } from '@leastwise/base'
 import type { ListWatch } from '@leastwise/base/node'
@@ -65,7 +66,7 @@ function createCrlSigning(log: CaLog, issuers: Issuers): CaPublisher['crl'] {
     // A server whose clock is behind would refuse every client while the CRL is not yet valid.
     const terms = { number, thisUpdate: now - SKEW_TOLERANCE_MS, nextUpdate: now + lifetimeMs }
     const crls = state.roots.map(async ({ certificate }) => {
-      const { local: authority } = await issuers.of(state, certificate)
+      const { local: authority } = await issuers.forRoot(state, certificate)
       if (authority === null) return ''
       return (await createCrl(authority, evictionsIn(state.book), terms)).pem
     })
@@ -109,6 +110,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
       throw error
     }
   }
+  // A remote signer may fail, and each signature costs money. So its lists are kept for longer.
   const keptLists = keepLists(listSince, history, () => ({ step: currentStep(), now: log.times().now }))
 
   return {

@@ -1,3 +1,6 @@
+// Creates a root for `openCa`, or imports the host's. A key is stored only if it was made here or given as PEM or DER.
+// A `Signer` or a `CryptoKey` stays with the host, so the stored state then has no key of that root.
+
 import { checkOption, copySettings, equalBytes, isBytes } from '@leastwise/base'
 import { followRenewals, systemRandom } from '@leastwise/base/node'
 import { type Certificate } from '../../../certificate/certificate.ts'
@@ -63,32 +66,32 @@ interface Subtle extends SubtleSigning<WebCryptoKey> {
 export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
 
 /** Copies options that may have keys. A provider may know the handle of a key by its identity, so that is not copied. */
-export function copyRootOptions<Options extends CaRootOptions>(given: Options): Options {
-  const handles = ['key', 'nextKey'].filter((name) => !isBytes(Reflect.get(Object(given) as object, name)))
-  const options = copySettings(given, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
-  if (options !== given) followRenewals(options.external, given.external, 'client')
+export function copyRootOptions<Options extends CaRootOptions>(givenOptions: Options): Options {
+  const handles = ['key', 'nextKey'].filter((name) => !isBytes(Reflect.get(Object(givenOptions) as object, name)))
+  const options = copySettings(givenOptions, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
+  if (options !== givenOptions) followRenewals(options.external, givenOptions.external, 'client')
   return options
 }
 
 export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
   if (key === undefined) return null
   if (isKeyFile(key)) return openSigner(key)
-  const given = Object(key) as typeof key
-  if ('sign' in given) return given
+  const givenKey = Object(key) as typeof key
+  if ('sign' in givenKey) return givenKey
   const subtle = (crypto ?? globalThis.crypto).subtle as Subtle
-  if ('privateKey' in given) {
-    const spki = await subtle.exportKey('spki', given.publicKey).catch((cause: unknown) => {
+  if ('privateKey' in givenKey) {
+    const spki = await subtle.exportKey('spki', givenKey.publicKey).catch((cause: unknown) => {
       throw new TypeError('openCa: the provider does not accept key.publicKey; give its provider as crypto', { cause })
     })
-    return webCryptoSigner({ subtle, privateKey: given.privateKey, publicKey: new Uint8Array(spki) })
+    return webCryptoSigner({ subtle, privateKey: givenKey.privateKey, publicKey: new Uint8Array(spki) })
   }
-  if (given.type !== 'private' || root === null)
+  if (givenKey.type !== 'private' || root === null)
     throw new TypeError('openCa: key must be PEM, DER, a Signer, a CryptoKeyPair, or a private CryptoKey with root')
-  return webCryptoSigner({ subtle, privateKey: given, publicKey: root.publicKey })
+  return webCryptoSigner({ subtle, privateKey: givenKey, publicKey: root.publicKey })
 }
 
-export function readRoot(given: X509Input): Certificate {
-  const [root, ...more] = parseCertificateChain(readPem('certificate', given, 'root'))
+export function readRoot(givenRoot: X509Input): Certificate {
+  const [root, ...more] = parseCertificateChain(readPem('certificate', givenRoot, 'root'))
   if (root !== undefined && more.length === 0 && isSelfIssued(root)) return root
   throw new IdentityError(
     'AUTHORITY_UNFIT',
@@ -97,12 +100,13 @@ export function readRoot(given: X509Input): Certificate {
 }
 
 /** Reads `external.intermediates`, and returns the signing certificate first. A root among them is left out. */
-export function readIntermediates(given: X509Input | readonly X509Input[]): readonly Certificate[] {
-  const found = [given].flat().flatMap((file) => {
+export function readIntermediates(givenFiles: X509Input | readonly X509Input[]): readonly Certificate[] {
+  const certificates = [givenFiles].flat().flatMap((file) => {
     checkOption('openCa', 'external.intermediates', file, 'PEM, DER or an object of @peculiar/x509', TYPES)
     return parseCertificateChain(readPem('certificate', file, 'external.intermediates'))
   })
-  const chain = [...new Map(found.map((each) => [each.pem, each])).values()].filter((each) => !isSelfIssued(each))
+  const certificatesByPem = new Map(certificates.map((certificate) => [certificate.pem, certificate]))
+  const chain = [...certificatesByPem.values()].filter((certificate) => !isSelfIssued(certificate))
   if (chain.length >= MAX_CHAIN_CERTIFICATES)
     throw new IdentityError(
       'AUTHORITY_CHAIN_INVALID',
@@ -122,18 +126,18 @@ export async function prepareRoot(
   options: CaRootOptions,
   { now, lifetimeMs, ...naming }: { readonly now: number; readonly lifetimeMs: number; readonly commonName?: string },
 ): Promise<NewRoot> {
-  const given = options.root === undefined ? null : readRoot(options.root)
+  const givenRoot = options.root === undefined ? null : readRoot(options.root)
   const verifier = systemVerifier
-  if (given !== null && options.key === undefined) {
+  if (givenRoot !== null && options.key === undefined) {
     if (options.external === undefined)
       throw new TypeError(
         'openCa: root needs key or external; give the private key of the root, or the external CA that has it',
       )
-    await verifyTrustBundleRoots(parseTrustBundle(given.pem), { verifier, now })
-    return { certificate: given.pem, privateKey: null, signer: null }
+    await verifyTrustBundleRoots(parseTrustBundle(givenRoot.pem), { verifier, now })
+    return { certificate: givenRoot.pem, privateKey: null, signer: null }
   }
-  const signer = (await openGivenKey(options, given)) ?? createNodeKey()
-  const { pem } = given ?? (await selfSignedRoot(signer, { now, random: systemRandom, verifier, ...naming }))
+  const signer = (await openGivenKey(options, givenRoot)) ?? createNodeKey()
+  const { pem } = givenRoot ?? (await selfSignedRoot(signer, { now, random: systemRandom, verifier, ...naming }))
   await importAuthority({ chain: [pem], signer, privateKey: null, now, lifetimeMs, verifier })
   const isStored = options.key === undefined || isKeyFile(options.key)
   return {

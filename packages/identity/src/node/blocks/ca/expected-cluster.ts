@@ -1,3 +1,6 @@
+// With a missing volume or a wrong database, a server would start another CA, which none of its machines trusts. If the
+// host names its cluster, the server refuses to start instead.
+
 import { IdentityError } from '../../../errors.ts'
 import { checkClusterId, optional } from '../../../helpers/argument-checks.ts'
 import type { CaOptions } from './ca-types.ts'
@@ -6,26 +9,26 @@ import type { CaOptions } from './ca-types.ts'
 interface ExpectedCluster {
   /** Call this before a CA is created in an empty directory or store. */
   readonly checkMayBootstrap: (place: string) => void
-  readonly checkStored: (place: string, stored: string) => void
+  readonly checkStored: (place: string, storedId: string) => void
 }
 
 export function expectCluster(options: Pick<CaOptions, 'clusterId'>): ExpectedCluster {
   // An id from a file ends with a line break.
-  const expected = options.clusterId?.trim()
-  optional(checkClusterId)('openCa: clusterId', expected)
+  const expectedId = options.clusterId?.trim()
+  optional(checkClusterId)('openCa: clusterId', expectedId)
   return {
     checkMayBootstrap: (place) => {
-      if (expected !== undefined)
+      if (expectedId !== undefined)
         throw new IdentityError(
           'CLUSTER_MISSING',
-          `${place} is empty or holds no CA, and the option clusterId expects the cluster ${expected}; check the path and its volume, or the database and its prefix, or restore a backup, or bring the CA here with moveBlocks`,
+          `${place} is empty or holds no CA, and the option clusterId expects the cluster ${expectedId}; check the path and its volume, or the database and its prefix, or restore a backup, or bring the CA here with moveBlocks`,
         )
     },
-    checkStored: (place, stored) => {
-      if (expected !== undefined && expected !== stored)
+    checkStored: (place, storedId) => {
+      if (expectedId !== undefined && expectedId !== storedId)
         throw new IdentityError(
           'CLUSTER_EXISTS',
-          `${place} holds the CA of the cluster ${stored}, and the option clusterId expects the cluster ${expected}; check where the CA's state is`,
+          `${place} holds the CA of the cluster ${storedId}, and the option clusterId expects the cluster ${expectedId}; check where the CA's state is`,
         )
     },
   }

@@ -62,7 +62,7 @@ export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
   return {
     signerFor: async (state, now) => {
       const { certificate: root } = authorityOf(state).roots[0]
-      const issuer = await issuers.of(state, root)
+      const issuer = await issuers.forRoot(state, root)
       if (issuer.local !== null) return { signer: issuer.local.signer, chain: [] }
       rootWithListKey = root
       const storedKey = state.listKey?.root === root ? state.listKey : null

@@ -1,3 +1,5 @@
+// Emits the events of evictions and root rotations by comparing each state of the CA with the one before.
+
 import { AsyncResource } from 'node:async_hooks'
 import type { Emit } from '@leastwise/base/node'
 import { changedKeys } from '../../../collections/sharded-map.ts'

@@ -28,10 +28,10 @@ export async function rotateRoot(
   log: CaLog,
   issuers: Issuers,
   opened: CaRootOptions,
-  given: Rotation,
+  givenRotation: Rotation,
 ): Promise<boolean> {
-  const { exposed = false } = given
-  const wanted = given.root === undefined ? null : readRoot(given.root).pem
+  const { exposed = false } = givenRotation
+  const wanted = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
   const state = await log.sync()
   const { roots, aims } = authorityOf(state)
   const under = targetOf(state)?.root.certificate ?? null
@@ -42,7 +42,7 @@ export async function rotateRoot(
       'ROTATION_PHASE',
       'a rotation without exposed: true is under way; let it end first, and repeat this call',
     )
-  if (wanted === roots[0].certificate && state.roots[0]?.privateKey === null && isKeyFile(given.key))
+  if (wanted === roots[0].certificate && state.roots[0]?.privateKey === null && isKeyFile(givenRotation.key))
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',
       'root is the current root; give another root, or pass key to openCa',
@@ -56,7 +56,7 @@ export async function rotateRoot(
       { code: 'LEASTWISE_ROOT_UNCHANGED' },
     )
   if (under !== null || wanted === roots[0].certificate) return false
-  if (given.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
+  if (givenRotation.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
   const { now, past } = log.times()
   // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
@@ -67,10 +67,10 @@ export async function rotateRoot(
     lifetimeMs: issuers.lifetimeMs,
     commonName: `swarm-ca-${aims + 2}`,
   }
-  const { signer, ...root } = await prepareRoot({ ...providers, ...given }, naming)
+  const { signer, ...root } = await prepareRoot({ ...providers, ...givenRotation }, naming)
   if (exposed) checkUnusedKey(state, root.certificate)
   if (signer === null) await tryExternalCa(opened, root.certificate, issuers.lifetimeMs, now)
-  const current = await issuers.of(state, roots[0].certificate)
+  const current = await issuers.forRoot(state, roots[0].certificate)
   const at = current.local === null ? Math.floor(now) : Math.max(since, parseCertificate(root.certificate).notBefore)
   const crossSigned = await current.crossSign({ ...root, signer }, at)
   const next = await issuers.add({ ...root, signer })
@@ -89,6 +89,6 @@ export async function rotateRoot(
   })
   // Another process has started a rotation first.
   const isOther = wanted !== null && after.roots.every(({ certificate }) => certificate !== wanted)
-  if (isOther || (!isFirst && exposed)) return await rotateRoot(log, issuers, opened, given)
+  if (isOther || (!isFirst && exposed)) return await rotateRoot(log, issuers, opened, givenRotation)
   return isFirst
 }

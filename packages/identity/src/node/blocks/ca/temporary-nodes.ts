@@ -1,3 +1,5 @@
+// A temporary node is a machine that may disappear without notice, such as a CI job. It gets short certificates. This
+// file decides when it has expired, so that `openSecrets` can release its grants without an eviction.
 // The zone makes a node temporary. It is in each certificate, so neither a restore nor an older release loses it.
 
 import { checkOptions, OPTION_TYPES } from '@leastwise/base'
@@ -29,7 +31,9 @@ export function createExpiryTest(log: CaLog, { zones, askedAt }: TemporaryZones)
   if (zones.size === 0) return undefined
   return (nodeId) => {
     const node = nodeOf(log.state().members, nodeId)
-    if (node === null || performance.now() - (askedAt.get(node) ?? -Infinity) < ALIVE_MS) return false
+    if (node === null) return false
+    const sinceLastRequestMs = performance.now() - (askedAt.get(node) ?? -Infinity)
+    if (sinceLastRequestMs < ALIVE_MS) return false
     return (node.latestNotAfter ?? 0) < log.times().now && zones.has(zoneOf(node))
   }
 }

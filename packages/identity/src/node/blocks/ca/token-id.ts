@@ -1,3 +1,5 @@
+// A token's id ties a node, an audit event and a running join to that token. An invalid id is left out, and fails no join.
+
 const MAX_TOKEN_ID_LENGTH = 128
 
 /** Returns the public id of a token from a grant or from a refusal. A host's own `redeem` may give anything there. */

@@ -1,3 +1,6 @@
+// An evicted manager may have sent forged answers. So a machine remembers the managers that it has called, and notices
+// when one of them is evicted.
+
 import { evictionHitting } from '../../../eviction/eviction-set.ts'
 import type { PeerIdentity } from '../../../verifying/verify.ts'
 import type { GateEvictions } from '../../tls/peer-gate.ts'

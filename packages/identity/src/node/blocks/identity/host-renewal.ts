@@ -116,7 +116,7 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
     return leafIn(pair.cert)
   }
   const run = async (ask: AskHost, listener: Listener, first: Validity): Promise<void> => {
-    let held = first
+    let currentCertificate = first
     let wasDenied = false
     const renew = async (): Promise<Validity> => {
       wasDenied = false
@@ -129,9 +129,10 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
       }
     }
     // A server without a valid certificate is down, so it does not wait for the end of a long backoff.
-    const isNeeded = (): boolean => !wasDenied && !isWithin(held, clock.now())
+    const isNeeded = (): boolean => !wasDenied && !isWithin(currentCertificate, clock.now())
     const timing = { clock, jitter, maxSleepMs: CLOCK_CHECK_MS, spacingClock: spacingClockOf(clock) }
-    for await (const renewed of renewals(first, { ...timing, signal: closed, wake, isNeeded, renew })) held = renewed
+    for await (const renewed of renewals(first, { ...timing, signal: closed, wake, isNeeded, renew }))
+      currentCertificate = renewed
   }
 
   return {

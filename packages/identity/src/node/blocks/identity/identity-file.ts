@@ -87,11 +87,11 @@ function pendingKeyOf(privateKey: Uint8Array, request: string | Uint8Array): Pen
 }
 
 function encode({ credentials, pendingKey, previous, formerRoots, keyLinks, host }: IdentityRecord): StoredRecord {
-  const encodeCredentials = (given: Credentials | null): StoredCredentials | null =>
-    given && {
-      privateKey: base64(given.privateKey),
-      certificateChain: given.certificateChain,
-      trustBundle: given.trustBundle,
+  const encodeCredentials = (liveCredentials: Credentials | null): StoredCredentials | null =>
+    liveCredentials && {
+      privateKey: base64(liveCredentials.privateKey),
+      certificateChain: liveCredentials.certificateChain,
+      trustBundle: liveCredentials.trustBundle,
     }
   const pending = pendingKey && {
     privateKey: base64(pendingKey.privateKey),
@@ -109,8 +109,9 @@ function encode({ credentials, pendingKey, previous, formerRoots, keyLinks, host
 }
 
 function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '', host }: StoredRecord): IdentityRecord {
-  const decodeCredentials = (given: StoredCredentials | null): Credentials | null =>
-    given && credentialsOf({ ...given, privateKey: Buffer.from(given.privateKey, 'base64') })
+  const decodeCredentials = (storedCredentials: StoredCredentials | null): Credentials | null =>
+    storedCredentials &&
+    credentialsOf({ ...storedCredentials, privateKey: Buffer.from(storedCredentials.privateKey, 'base64') })
   const pending = pendingKey && pendingKeyOf(Buffer.from(pendingKey.privateKey, 'base64'), pendingKey.csr)
   return {
     credentials: decodeCredentials(credentials),
@@ -194,8 +195,10 @@ const storeIsShared = (): IdentityError =>
 export const isStoreShared = (error: unknown): boolean => errorCodeOf(error) === 'ALREADY_RUNNING'
 
 /** Returns a text that changes with the node's id, its key or its pending key. */
-const keysIn = ({ credentials, pendingKey }: IdentityRecord): string =>
-  [credentials?.nodeId, ...[credentials, pendingKey].map((each) => each && base64(each.privateKey))].join()
+function keysIn({ credentials, pendingKey }: IdentityRecord): string {
+  const privateKeys = [credentials, pendingKey].map((keyHolder) => keyHolder && base64(keyHolder.privateKey))
+  return [credentials?.nodeId, ...privateKeys].join()
+}
 
 async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> {
   const stored = await openBlockState<StoredState, Partial<StoredState>>(block, {

@@ -1,3 +1,5 @@
+// Finds the TLS connection behind a request or a gRPC call, because only its certificate says who has called.
+
 import { Http2ServerRequest } from 'node:http2'
 import { TLSSocket, type TlsOptions } from 'node:tls'
 import { IdentityError } from '../../../errors.ts'
@@ -21,8 +23,8 @@ const isGrpcCall = (request: object): request is GrpcCall =>
   typeof Reflect.get(request, 'getAuthContext') === 'function'
 
 /** Returns the connection of a request of `node:https` or `node:http2`, or of a gRPC call. */
-export function socketOf(given: unknown): TLSSocket {
-  const request = Object(given) as object
+export function socketOf(givenRequest: unknown): TLSSocket {
+  const request = Object(givenRequest) as object
   if (isGrpcCall(request)) {
     const socket = socketOfGrpcCall(request)
     if (socket !== null) return socket

@@ -1,3 +1,6 @@
+// Implements the option `connect`, with which a host brings its own byte stream, such as a tunnel through a proxy. TLS
+// runs inside that stream with the usual checks, so the stream need not be trusted.
+
 import { Agent, type AgentOptions, type RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect as startTls } from 'node:tls'
@@ -25,9 +28,9 @@ function withStream<Where extends ConnectionOptions>(connect: NonNullable<Connec
 /** Lets a dialer start TLS inside the host's streams. Its checks stay the same. */
 export function dialThrough<Given extends Dialer>(connect: Connect, dialer: Given): Given {
   const { dial } = dialer
-  const through: Dialer['dial'] = (where) =>
+  const dialInStream: Dialer['dial'] = (where) =>
     connect === undefined ? dial(where) : dial(withStream(connect, where)).on('error', ignoreLateError)
-  return Object.assign(dialer, { dial: through })
+  return Object.assign(dialer, { dial: dialInStream })
 }
 
 /** Returns an agent without a certificate. */

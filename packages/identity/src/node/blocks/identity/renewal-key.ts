@@ -1,6 +1,9 @@
 // The certificate that a renewal shows, and the key that it asks for.
 // A renewal normally asks for a new key. That key is stored as pending before the request leaves, and each retry asks
 // for it again. Otherwise the CA would take a retry after a lost response for a copy of the machine.
+//
+// The identity's file has the pending key of any process, and `keyStore` has that of this process in memory. `take`
+// returns the key in memory, or creates and stores a new one. `drop` forgets it, so that `take` creates a new one.
 
 import { equalBytes } from '@leastwise/base'
 import { isWithin } from '../../../certificate/validity.ts'
@@ -36,26 +39,27 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
   let keyOfThisProcess = file.record().pendingKey
 
   /** The pending key of a server may have leaked with the old root's key. So each rotation replaces it once. */
-  const nextKeyOfServer = async (keys: PendingKeyStore): Promise<PendingKey> => {
+  const nextKeyOfServer = async (keyStore: PendingKeyStore): Promise<PendingKey> => {
     const { trustBundle } = credentials.current()
     const mayHaveLeaked = !credentials.hasNewestRoot() && rootsAtLastChoice !== trustBundle
-    if (mayHaveLeaked) keys.drop()
+    if (mayHaveLeaked) keyStore.drop()
     rootsAtLastChoice = trustBundle
-    return await keys.take()
+    return await keyStore.take()
   }
   /** Another process on the store may have completed the request of this one, or may wait for its own answer. */
   const nextKeyOfWorker = async (
-    keys: PendingKeyStore,
+    keyStore: PendingKeyStore,
     pendingKey: PendingKey | null,
     wantsLastKey: boolean,
   ): Promise<PendingKey> => {
     const isOfThisProcess =
       pendingKey !== null && keyOfThisProcess !== null && equalBytes(pendingKey.publicKey, keyOfThisProcess.publicKey)
     if (!isOfThisProcess) {
-      keys.drop()
+      // The key in memory is outdated. If another process has a request for a new key open, this one repeats it.
+      keyStore.drop()
       if (pendingKey !== null && !wantsLastKey) return pendingKey
     }
-    keyOfThisProcess = await keys.take()
+    keyOfThisProcess = await keyStore.take()
     return keyOfThisProcess
   }
 
@@ -68,16 +72,18 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
     // for its last key until that succeeds, because the CA may have granted it.
     const hasGoneBack = serial !== credentialsInUse.serial
     const wantsLastKey = pendingKey === null ? hasGoneBack : equalBytes(pendingKey.publicKey, lastKey.publicKey)
-    const renewsAsPeer = !hasCa && now <= credentialsInUse.notAfter
-    if (wantsLastKey && renewsAsPeer) {
+    // A server asks its own CA, and an expired node shows key links. Neither shows the previous certificate.
+    const renewsWithCertificate = !hasCa && now <= credentialsInUse.notAfter
+    if (wantsLastKey && renewsWithCertificate) {
       const { pem } = await createCsr(lastKey)
       const key = { privateKey, publicKey: lastKey.publicKey, csr: Buffer.from(pem) }
       if (pendingKey === null) await file.update(() => ({ pendingKey: key }))
       return { key, keyLinks }
     }
     // The public type of the store hides `drop`.
-    const keys = nextKey as PendingKeyStore
-    const key = await (hasCa ? nextKeyOfServer(keys) : nextKeyOfWorker(keys, pendingKey, wantsLastKey))
-    return { key, keyLinks: await addKeyLink(keyLinks, { clusterId, nodeId, former: lastKey, nextKey: key.publicKey }) }
+    const keyStore = nextKey as PendingKeyStore
+    const key = await (hasCa ? nextKeyOfServer(keyStore) : nextKeyOfWorker(keyStore, pendingKey, wantsLastKey))
+    const linksToKey = await addKeyLink(keyLinks, { clusterId, nodeId, former: lastKey, nextKey: key.publicKey })
+    return { key, keyLinks: linksToKey }
   }
 }

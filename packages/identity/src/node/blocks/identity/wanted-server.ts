@@ -1,3 +1,6 @@
+// A valid certificate only proves that a server is some node of the cluster. These checks let a client require a role,
+// a node or a zone, so that a malicious worker cannot pose as its server.
+
 import type { PeerCertificate } from 'node:tls'
 import { checkOptions } from '@leastwise/base'
 import { parseCertificate } from '../../../certificate/certificate.ts'
