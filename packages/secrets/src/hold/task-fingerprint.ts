@@ -1,3 +1,5 @@
+// A complete assignment set lists each task again. By its fingerprint, a worker tells whether a task has changed.
+
 import { encodeUnpaddedBase64, isBytes, plainClassOf } from '@leastwise/base'
 
 function describe(value: unknown): string {

@@ -83,13 +83,13 @@ export function parseMountInfo(text: string): readonly MountEntry[] {
  * @returns `null` if no entry contains the path.
  */
 export function mountOf(entries: readonly MountEntry[], path: string): MountEntry | null {
-  let found: MountEntry | null = null
+  let bestMount: MountEntry | null = null
   for (const entry of entries) {
     const { mountPoint } = entry
     const above = mountPoint === '/' || path === mountPoint || path.startsWith(`${mountPoint}/`)
-    if (above && mountPoint.length >= (found?.mountPoint.length ?? 0)) found = entry
+    if (above && mountPoint.length >= (bestMount?.mountPoint.length ?? 0)) bestMount = entry
   }
-  return found
+  return bestMount
 }
 
 /** The fields of `/proc/PID/stat` that this package uses. */

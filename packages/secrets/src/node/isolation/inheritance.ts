@@ -38,10 +38,13 @@ function openToChildren(): readonly number[] {
  *
  * @param start - Called once, with the changed options.
  */
-export function withoutInheritedFiles<Result>(given: StdioOptions, start: (stdio: StdioOptions) => Result): Result {
+export function withoutInheritedFiles<Result>(
+  givenStdio: StdioOptions,
+  start: (stdio: StdioOptions) => Result,
+): Result {
   const inherited = openToChildren()
-  if (inherited.length === 0) return start(given)
-  const streams = typeof given === 'string' ? [given, given, given] : [...given]
+  if (inherited.length === 0) return start(givenStdio)
+  const streams = typeof givenStdio === 'string' ? [givenStdio, givenStdio, givenStdio] : [...givenStdio]
   // Deno cannot pass one descriptor in two places.
   const opened: number[] = []
   try {

@@ -66,13 +66,14 @@ async function openRoot({ tmpfs, reach }: ProcessRootOptions): Promise<FileRoot>
 }
 
 /** Wipes the roots of this user's dead processes. A root without a socket belongs to a process that is starting. */
-async function wipeRootsBeside(own: string): Promise<void> {
-  const names = new Set(listDirectoryOrEmpty(dirname(own)))
+async function wipeRootsBeside(ownRoot: string): Promise<void> {
+  const names = new Set(listDirectoryOrEmpty(dirname(ownRoot)))
   for (const name of names) {
     if (!ROOT_NAME_PATTERN.test(name) || !names.has(name + SOCKET_SUFFIX)) continue
-    const root = join(dirname(own), name)
+    const root = join(dirname(ownRoot), name)
     // The files of another process must not keep this one from starting.
-    if (root !== own && isOwnDirectory(root)) await wipeDeliveryRootIfWorkerDead(root, openDiskMount).catch(() => false)
+    if (root !== ownRoot && isOwnDirectory(root))
+      await wipeDeliveryRootIfWorkerDead(root, openDiskMount).catch(() => false)
   }
 }
 

@@ -1,16 +1,16 @@
+// Compares the files on the tmpfs with the expected files. A task or a system clean-up job may have changed them.
+
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { equalBytes } from '@leastwise/base'
 import { inSlices } from '@leastwise/base/node'
 import type { SecretFile } from '../../secret-file.ts'
 
-// Compares the files on the tmpfs with the expected files. A task or a system clean-up job may have changed them.
-
 /** Whether the path is a directory that this process's user owns. Another user can create a removed path again. */
 export function isOwnDirectory(path: string): boolean {
   try {
-    const found = lstatSync(path)
-    return found.isDirectory() && found.uid === process.geteuid?.()
+    const stats = lstatSync(path)
+    return stats.isDirectory() && stats.uid === process.geteuid?.()
   } catch {
     return false
   }
@@ -19,14 +19,14 @@ export function isOwnDirectory(path: string): boolean {
 /** A worker checks all its files every ten seconds. In memory, a synchronous call costs much less than the thread pool. */
 function isInPlace(directory: string, { name, value, mode }: SecretFile): boolean {
   const descriptor = openSync(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-  const found = new Uint8Array(value.sizeBytes)
+  const fileBytes = new Uint8Array(value.sizeBytes)
   try {
     const stats = fstatSync(descriptor)
-    if (stats.size !== found.length || stats.mode !== (constants.S_IFREG | mode)) return false
-    readSync(descriptor, found, 0, found.length, 0)
-    return value.expose((wanted) => equalBytes(wanted, found))
+    if (stats.size !== fileBytes.length || stats.mode !== (constants.S_IFREG | mode)) return false
+    readSync(descriptor, fileBytes, 0, fileBytes.length, 0)
+    return value.expose((wantedBytes) => equalBytes(wantedBytes, fileBytes))
   } finally {
-    found.fill(0)
+    fileBytes.fill(0)
     closeSync(descriptor)
   }
 }

@@ -1,3 +1,6 @@
+// Secret files must not outlive their process, even after SIGKILL. So a shell waits for the end of this process, and
+// then wipes its directory. If the shell is killed too, the next process finds and wipes the directory.
+
 import { randomBytes } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -93,7 +96,7 @@ async function wipeAfterExit(root: string): Promise<() => void> {
 async function openRoot(
   tmpfs: string | undefined,
   reach: ProcessRootOptions['reach'],
-  fixed?: string,
+  fixedName?: string,
 ): Promise<ProcessRoot> {
   if (!hasProcFile('/proc/self/mountinfo'))
     throw new SecretsError(
@@ -101,8 +104,8 @@ async function openRoot(
       'secrets must stay in memory, and this system has no in-memory file system; run this on Linux',
     )
   const name = randomBytes(8).toString('hex')
-  if (fixed !== undefined) checkTarget(fixed)
-  const where = tmpfs === undefined ? {} : { directory: rootIn(tmpfs, fixed ?? `leastwise-${name}`) }
+  if (fixedName !== undefined) checkTarget(fixedName)
+  const where = tmpfs === undefined ? {} : { directory: rootIn(tmpfs, fixedName ?? `leastwise-${name}`) }
   const mount = chooseTmpfs({ name, reach, ...where })
   return await tieToProcess(mount, () => openTmpfsMount(mount.root, { reach })[Symbol.dispose]())
 }
@@ -140,31 +143,31 @@ export async function tieToProcess<Mount extends FileMount>(
 
 /** Returns a function that gives the callers with the same key one root, until the last of them releases it. */
 export function createRootPool<Mount extends FileMount>(
-  wipeOthers: (own: string) => Promise<void>,
+  wipeOthers: (ownRoot: string) => Promise<void>,
 ): (key: readonly unknown[], open: () => Promise<FileRoot<Mount>>) => Promise<FileRoot<Mount>> {
   const openRoots = new Map<string, { readonly root: FileRoot<Mount>; users: number }>()
   const inTurn = createSerialQueue()
   const hold = async (key: string, open: () => Promise<FileRoot<Mount>>): Promise<FileRoot<Mount>> => {
-    const shared = openRoots.get(key) ?? { root: await open(), users: 0 }
-    openRoots.set(key, shared)
-    shared.users += 1
-    const { mount } = shared.root
+    const sharedRoot = openRoots.get(key) ?? { root: await open(), users: 0 }
+    openRoots.set(key, sharedRoot)
+    sharedRoot.users += 1
+    const { mount } = sharedRoot.root
     await wipeOthers(mount.root)
     const release = async (): Promise<void> => {
       await inTurn(async () => {
-        shared.users -= 1
-        if (shared.users > 0) return
+        sharedRoot.users -= 1
+        if (sharedRoot.users > 0) return
         openRoots.delete(key)
-        await shared.root.release()
+        await sharedRoot.root.release()
       })
     }
-    return { mount, restore: async () => await inTurn(shared.root.restore), release }
+    return { mount, restore: async () => await inTurn(sharedRoot.root.restore), release }
   }
   return async (key, open) => await inTurn(async () => await hold(JSON.stringify(key), open))
 }
 
 const holdInMemory = /* @__PURE__ */ createRootPool<ProcessRoot['mount']>(
-  async (own) => await wipeOtherRoots(own, () => undefined, [dirname(own)]),
+  async (ownRoot) => await wipeOtherRoots(ownRoot, () => undefined, [dirname(ownRoot)]),
 )
 
 /**

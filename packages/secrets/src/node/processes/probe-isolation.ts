@@ -39,7 +39,7 @@ async function attempt(
   level: IsolationLevel,
   { signal, printed }: { readonly signal: AbortSignal; readonly printed: Set<string> },
 ): Promise<boolean> {
-  const own = `probe-${randomUUID()}`
+  const probeName = `probe-${randomUUID()}`
   const other = `probe-${randomUUID()}`
   const { root } = capabilities
   const sh = capabilities.programs.sh
@@ -48,7 +48,7 @@ async function attempt(
   const second = probeUser()
   try {
     for (const [taskId, taskUser] of [
-      [own, first],
+      [probeName, first],
       [other, second],
     ] as const) {
       const user = root ? taskUser : { uid: null, gid: null }
@@ -58,7 +58,7 @@ async function attempt(
     }
     const request: IsolationRequest = {
       deliveryRoot: mount.root,
-      taskId: own,
+      taskId: probeName,
       command: sh,
       args: ['-c', PROBE, 'sh', `${mount.root}/${other}/own`],
       env: { PATH: PROGRAM_DIRECTORIES.join(':') },
@@ -84,7 +84,7 @@ async function attempt(
     if (isRefusal(error)) return false
     throw error
   } finally {
-    await mount.withdraw(own)
+    await mount.withdraw(probeName)
     await mount.withdraw(other)
   }
 }

@@ -1,3 +1,6 @@
+// A decision on secrets may need the zones of nodes, which only the CA knows. Decisions are synchronous, so the nodes
+// are read first.
+
 import type { SecretsCa } from './secrets-types.ts'
 
 /** Returns null for a node that the CA does not have, and undefined if the CA was not asked for it. */

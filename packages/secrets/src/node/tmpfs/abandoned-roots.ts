@@ -1,3 +1,6 @@
+// Wipes the secret files that dead workers have left on this machine. Each worker listens on a socket beside its
+// directory. A directory is wiped only by the process that has taken that socket, so a running worker keeps its files.
+
 import { lchownSync, lstatSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -39,8 +42,9 @@ export function listDirectoryOrEmpty(directory: string): readonly string[] {
 function listDeliveryRootsWithSocket(moreParents: readonly string[]): readonly string[] {
   const effectiveUid = currentUid()
   const parents = tmpfsCandidates({ name: 'any' }, effectiveUid).map((path) => dirname(path))
-  const users = effectiveUid === 0 ? listDirectoryOrEmpty('/run/user').map((name) => join('/run/user', name)) : []
-  return [...new Set([...parents, ...users, ...moreParents])].flatMap((parent) =>
+  const userDirectories =
+    effectiveUid === 0 ? listDirectoryOrEmpty('/run/user').map((name) => join('/run/user', name)) : []
+  return [...new Set([...parents, ...userDirectories, ...moreParents])].flatMap((parent) =>
     listDirectoryOrEmpty(parent)
       .filter((name) => DELIVERY_ROOT_NAME_PATTERN.test(name) && name.endsWith(SOCKET_SUFFIX))
       .map((name) => join(parent, name.slice(0, -SOCKET_SUFFIX.length))),
@@ -56,15 +60,16 @@ export async function wipeDeliveryRootIfWorkerDead(
   open: (root: string) => Pick<TmpfsMount, 'remove'> = openTmpfsMount,
 ): Promise<boolean> {
   const effectiveUid = currentUid()
-  const there = { throwIfNoEntry: false } as const
-  const owner = (lstatSync(root, there) ?? lstatSync(root + SOCKET_SUFFIX, there))?.uid
+  const allowMissing = { throwIfNoEntry: false } as const
+  const stats = lstatSync(root, allowMissing) ?? lstatSync(root + SOCKET_SUFFIX, allowMissing)
+  const owner = stats?.uid
   if (owner === undefined || (effectiveUid !== 0 && owner !== effectiveUid)) return false
   // The socket works as a lock: the directory's worker cannot restart while this process holds the socket.
   const releaseSocket = await acquireSocketLock(root + SOCKET_SUFFIX)
   if (releaseSocket === null) return false
   try {
     // The worker may just have removed its directory while ending. Opening the mount would create the directory again.
-    if (lstatSync(root, there) === undefined) return false
+    if (lstatSync(root, allowMissing) === undefined) return false
     // This user takes ownership first, because `openTmpfsMount` opens only a directory that this user owns, and never a
     // link.
     if (owner !== effectiveUid) lchownSync(root, effectiveUid, -1)
@@ -77,16 +82,16 @@ export async function wipeDeliveryRootIfWorkerDead(
 
 /**
  * Wipes the secret directories (delivery roots) of dead processes. It searches the default locations and `moreParents`,
- * and skips `own`.
+ * and skips `ownRoot`.
  */
 export async function wipeOtherRoots(
-  own: string,
+  ownRoot: string,
   onWipe: (root: string, error: Error | null) => void,
   moreParents: readonly string[] = [],
 ): Promise<void> {
   const results: Parameters<typeof onWipe>[] = []
   for (const root of listDeliveryRootsWithSocket(moreParents)) {
-    if (root === own) continue
+    if (root === ownRoot) continue
     try {
       if (await wipeDeliveryRootIfWorkerDead(root)) results.push([root, null])
     } catch (error) {
@@ -107,20 +112,20 @@ export async function wipeOtherRoots(
  * Marks this process's directory for secrets as in use, and wipes the directories that dead processes have left on this
  * machine. A dead process may never restart to wipe its own directory.
  *
- * @param own - The `root` of a mount from `chooseTmpfs`.
+ * @param ownRoot - The `root` of a mount from `chooseTmpfs`.
  * @param onWipe - Called for each directory of a dead process, with the error if it could not be wiped.
  * @returns A function that removes the mark.
  */
 export async function wipeAbandonedRoots(
-  own: string,
+  ownRoot: string,
   onWipe: (root: string, error: Error | null) => void,
 ): Promise<() => void> {
   let releaseSocket: (() => void) | null = null
-  if (DELIVERY_ROOT_NAME_PATTERN.test(basename(own)))
+  if (DELIVERY_ROOT_NAME_PATTERN.test(basename(ownRoot)))
     for (let tries = 0; releaseSocket === null && tries < MAX_BIND_ATTEMPTS; tries += 1) {
-      releaseSocket = await acquireSocketLock(own + SOCKET_SUFFIX)
+      releaseSocket = await acquireSocketLock(ownRoot + SOCKET_SUFFIX)
       if (releaseSocket === null) await pause(BIND_RETRY_PAUSE_MS)
     }
-  await wipeOtherRoots(own, onWipe)
+  await wipeOtherRoots(ownRoot, onWipe)
   return releaseSocket ?? ((): void => undefined)
 }

@@ -1,10 +1,13 @@
+// A path can be replaced between its check and its use. So secret files are reached through an anchor: a path that
+// names the open descriptor of a verified directory. A subdirectory must be on the same file system as its parent.
+
 import { closeSync, constants, fstatSync, openSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { hasProcFile } from '@leastwise/base/node'
 import { SecretsError } from '../../errors.ts'
 
 /** The path `/proc/PID/fd` of this process. It is resolved at the first use, so that an import reads no file. */
-let descriptors: string | null | undefined
+let descriptorDirectory: string | null | undefined
 
 /**
  * Returns a path below `/proc` that refers to an open directory, even if the directory is renamed or replaced. On
@@ -12,8 +15,8 @@ let descriptors: string | null | undefined
  */
 export function anchorOf(descriptor: number, path: string): string {
   // The kernel resolves a path with the pid faster than a path with the link `self`.
-  descriptors ??= hasProcFile('/proc/self/fd') ? `/proc/${readlinkSync('/proc/self')}/fd` : null
-  return descriptors === null ? path : `${descriptors}/${descriptor}`
+  descriptorDirectory ??= hasProcFile('/proc/self/fd') ? `/proc/${readlinkSync('/proc/self')}/fd` : null
+  return descriptorDirectory === null ? path : `${descriptorDirectory}/${descriptor}`
 }
 
 /**

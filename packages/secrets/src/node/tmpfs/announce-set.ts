@@ -1,4 +1,5 @@
-// Tells file watchers of an exchange. A watch on `..data` stays with the set to which that link pointed at its start.
+// A set is a directory with one version of all files of a task. An exchange points the link `..data` to another set.
+// This file tells file watchers of it. A watch on `..data` stays with the set to which that link pointed at its start.
 // If that set was reused, its events came before the new values could be read. So after the swap, each set gets an
 // event for each file.
 

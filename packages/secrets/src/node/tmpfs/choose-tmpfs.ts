@@ -1,3 +1,6 @@
+// Chooses the directory for a worker's secret files. If no candidate is private and in memory, it fails, and never
+// falls back to a disk.
+
 import { dirname } from 'node:path'
 import { checkShape } from '@leastwise/base'
 import { SecretsError } from '../../errors.ts'
@@ -58,12 +61,11 @@ export function chooseTmpfs(options: ChooseTmpfsOptions): ExchangeableMount & Tm
       failures.push(error)
     }
   }
-  const last = failures.at(-1)
-  if (last === undefined || failures.length === 1)
-    throw last ?? new TypeError('expected at least one candidate directory')
-  throw new SecretsError(
-    last.code,
-    `no memory-only directory was found: ${failures.map(({ message }, at) => `${dirname(candidates[at] ?? '')}: ${message}`).join('; ')}`,
-    { cause: new AggregateError(failures) },
-  )
+  const lastFailure = failures.at(-1)
+  if (lastFailure === undefined || failures.length === 1)
+    throw lastFailure ?? new TypeError('expected at least one candidate directory')
+  const reasons = failures.map(({ message }, at) => `${dirname(candidates[at] ?? '')}: ${message}`)
+  throw new SecretsError(lastFailure.code, `no memory-only directory was found: ${reasons.join('; ')}`, {
+    cause: new AggregateError(failures),
+  })
 }

@@ -1,3 +1,6 @@
+// Keeps a worker's directory for secret files open after it was verified. On Linux, files are reached through its
+// descriptor, so a user who replaces the path can neither get a secret nor have other files wiped.
+
 import { closeSync, fstatSync, lstatSync, readdirSync, rmdirSync } from 'node:fs'
 import { wipingFault } from '../system-error.ts'
 import { anchorOf } from './anchor.ts'
@@ -24,13 +27,13 @@ export interface DeliveryRoot {
 }
 
 /**
- * Takes over the descriptor `first` of the directory `root`.
+ * Takes over the descriptor `firstDescriptor` of the directory `root`.
  *
  * @param openRoot - Creates the directory if it is missing, and opens it.
  */
-export function holdDeliveryRoot(root: string, first: number, openRoot: () => number): DeliveryRoot {
+export function holdDeliveryRoot(root: string, firstDescriptor: number, openRoot: () => number): DeliveryRoot {
   // All paths go through the descriptor. So they lead to the verified root, even if it is renamed or replaced later.
-  let descriptor = first
+  let descriptor = firstDescriptor
   let anchor = anchorOf(descriptor, root)
   const descriptors = [descriptor]
   let open = true
@@ -41,7 +44,10 @@ export function holdDeliveryRoot(root: string, first: number, openRoot: () => nu
       if (!open) throw new TypeError('the mount was disposed before')
     },
     restore: () => {
-      if (fstatSync(descriptor).nlink > 0 && (anchor !== root || isThere(root))) return
+      const isLinked = fstatSync(descriptor).nlink > 0
+      // Without `/proc`, the anchor is the plain path, which must then exist too.
+      const usesDescriptor = anchor !== root
+      if (isLinked && (usesDescriptor || isThere(root))) return
       // The old descriptor stays open, because the paths of running deliveries contain its number.
       descriptor = openRoot()
       descriptors.push(descriptor)
@@ -52,10 +58,10 @@ export function holdDeliveryRoot(root: string, first: number, openRoot: () => nu
       try {
         const { faults } = sweep(anchor)
         if (faults.length > 0) throw faults[0]
-        const proven = fstatSync(descriptor)
-        const named = lstatSync(root, { throwIfNoEntry: false })
+        const verifiedStats = fstatSync(descriptor)
+        const statsAtPath = lstatSync(root, { throwIfNoEntry: false })
         // Remove the path only if it is still the verified directory. Anything else there belongs to another process.
-        if (named?.ino === proven.ino && named.dev === proven.dev) rmdirSync(root)
+        if (statsAtPath?.ino === verifiedStats.ino && statsAtPath.dev === verifiedStats.dev) rmdirSync(root)
       } catch (error) {
         throw wipingFault(error)
       }
@@ -63,7 +69,7 @@ export function holdDeliveryRoot(root: string, first: number, openRoot: () => nu
     close: () => {
       if (!open) return
       open = false
-      for (const one of descriptors) closeSync(one)
+      for (const openDescriptor of descriptors) closeSync(openDescriptor)
     },
   }
 }

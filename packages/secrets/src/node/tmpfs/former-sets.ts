@@ -1,4 +1,5 @@
-// Takes the old values out of a set that is no longer current. A program may still have that set open, for example as
+// A set is a directory with one version of all files of a task. An update swaps the link to the current set.
+// This file takes the old values out of a former set. A program may still have that set open, for example as
 // its working directory. So the set stays, and each of its names leads to the current value.
 //
 // The links are symbolic. Replacing a hard link would give a watcher of the current file an event just before the next
@@ -8,6 +9,9 @@ import { linkSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node
 import { inTurns } from './in-turns.ts'
 import { COMING_LINK, CURRENT_SET, isReservedName, removeIfPresent, type SetWork, whileWritable } from './task-sets.ts'
 import { overwrite } from './wipe-directory.ts'
+
+/** What a step reports to `inTurns` if it writes no new value. */
+const NO_BYTES = 0
 
 const listFiles = (setPath: string): readonly string[] =>
   readdirSync(setPath, { withFileTypes: true })
@@ -31,7 +35,7 @@ async function followNames({ directory, sets, mayGoOn }: SetWork, formerSets: re
       const missingNames = [...sets.names].filter((name) => !presentNames.has(name))
       await inTurns(missingNames, mayGoOn, (name) => {
         symlinkSync(`../${CURRENT_SET}/${name}`, `${setPath}/${name}`)
-        return 0
+        return NO_BYTES
       })
     })
 }
@@ -47,7 +51,7 @@ export async function redirectSet(work: SetWork, formerSet: string): Promise<voi
     await inTurns(names.entries(), mayGoOn, ([index, name]) => {
       linkSync(`${setPath}/${name}`, `${setPath}/..${index}`)
       linkToCurrent(setPath, name)
-      return 0
+      return NO_BYTES
     })
   })
   sets.redirected.add(formerSet)
@@ -85,8 +89,8 @@ export async function freeSet(
     removeIfPresent(`${setPath}/${COMING_LINK}`)
     await inTurns([...visibleNames, ...reservedNames], mayGoOn, (name) => {
       if (unlinkOnly) unlinkValue(setPath, name)
-      else overwrite(`${setPath}/${name}`, { away: () => unlinkValue(setPath, name) })
-      return 0
+      else overwrite(`${setPath}/${name}`, { removeName: () => unlinkValue(setPath, name) })
+      return NO_BYTES
     })
   })
   sets.redirected.delete(formerSet)

@@ -1,3 +1,5 @@
+// Splits the work on many files into short batches, so that the worker stays responsive and the work can be stopped.
+
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
 /** Creating or removing a file takes about as long as writing this many bytes. */
@@ -17,13 +19,13 @@ export async function inTurns<Item>(
   mayGoOn: () => void,
   step: (item: Item) => number,
 ): Promise<void> {
-  let left = TURN_BYTES
+  let bytesLeft = TURN_BYTES
   for (const item of items) {
-    if (left <= 0) {
+    if (bytesLeft <= 0) {
       await nextTurn()
       mayGoOn()
-      left = TURN_BYTES
+      bytesLeft = TURN_BYTES
     }
-    left -= FILE_BYTES + step(item)
+    bytesLeft -= FILE_BYTES + step(item)
   }
 }

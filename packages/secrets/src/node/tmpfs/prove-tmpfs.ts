@@ -1,3 +1,6 @@
+// Decides whether a directory may hold secret files. It must be in memory, so that a stolen disk has no secret. No
+// other user may list or replace it, or replace a directory above it.
+
 import {
   closeSync,
   constants,
@@ -44,8 +47,8 @@ const unsafe = (message: string): SecretsError => new SecretsError('MOUNT_UNSAFE
 
 /** Checks that only this user and root can replace a parent directory of `path`, at any level. */
 function checkAncestors(path: string, uid: number): void {
-  for (let at = dirname(path); ; at = dirname(at)) {
-    const stat = lstatSync(at)
+  for (let ancestor = dirname(path); ; ancestor = dirname(ancestor)) {
+    const stat = lstatSync(ancestor)
     if (stat.isSymbolicLink())
       throw unsafe('a directory above the directory for secrets is a symbolic link; give the real path')
     if (stat.uid !== 0 && stat.uid !== uid)
@@ -53,7 +56,7 @@ function checkAncestors(path: string, uid: number): void {
     if ((stat.mode & WRITABLE_BY_OTHERS) !== 0 && (stat.mode & STICKY) === 0) {
       throw unsafe('a directory above the directory for secrets can be written by others; choose another place')
     }
-    if (at === dirname(at)) return
+    if (ancestor === dirname(ancestor)) return
   }
 }
 
@@ -69,7 +72,7 @@ function openDirectory(path: string): number {
 }
 
 /** Removes a directory that `proveTmpfs` has created and then refused. */
-function takeBack(path: string): void {
+function removeRefusedDirectory(path: string): void {
   try {
     rmdirSync(path)
   } catch {
@@ -101,8 +104,8 @@ function examine(descriptor: number, path: string, mode: RootMode, uid: number):
     )
   checkPrivate(descriptor, mode, uid)
   const entry = mountOf(parseMountInfo(readFileSync('/proc/self/mountinfo', 'utf8')), path)
-  const pinned = kind === 'ramfs' || entry?.options.includes('noswap') === true
-  return { descriptor, kind, swappable: swapActive() && (!pinned || canHibernate()) }
+  const isNeverSwapped = kind === 'ramfs' || entry?.options.includes('noswap') === true
+  return { descriptor, kind, swappable: swapActive() && (!isNeverSwapped || canHibernate()) }
 }
 
 /**
@@ -127,22 +130,22 @@ function openVerified<Result>(path: string, verify: (descriptor: number, uid: nu
     throw new TypeError('expected the absolute, normalized path of the directory for secrets')
   const uid = process.geteuid?.() ?? -1
   let descriptor: number | null = null
-  let made = false
+  let isCreated = false
   try {
     checkAncestors(path, uid)
     try {
       mkdirSync(path, 0o700)
-      made = true
+      isCreated = true
     } catch (error) {
       if (systemCode(error) !== 'EEXIST') throw error
     }
     descriptor = openDirectory(path)
     // A new directory inherits the setgid bit, which a Kubernetes volume with `fsGroup` has.
-    if (made) fchmodSync(descriptor, 0o700)
+    if (isCreated) fchmodSync(descriptor, 0o700)
     return verify(descriptor, uid)
   } catch (error) {
     if (descriptor !== null) closeSync(descriptor)
-    if (made) takeBack(path)
+    if (isCreated) removeRefusedDirectory(path)
     const code = systemCode(error)
     if (code === null) throw error
     throw new SecretsError(

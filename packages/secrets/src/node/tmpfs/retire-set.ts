@@ -1,4 +1,5 @@
-// The second half of an exchange: it tells the watchers, and then removes the old values in the way that the caller asks.
+// A set is a directory with one version of all files of a task. An exchange makes a new set current.
+// This is its second half: it tells the file watchers, and then removes the old values in the way that the caller asks.
 
 import type { SecretFile } from '../../secret-file.ts'
 import { announceSet } from './announce-set.ts'

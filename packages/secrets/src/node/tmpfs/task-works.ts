@@ -1,3 +1,5 @@
+// Orders the operations on the files of each task, so that a wipe never runs beside a write that would leave a file.
+
 import { joinSignals } from '@leastwise/base'
 
 /** A running operation on the files of a task. */
@@ -32,9 +34,9 @@ export interface TaskWorks {
 export function createTaskWorks(checkOpen: () => void): TaskWorks {
   const works = new Map<string, Work>()
   const run: TaskWorks['run'] = async (taskId, act, { signal, stopOthers } = {}) => {
-    for (let other = works.get(taskId); other !== undefined; other = works.get(taskId)) {
-      if (stopOthers !== undefined) other.stop(stopOthers())
-      await other.over
+    for (let runningWork = works.get(taskId); runningWork !== undefined; runningWork = works.get(taskId)) {
+      if (stopOthers !== undefined) runningWork.stop(stopOthers())
+      await runningWork.over
     }
     using stopping = joinSignals(signal)
     const mayGoOn = (): void => {

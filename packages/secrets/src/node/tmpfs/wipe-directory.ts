@@ -1,3 +1,6 @@
+// Overwrites secret files with zeros, and removes them. A malicious task may own these files, and may have replaced
+// them. So the wipe follows no symbolic link, stays on one file system, and goes on after an error.
+
 import {
   chmodSync,
   closeSync,
@@ -46,32 +49,41 @@ function openAnyway(path: string, flags: number, mode: 0o600 | 0o700): number {
  * The file's owner may have made it a huge sparse file, and writing zeros there would use up memory. So a file is first
  * truncated to the maximum size of a secret, and a file with holes is truncated to nothing.
  *
- * @param options - `device` is the device on which the file must be. `away` unlinks or replaces the file's name. It is
- *   called after the file is opened, and before it is overwritten.
+ * @param options - `device` is the device on which the file must be. `removeName` unlinks or replaces the file's name.
+ *   It is called after the file is opened, and before it is overwritten.
  */
 export function overwrite(
   path: string,
-  { device, away }: { readonly device?: number; readonly away?: () => void },
+  { device, removeName }: { readonly device?: number; readonly removeName?: () => void },
 ): void {
   const descriptor = openAnyway(path, OPEN_FOR_WIPING, 0o600)
   try {
-    const found = fstatSync(descriptor)
-    if (device !== undefined) checkDevice(found, device)
-    away?.()
-    let { size, blocks } = found
+    const stats = fstatSync(descriptor)
+    if (device !== undefined) checkDevice(stats, device)
+    removeName?.()
+    let { size, blocks } = stats
     if (size > MAX_SECRET_BYTES) {
       ftruncateSync(descriptor, MAX_SECRET_BYTES)
       ;({ size, blocks } = fstatSync(descriptor))
     }
-    if (blocks * BLOCK_BYTES < size) ftruncateSync(descriptor, 0)
-    else for (let at = 0; at < size; ) at += writeSync(descriptor, ZEROS, 0, Math.min(ZEROS.length, size - at), at)
+    const hasHoles = blocks * BLOCK_BYTES < size
+    if (hasHoles) ftruncateSync(descriptor, 0)
+    else writeZeros(descriptor, size)
   } finally {
     closeSync(descriptor)
   }
 }
 
+function writeZeros(descriptor: number, size: number): void {
+  let offset = 0
+  while (offset < size) {
+    const length = Math.min(ZEROS.length, size - offset)
+    offset += writeSync(descriptor, ZEROS, 0, length, offset)
+  }
+}
+
 /** Takes ownership of a directory back, so that no other user can add anything to it. */
-function reclaim(descriptor: number): void {
+function reclaimDirectory(descriptor: number): void {
   const uid = process.geteuid?.() ?? -1
   if (fstatSync(descriptor).uid !== uid) fchownSync(descriptor, uid, -1)
   fchmodSync(descriptor, 0o700)
@@ -89,17 +101,17 @@ export function* wiping(path: string): Generator<void, void, void> {
   try {
     const device = deviceAbove(path)
     checkDevice(fstatSync(descriptor), device)
-    reclaim(descriptor)
+    reclaimDirectory(descriptor)
     const anchor = anchorOf(descriptor, path)
     for (const entry of readdirSync(anchor, { withFileTypes: true })) {
-      const inner = `${anchor}/${entry.name}`
+      const entryPath = `${anchor}/${entry.name}`
       try {
         if (entry.isDirectory()) {
-          yield* wiping(inner)
+          yield* wiping(entryPath)
           continue
         }
-        if (entry.isFile()) overwrite(inner, { device })
-        unlinkSync(inner)
+        if (entry.isFile()) overwrite(entryPath, { device })
+        unlinkSync(entryPath)
       } catch (error) {
         faults.push(error)
       }

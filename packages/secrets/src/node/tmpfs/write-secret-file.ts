@@ -1,3 +1,6 @@
+// Creates secret files and their directories. Each is new and private at first. A file has its final owner and mode
+// before it gets its value, and an existing file or link is never written to.
+
 import {
   chmodSync,
   closeSync,

@@ -11,6 +11,7 @@ export function routeSignals({ child, pid, signal }: RunningTask, level: Isolati
   if (level !== 'namespace') return signal
   const isRunning = (): boolean => (child.exitCode ?? child.signalCode) === null
   const send = (name: NodeJS.Signals): void => {
+    // The signals that stop a task take the usual way. All others go directly to the programs in the namespace.
     const isDirect = name !== 'SIGTERM' && name !== 'SIGKILL' && isRunning()
     const programs = isDirect ? flatten(programsOf(systemProcesses, { pid, level })) : []
     if (programs.length === 0) signal(name)

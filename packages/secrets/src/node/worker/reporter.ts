@@ -4,7 +4,7 @@ import { emitWarning } from '@leastwise/base/node'
 /** Brings the errors of a worker to its host. */
 export interface Reporter {
   readonly report: (error: unknown, taskId?: string) => void
-  /** A warning is not repeated while each round has it. */
+  /** Ends one round of the worker's loop. A warning that the previous round had too is not repeated. */
   readonly endRound: () => void
 }
 
@@ -13,7 +13,8 @@ export function createReporter(onError: ((error: Error, taskId?: string) => void
   let lastRoundWarnings = new Set<string>()
   let thisRoundWarnings = new Set<string>()
   const warn = (error: unknown, taskId: string | undefined): void => {
-    const text = `receiveSecrets: ${taskId === undefined ? '' : `task ${taskId}: `}${asError(error).message}`
+    const taskPrefix = taskId === undefined ? '' : `task ${taskId}: `
+    const text = `receiveSecrets: ${taskPrefix}${asError(error).message}`
     if (!lastRoundWarnings.has(text) && !thisRoundWarnings.has(text)) emitWarning(text)
     thisRoundWarnings.add(text)
   }
