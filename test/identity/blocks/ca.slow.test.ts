@@ -62,6 +62,12 @@ describe('ca.sign', () => {
     }
   })
 
+  it('names the parser that a conversion to the library needs', async () => {
+    const pem = await newCsr()
+    expect(() => toPkcs10(pem as never)).toThrow(/toPkcs10: csr must be a result of parseCsr/)
+    expect(() => toX509Certificate(Buffer.from(pem) as never)).toThrow(/a result of parseCertificate/)
+  })
+
   it('refuses wrong values and forged requests, and stores nothing', async () => {
     const directory = tempDir()
     const [ca, csr, grant] = [await testCa({ directory }), await newCsr(), newGrant()]

@@ -1,3 +1,4 @@
+import { checkShape } from '@leastwise/base'
 import type { Certificate } from '../certificate/certificate.ts'
 import type { Csr } from '../request/csr.ts'
 import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
@@ -7,8 +8,11 @@ import { Pkcs10CertificateRequest, X509Certificate, X509Crl } from './door.ts'
  *
  * @param certificate - A parsed certificate, or PEM such as the result of `ca.sign`. Of a chain, the first is taken.
  */
-export const toX509Certificate = (certificate: Certificate | string): X509Certificate =>
-  new X509Certificate(typeof certificate === 'string' ? certificate : certificate.der)
+export function toX509Certificate(certificate: Certificate | string): X509Certificate {
+  if (typeof certificate === 'string') return new X509Certificate(certificate)
+  checkShape('toX509Certificate: certificate', certificate, 'der', 'PEM text, or a result of parseCertificate')
+  return new X509Certificate(certificate.der)
+}
 
 /** Returns the result of `ca.crl()` as an object of `@peculiar/x509`. */
 export const toX509Crl = (crl: string): X509Crl =>
@@ -21,4 +25,7 @@ export const toX509Crl = (crl: string): X509Crl =>
  * @throws An error of that library if it refuses the subject or the attributes of the CSR, which this package does not
  *   interpret.
  */
-export const toPkcs10 = (csr: Csr): Pkcs10CertificateRequest => new Pkcs10CertificateRequest(csr.der)
+export function toPkcs10(csr: Csr): Pkcs10CertificateRequest {
+  checkShape('toPkcs10: csr', csr, 'der', 'a result of parseCsr or createCsr')
+  return new Pkcs10CertificateRequest(csr.der)
+}
