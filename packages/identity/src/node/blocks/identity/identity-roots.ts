@@ -43,7 +43,7 @@ export function warnOfLaterRoots(joined: Credentials): void {
   const laterRoots = rootsOf(joined.trustBundle).slice(1).join('')
   if (laterRoots !== '' && !leadsTo(joined, laterRoots))
     emitWarning(
-      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the newRoot root; if it is an old root, put it first or leave it out, and let the machine join again",
+      "trustBundle has another root after the CA's own, and this machine keeps trusting it as the next root; if it is an old root, put it first or leave it out, and let the machine join again",
     )
 }
 
