@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Csr, createCsr, type Signer } from '@leastwise/identity'
+import { type Csr, createCsr, parseCsr, type Signer } from '@leastwise/identity'
 import {
   createNodeKey,
   memoryStore,
@@ -20,6 +20,7 @@ type Wait = 'signer' | 'append' | 'read of the tokens'
 
 const OWN_ID = 'd'.repeat(25)
 const CERTIFICATE = { certificate: expect.stringContaining('BEGIN CERTIFICATE') as unknown }
+const outage = async (): Promise<never> => await Promise.reject(new Error('the store is down'))
 const withOwnId: Wrap = (tokens) => ({
   redeem: async (...given) => ({ ...(await tokens.redeem(...given)), nodeId: OWN_ID }),
 })
@@ -135,6 +136,41 @@ describe('a token that is revoked during a join', () => {
     expect(await join()).toEqual(CERTIFICATE)
   })
 
+  it("needs no further read of the tokens after the host's own redeem has revoked it", async () => {
+    const { during, join } = await setUp((tokens) => ({
+      redeem: async (...given) => {
+        const grant = await tokens.redeem(...given)
+        await tokens.revoke(grant.tokenId)
+        during.set('read of the tokens', outage)
+        return grant
+      },
+    }))
+    expect(await join()).toEqual(CERTIFICATE)
+  })
+
+  it.for(Object.entries(WRAPPERS))('may be hidden by an outage, so a server with %s signs later', async ([, wrap]) => {
+    const { during, join, joined } = await setUp(wrap)
+    during.set('signer', async () => during.set('read of the tokens', outage))
+    expect(await join()).toEqual({})
+    expect(await joined()).toEqual([])
+    expect(await join()).toEqual(CERTIFICATE)
+  })
+
+  it('is not assumed if a host with its own redeem closes the tokens', async () => {
+    const { tokens, operator, during, join } = await setUp(withOwnId)
+    during.set('signer', async () => await Promise.all([tokens.close(), operator.close()]))
+    expect(await join()).toEqual(CERTIFICATE)
+  })
+
+  it('is noticed through other open tokens after the host has closed the first', async () => {
+    const { tokens, operator, during, id, join } = await setUp(withOwnId)
+    during.set('signer', async () => {
+      await tokens.close()
+      await operator.revoke(id)
+    })
+    expect(await join()).toEqual({ code: 'TOKEN_REVOKED' })
+  })
+
   it('leaves the decision to a host with its own transport', async () => {
     const { ca, tokens, id, token, csr } = await setUp()
     const grant = await tokens.redeem(token, { csr })
@@ -167,6 +203,16 @@ describe('an old image that repeats its join', () => {
     await ca.sign(csr, grant)
     await ca.sign(await newCsr(), grant)
     await expect(ca.sign(csr, await tokens.redeem(token, { csr }))).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
+  })
+
+  it.for(['DER', 'trimmed PEM'])('is refused if the host redeems %s, and signs the parsed request', async (form) => {
+    const { ca, tokens, token, csr } = await setUp()
+    const request = parseCsr(csr)
+    const redeem = async () => await tokens.redeem(token, { csr: form === 'DER' ? request.der : request.pem.trim() })
+    const grant = await redeem()
+    await ca.sign(request, grant)
+    await ca.sign(await newCsr(), grant)
+    await expect(ca.sign(request, await redeem())).rejects.toThrowCode('RECOVERY_KEY_SUPERSEDED')
   })
 
   it('differs from a node that still has its key, and gets a new certificate after a change of role', async () => {

@@ -22,9 +22,11 @@ export function checkKeyNotReplaced({ members }: CaState, { nodeId, tokenId, csr
   const lastChain = nodeOf(members, nodeId)?.certificate ?? ''
   const [lastCertificate] = lastChain === '' ? [] : parseCertificateChain(lastChain)
   if (lastCertificate === undefined || equalBytes(lastCertificate.publicKey, csr.publicKey)) return
+  // A host may pass one form of the request to `redeem`, and another one to `ca.sign`.
+  const forms = [csrText, csr.pem, csr.pem.trimEnd(), csr.der]
   // An id that the host has chosen may get a new key, as when a machine is installed again.
-  const isRepeatedJoin = findOpenTokens(tokenId).some(
-    ({ hasDrawn }) => hasDrawn(tokenId, csrText, nodeId) || hasDrawn(tokenId, csr.pem, nodeId),
+  const isRepeatedJoin = findOpenTokens(tokenId).some(({ hasDrawn }) =>
+    forms.some((form) => hasDrawn(tokenId, form, nodeId)),
   )
   if (isRepeatedJoin) throw superseded()
 }

@@ -3,7 +3,7 @@
 // After a leak, an operator revokes a token, and then lists its nodes. A node that this list lacks must get no
 // certificate. Nobody is evicted for that, because a revocation may be routine, and an eviction is final.
 
-import { equalBytes } from '@leastwise/base'
+import { equalBytes, errorCodeOf } from '@leastwise/base'
 import { findOpenTokens, type OpenTokens } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
 import type { CaLog } from './ca-log.ts'
@@ -35,27 +35,60 @@ export interface RunningJoins {
   readonly find: (publicKey: Uint8Array, nodeId: string, tokenId?: string) => RunningJoin | undefined
 }
 
-/** A host's own `redeem` may revoke the token that it has just accepted, so that nobody can use it again. */
-async function isRevokedInRedeem(tokens: OpenTokens, { redeem, tokenId }: RedeemedJoin): Promise<boolean> {
-  if (redeem === tokens.redeem) return false
-  await tokens.sync()
-  return tokens.isRevoked(tokenId)
+type TokenChecks = Pick<RunningJoin, 'checkToken' | 'syncTokens'>
+
+const NO_CHECKS: TokenChecks = { checkToken: () => undefined, syncTokens: async () => await Promise.resolve() }
+
+function checkNotRevoked(tokens: OpenTokens, tokenId: string): void {
+  if (tokens.isRevoked(tokenId))
+    throw new IdentityError('TOKEN_REVOKED', 'the join token was revoked during the join; join with a new token')
+}
+
+/** Reads the store through the first of these blocks that is still open, and returns that block. */
+async function syncFirstOpen(blocks: readonly OpenTokens[]): Promise<OpenTokens | null> {
+  for (const tokens of blocks) {
+    try {
+      await tokens.sync()
+      return tokens
+    } catch (error) {
+      if (errorCodeOf(error) !== 'ALREADY_CLOSED') throw error
+    }
+  }
+  return null
+}
+
+/**
+ * A host's own `redeem` may revoke the token that it has just accepted, so that nobody can use it again. That join goes
+ * on. Such a host may also open the tokens for each request, so any of the blocks may close during the join.
+ */
+async function checksAfterHostRedeem(blocks: readonly OpenTokens[], tokenId: string): Promise<TokenChecks> {
+  // The machine cannot repeat this join, so it must not depend on a further read of the store.
+  if (blocks[0]?.isRevoked(tokenId) === true) return NO_CHECKS
+  const firstTokens = await syncFirstOpen(blocks)
+  if (firstTokens === null || firstTokens.isRevoked(tokenId)) return NO_CHECKS
+  let tokens = firstTokens
+  return {
+    checkToken: () => checkNotRevoked(tokens, tokenId),
+    syncTokens: async () => {
+      tokens = (await syncFirstOpen([tokens, ...findOpenTokens(tokenId)])) ?? tokens
+    },
+  }
+}
+
+async function checksFor(blocks: readonly OpenTokens[], { redeem, tokenId }: RedeemedJoin): Promise<TokenChecks> {
+  const tokens = blocks.find((block) => block.redeem === redeem)
+  if (tokens === undefined) return await checksAfterHostRedeem(blocks, tokenId)
+  return { checkToken: () => checkNotRevoked(tokens, tokenId), syncTokens: tokens.sync }
 }
 
 export function trackRunningJoins(): RunningJoins {
   const runningJoins = new Set<RunningJoin>()
   return {
     begin: async (join) => {
-      const candidates = findOpenTokens(join.tokenId)
-      const tokens = candidates.find(({ redeem }) => redeem === join.redeem) ?? candidates[0]
-      if (tokens === undefined) return null
-      const isExempt = await isRevokedInRedeem(tokens, join)
-      const checkToken = (): void => {
-        if (isExempt) return
-        if (tokens.isRevoked(join.tokenId))
-          throw new IdentityError('TOKEN_REVOKED', 'the join token was revoked during the join; join with a new token')
-      }
-      const runningJoin = { ...join, checkToken, syncTokens: tokens.sync }
+      const blocks = findOpenTokens(join.tokenId)
+      if (blocks.length === 0) return null
+      const checks = await checksFor(blocks, join)
+      const runningJoin = { ...join, ...checks }
       runningJoins.add(runningJoin)
       return { [Symbol.dispose]: () => void runningJoins.delete(runningJoin) }
     },
