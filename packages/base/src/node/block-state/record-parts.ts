@@ -170,12 +170,10 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
     const knownPart = lastPart
     const records = await store.read(knownPart?.index ?? 0)
     const [firstRead] = records
-    if (knownPart !== null) {
-      hasGoneBack ||= hasLost(knownPart, firstRead)
-      if (hasGoneBack) return false
-      const hasMissedParts = Number(firstRead?.index) > knownPart.index + 1
-      if (hasMissedParts) attempts.clear()
-    }
+    hasGoneBack ||= knownPart !== null && hasLost(knownPart, firstRead)
+    if (hasGoneBack) return false
+    const hasMissedParts = knownPart !== null && Number(firstRead?.index) > knownPart.index + 1
+    if (hasMissedParts) attempts.clear()
     for (const stored of records) if (stored.index > (knownPart?.index ?? -1)) takePart(stored)
     if (lastPart !== null && wholeRecords.length === 0 && (firstRead?.index ?? 0) > 0) throw refuse('gap')
     return lastPart !== knownPart
