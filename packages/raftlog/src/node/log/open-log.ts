@@ -1,3 +1,6 @@
+// The entry points of an encrypted log on Node. They only supply the disk, the cryptography and the clock. The checks
+// of an opening are in `file-log.ts`.
+
 import { warnOfIgnored } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import type { SealedLog } from '../../contract/sealed-log.ts'

@@ -1,3 +1,5 @@
+// Gets a join token from a function of the host. A function that hangs or returns no token fails the attempt.
+
 import { awaitUnlessAborted, type Clock, checkOption, createDeadline, decodeText, OPTION_TYPES } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
 import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
@@ -8,9 +10,10 @@ export async function fetchToken(token: FetchToken, stopped: AbortSignal | undef
   using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
   const { signal } = deadline
   signal.throwIfAborted()
-  const given = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)
-  checkOption('openIdentity', 'the result of token', given, 'a string or bytes', OPTION_TYPES)
-  const text = (typeof given === 'string' ? given : decodeText(given)).trim()
+  const fetchedToken = await awaitUnlessAborted(Promise.resolve(token({ signal })), signal)
+  checkOption('openIdentity', 'the result of token', fetchedToken, 'a string or bytes', OPTION_TYPES)
+  const untrimmedText = typeof fetchedToken === 'string' ? fetchedToken : decodeText(fetchedToken)
+  const text = untrimmedText.trim()
   if (text === '')
     throw new IdentityError(
       'TOKEN_MALFORMED',
