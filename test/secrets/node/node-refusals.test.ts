@@ -10,13 +10,13 @@ import {
   withoutInheritedFiles,
   withoutInheritedRights,
 } from '../../../packages/secrets/src/node/isolation/inheritance.ts'
-import { holdsExactly } from '../../../packages/secrets/src/node/placing/placed-files.ts'
 import { holdProcessRoot } from '../../../packages/secrets/src/node/placing/process-root.ts'
 import { decodeAnswer } from '../../../packages/secrets/src/node/protocol/answer.ts'
 import { changeSecrets } from '../../../packages/secrets/src/node/server/change-secrets.ts'
 import { decideSecrets, INITIAL_SECRETS } from '../../../packages/secrets/src/node/server/secrets-state.ts'
 import { openInside } from '../../../packages/secrets/src/node/tmpfs/anchor.ts'
 import { tmpfsCandidates } from '../../../packages/secrets/src/node/tmpfs/choose-tmpfs.ts'
+import { holdsExactly } from '../../../packages/secrets/src/node/tmpfs/placed-files.ts'
 import { proveTmpfs } from '../../../packages/secrets/src/node/tmpfs/prove-tmpfs.ts'
 import { swapActive } from '../../../packages/secrets/src/node/tmpfs/swap.ts'
 import { overwrite, wiping } from '../../../packages/secrets/src/node/tmpfs/wipe-directory.ts'

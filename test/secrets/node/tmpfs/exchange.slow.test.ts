@@ -3,9 +3,11 @@ import { once } from 'node:events'
 import fs, { readdirSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { openTmpfsMount } from '@leastwise/secrets/node/parts'
 import { Secret, type SecretFile } from '@leastwise/secrets/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { REMINDER_DELAY_MS } from '../../../../packages/secrets/src/node/tmpfs/announce-set.ts'
 import { requires } from '../../../support/probes.ts'
 import { tempDir } from '../../../support/temp-dir.ts'
 import { until } from '../../../support/until.ts'
@@ -205,6 +207,46 @@ describe('exchanged files', requires('tmpfs'), () => {
     await wipeFirst({ unlinkOnly: true })
     for (const set of ['..1', '..2', '..3']) expect(valuesIn(join(root, 't1', set))).toEqual(LAST)
   })
+
+  it.each(['disposed', 'overwritten'])(
+    'keep a value that the caller has %s before the old ones are unlinked',
+    async (way) => {
+      const { root, mount } = opened()
+      await mount.place('t1', OWNER, filesOf(OLD), { signal, exchangeable: true })
+      const bytes = bytesOf('new!')
+      const value = new Secret(bytes)
+      const wipeFormer = await mount.exchange('t1', [{ ...OWNER, name: 'both', mode: 0o400, value }], { signal })
+      if (way === 'disposed') value[Symbol.dispose]()
+      else bytes.fill(0)
+      await wipeFormer({ unlinkOnly: true })
+      expect(valuesIn(join(root, 't1'))).toEqual({ both: 'new!' })
+    },
+  )
+
+  it.each(['..1', '..2', '..1/both', '..2/both', '..file'])(
+    'give no event to the target of a link that their task has put at %s',
+    async (name) => {
+      const { root, mount } = opened()
+      const outside = await mount.place('t2', OWNER, filesOf({ both: 'foreign' }), { signal })
+      const outsideFile = join(outside, 'both')
+      const readChangeTimes = () => [outside, outsideFile].map((path) => real.statSync(path, { bigint: true }).ctimeNs)
+      const changeTimes = readChangeTimes()
+      // The clock of a file system advances in steps of some milliseconds.
+      await pause(20)
+      const owner = { ...OWNER, mode: 0o700 }
+      for (const values of [OLD, NEW]) await mount.place('t1', owner, filesOf(values), { signal, replace: true })
+      const wipeFormer = await mount.exchange('t1', filesOf(LAST), { signal })
+
+      const linkPath = join(root, 't1', name)
+      real.rmSync(linkPath, { recursive: true, force: true })
+      real.symlinkSync(/\d$/.test(name) ? outside : outsideFile, linkPath)
+      await Promise.allSettled([wipeFormer({ unlinkOnly: true })])
+      await pause(2 * REMINDER_DELAY_MS)
+      expect(await mount.withdraw('t1')).toBe(true)
+      expect(readChangeTimes()).toEqual(changeTimes)
+      expect(valuesIn(outside)).toEqual({ both: 'foreign' })
+    },
+  )
 
   it('are all old or all new after a kill at any step, and the next process wipes them', () => {
     const directory = compiled()

@@ -7,9 +7,9 @@ import { dirname, join } from 'node:path'
 import { emitWarning } from '@leastwise/base/node'
 import { SecretsError } from '../../errors.ts'
 import { listDirectoryOrEmpty, SOCKET_SUFFIX, wipeDeliveryRootIfWorkerDead } from '../tmpfs/abandoned-roots.ts'
+import { isOwnDirectory } from '../tmpfs/placed-files.ts'
 import { provePrivate } from '../tmpfs/prove-tmpfs.ts'
 import { openDiskMount } from '../tmpfs/tmpfs-mount.ts'
-import { isOwnDirectory } from './placed-files.ts'
 import { createRootPool, type FileMount, type FileRoot, type ProcessRootOptions, tieToProcess } from './process-root.ts'
 
 /** The temporary directory also has the user's own files, so no other name is ever wiped. */

@@ -7,6 +7,7 @@ import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, rea
 import type { SecretFile } from '../../secret-file.ts'
 import { checkDevice, deviceAbove } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
+import { isInPlace } from './placed-files.ts'
 import { COMING_FILE, removeIfPresent, type SetWork, whileOpen, whileWritable } from './task-sets.ts'
 import { writeSecretFile } from './write-secret-file.ts'
 
@@ -30,9 +31,13 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
     try {
       await whileWritable(`${taskPath}/${sets.current}`, sets.owner, async (setPath) => {
         await inTurns(files, mayGoOn, (file) => {
-          writeSecretFile(taskPath, file, COMING_FILE)
-          touch(copyPath)
-          renameSync(copyPath, `${setPath}/${file.name}`)
+          const path = `${setPath}/${file.name}`
+          // The caller owns the value, and may have overwritten its bytes since the exchange.
+          if (isInPlace(setPath, file)) {
+            writeSecretFile(taskPath, file, COMING_FILE)
+            touch(copyPath)
+            renameSync(copyPath, path)
+          } else touch(path)
           return file.value.sizeBytes
         })
       })

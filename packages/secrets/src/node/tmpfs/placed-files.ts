@@ -17,7 +17,7 @@ export function isOwnDirectory(path: string): boolean {
 }
 
 /** A worker checks all its files every ten seconds. In memory, a synchronous call costs much less than the thread pool. */
-function isInPlace(directory: string, { name, value, mode }: SecretFile): boolean {
+export function isInPlace(directory: string, { name, value, mode }: SecretFile): boolean {
   const descriptor = openSync(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   const fileBytes = new Uint8Array(value.sizeBytes)
   try {
