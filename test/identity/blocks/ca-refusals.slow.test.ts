@@ -214,7 +214,7 @@ describe('an external CA', () => {
     const state = { ...NO_CA, roots: [{ certificate: root.pem, privateKey: null }] }
     const crossSign = vi.fn().mockResolvedValue(next.certificate)
     const askOf = async (external: object, signer: Authority['signer'] | null = next.signer): Promise<unknown> => {
-      const issuer = await (await openIssuers({ external: wrong(external) }, state, 60_000)).of(state, root.pem)
+      const issuer = await (await openIssuers({ external: wrong(external) }, state, 60_000)).forRoot(state, root.pem)
       return await issuer.crossSign({ certificate: next.certificate.pem, privateKey: null, signer }, Date.now())
     }
     const able = { ...externalOf(cluster.authority), crossSign }
