@@ -156,3 +156,21 @@ it('each run of decide gets its whole input, although the host has changed a par
   }
   expect(command).toEqual({ changed: [1, 9], unchanged: [], claimed: ['refund'] })
 })
+
+it('commands that lose a race together get back the list that they share', () => {
+  const journal = {}
+  const items = ['a', 'b', 'c']
+  const batch = [keepCommand({ items }, journal), keepCommand({ items }, journal)]
+  for (let attempt = 0; attempt < 3; attempt += 1)
+    expect(batch.map((withCommand) => withCommand((kept) => kept.items.shift()))).toEqual(['a', 'b'])
+  expect(items).toEqual(['c'])
+})
+
+it('a lost race does not undo what the decide of another journal has written', () => {
+  const seen: string[] = []
+  const loser = keepCommand({ seen }, {})
+  loser(() => undefined)
+  keepCommand({ seen }, {})((kept) => kept.seen.push('winner'))
+  loser((kept) => kept.seen.push('loser'))
+  expect(seen).toEqual(['winner', 'loser'])
+})

@@ -9,8 +9,17 @@ import { hasMembers, isAlike, membersOf, restoreMembers } from './members.ts'
 interface Note {
   readonly source: object
   members: readonly unknown[]
-  /** The command for which `decide` last got the object, and the members before that run. */
-  lastRun: { readonly id: symbol; readonly before: readonly unknown[] } | null
+  lastRun: Run | null
+}
+
+/** One run of `decide` that has got the object of a note. */
+interface Run {
+  readonly note: Note
+  readonly journal: object
+  readonly membersBefore: readonly unknown[]
+  /** The next run that has got the same object. */
+  next: Run | null
+  isUndone: boolean
 }
 
 const latestNotes = /* @__PURE__ */ new WeakMap<object, Note>()
@@ -26,23 +35,30 @@ function takeNote(source: object): Note {
   return note
 }
 
-/** Notes what `run` writes into these objects, so that those writes do not pass for changes by the host. */
-function recordRun<Result>(notes: readonly Note[], id: symbol, run: () => Result): Result {
-  try {
-    return run()
-  } finally {
-    for (const note of notes) {
-      note.lastRun = { id, before: note.members }
-      note.members = membersOf(note.source)
-    }
-  }
+/** Notes what `decide` has written into an object, so that those writes do not pass for changes by the host. */
+function recordRun(note: Note, journal: object): Run {
+  const run = { note, journal, membersBefore: note.members, next: null, isUndone: false }
+  if (note.lastRun !== null) note.lastRun.next = run
+  note.lastRun = run
+  note.members = membersOf(note.source)
+  return run
 }
 
-/** A run that has lost a race may have used up its input. An object that another command has used since stays as it is. */
-function undoRun(note: Note, id: symbol): void {
-  if (note.lastRun?.id !== id || !isCurrent(note)) return
-  note.members = note.lastRun.before
-  if (!isCurrent(note)) restoreMembers(note.source, note.members)
+/**
+ * A run that has lost a race may have used up its input. The later runs of its journal have lost with it, so their
+ * writes are undone too. An object stays as it is if the host has changed it, or another journal has used it since.
+ */
+function undoRun(lostRun: Run): void {
+  const { note, journal, membersBefore } = lostRun
+  const lostRuns: Run[] = []
+  for (let run: Run | null = lostRun; run !== null; run = run.next) {
+    if (run.isUndone || run.journal !== journal) return
+    lostRuns.push(run)
+  }
+  if (!isCurrent(note)) return
+  for (const run of lostRuns) run.isUndone = true
+  note.members = membersBefore
+  if (!isCurrent(note)) restoreMembers(note.source, membersBefore)
 }
 
 /** The copies from the time of the call, by the host's objects. An object that has no copy stands for itself. */
@@ -78,8 +94,10 @@ export type WithCommand<Command> = <Result>(decide: (command: Command) => Result
  * Keeps a command that is decided later. `decide` gets the host's own objects, because it may know them by their
  * identity, or write into them. If the host has changed an object, `decide` gets copies from the time of the call: of
  * that object, and of those that contain it. An instance of a class, such as a `Secret`, is never copied.
+ *
+ * @param journal - The same object for all commands that are decided and stored in one order.
  */
-export function keepCommand<Command>(command: Command): WithCommand<Command> {
+export function keepCommand<Command>(command: Command, journal: object = {}): WithCommand<Command> {
   const copies = new Map<object, object>()
   const sharedFields = plainClassOf(Object(command) as object) === 'Object' ? [] : undefined
   const commandAtCall = copyAll(command, sharedFields, false, copies)
@@ -90,18 +108,25 @@ export function keepCommand<Command>(command: Command): WithCommand<Command> {
     if (isBuffer(copy)) buffers.push(source)
     else if (copy !== source) notes.push(takeNote(source))
   }
-  const id = Symbol('command')
+  let lastRuns: readonly Run[] = []
+  const runWith = <Result>(givenNotes: readonly Note[], decide: () => Result): Result => {
+    try {
+      return decide()
+    } finally {
+      lastRuns = givenNotes.map((note) => recordRun(note, journal))
+    }
+  }
   return (decide) => {
-    for (const note of notes) undoRun(note, id)
+    for (const run of lastRuns) undoRun(run)
     const changedSources = buffers.filter((bytes) => !isAlike(bytes, copies.get(bytes)))
     for (const note of notes) if (!isCurrent(note)) changedSources.push(note.source)
-    if (changedSources.length === 0) return recordRun(notes, id, () => decide(command))
+    if (changedSources.length === 0) return runWith(notes, () => decide(command))
 
     const intactSources = findIntactSources(copies, changedSources)
     // Each run gets new copies, because an earlier run may have used up its input.
     const restoredCommand = copyAll(commandAtCall, sharedFields, false, new Map(), intactSources)
     const givenSources = new Set(intactSources.values())
     const givenNotes = notes.filter(({ source }) => givenSources.has(source))
-    return recordRun(givenNotes, id, () => decide(restoredCommand))
+    return runWith(givenNotes, () => decide(restoredCommand))
   }
 }
