@@ -1,5 +1,8 @@
-// A machine tells its CA more than its key in the subject of a request, because only the request travels through the
-// host's `renew` function.
+// Writes and finds a message to the CA in the subject of a certificate request. The message goes there because the
+// host's `renew` function carries only the request. There are two messages:
+//
+// - `uses ROOT`: the machine has switched to a new root (`root-confirmation.ts`).
+// - `returns NODE TIME LINKS;`: an expired node asks for a certificate (`return-request.ts`).
 
 import { SET } from '../../der/tags.ts'
 import { encodeElement, encodeSequence } from '../../der/writer.ts'
@@ -12,6 +15,9 @@ const COMMON_NAME = Uint8Array.of(0x06, 0x03, 0x55, 0x04, 0x03)
 export const encodeCommonName = (tag: number, text: string): Uint8Array =>
   encodeSequence(encodeElement(SET, encodeSequence(COMMON_NAME, encodeElement(tag, Buffer.from(text)))))
 
-/** Whether the signed part of a request has this subject. */
+/**
+ * Whether the signed part of a request contains this subject. Its place does not matter, because the sender has chosen
+ * and signed all of these bytes. A match is only a claim: the CA must still verify who sent it.
+ */
 export const hasSubject = ({ tbs }: Csr, subject: Uint8Array): boolean =>
   Buffer.from(tbs).includes(Buffer.from(subject))

@@ -161,6 +161,7 @@ async function openWithKeys(
       await unlisten()
       return log
     },
+    // On a full disk, an existing journal opens for reading.
     // A Raft node that cannot write must not take part. A new journal has nothing to read.
     mayOpenForReading:
       kind === 'journal' && existsSync(join(directory, 'keys')) && !existsSync(join(directory, CREATION_MARKER_FILE)),

@@ -1,5 +1,6 @@
-// Remembers two views for each node with tasks, so that a poll can get only the changes. A cursor is looked up only
-// among the views of the node that has sent it.
+// Remembers two views for each node with tasks, so that a poll can get only the changes. A view lists the tasks and the
+// versions of secrets that a node should hold. A worker's cursor is the hash of the view that it holds. A cursor is
+// looked up only among the views of the node that has sent it.
 
 import type { AssignmentSet } from '../../assignments/assignment-set.ts'
 import type { SentTask } from '../protocol/answer.ts'
@@ -40,6 +41,7 @@ export function createViewCache(newestState: () => SecretsState): ViewCache {
       return view
     },
     setFor: (state, { nodeId, cursor }, view) => {
+      // This worker takes only complete sets, so it needs no cursor in return.
       if (cursor === undefined) return completeSetOf(state, view)
       const heldView = viewsByNode.get(nodeId)?.heldView
       // An incremental set must change the cursor.

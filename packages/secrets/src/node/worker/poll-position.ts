@@ -1,5 +1,11 @@
-// Decides what a worker's next poll says that it already has. An empty `after` asks for a set at once, and an empty
-// `cursor` asks that the next set be complete. Only a complete set removes what a dishonest server has sent.
+// Decides when a worker asks for all its tasks and values (a complete set), and when only for the changes. Only a
+// complete set removes what a dishonest server has sent. A poll has two fields for this:
+//
+// - `after` decides when the server answers. It repeats the `tag` of the last response, which names a version of the
+//   tasks, values and evictions. The server waits for another version. An empty `after` gets a set at once.
+// - `cursor` decides what a set has: the changes since the set that it names. An empty `cursor` gets a complete set.
+//
+// A response may offer `held` in place of `tag`. With it, the next list of evictions has only the new entries.
 
 import { type Clock, readMonotonic } from '@leastwise/base'
 import type { Answer } from '../protocol/answer.ts'

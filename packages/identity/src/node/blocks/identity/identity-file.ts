@@ -256,5 +256,6 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
   }
 }
 
+/** @param hasCa - Whether this is a server with its own CA. Only such servers may share one identity in a store. */
 export const openIdentityFile = async (block: Block, hasCa = false): Promise<IdentityFile> =>
   await (block.store === null ? openInDirectory(block) : openInStore(block, hasCa))
