@@ -154,6 +154,19 @@ describe('identity.evicted', () => {
     expect(readFileSync(file, 'utf8')).toBe('')
   })
 
+  it('is written without a further eviction once the disk works again, after one warning', async () => {
+    const { ca, me, directory, file } = await startServer(memoryStore())
+    const warnings = watchWarnings()
+    await using handle = await open(directory)
+    using append = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'appendFile')
+    append.mockRejectedValueOnce(new Error('ENOSPC')).mockRejectedValueOnce(new Error('ENOSPC'))
+    await ca.evict('a'.repeat(25))
+    await until('the third attempt', () => append.mock.calls.length === 3)
+    await me.close()
+    expect(readFileSync(file, 'utf8')).toBe(`${'a'.repeat(25)} ${ca.clusterId}\n`)
+    expect(warnings()).toEqual([expect.stringContaining('was not written')])
+  })
+
   it('is not written through a link, and catches up at the next eviction', async () => {
     const { ca, me, directory, file } = await startServer(memoryStore())
     const warnings = watchWarnings()
