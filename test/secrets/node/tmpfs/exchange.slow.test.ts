@@ -248,6 +248,36 @@ describe('exchanged files', requires('tmpfs'), () => {
     },
   )
 
+  it('never show a watcher an entry that lacks its owner, whichever call fails', requires('root'), async () => {
+    const gid = 4242
+    const owner = { uid: null, gid, mode: 0o550 }
+    const files = filesOf({ both: 'value' }).map((file) => ({ ...file, uid: gid, gid }))
+    const foreignEntries = new Set<string>()
+    const findForeignEntries = (directory: string): void => {
+      for (const name of real.readdirSync(directory)) {
+        const stats = real.lstatSync(join(directory, name))
+        if (!stats.isSymbolicLink() && stats.gid !== gid) foreignEntries.add(name)
+        if (stats.isDirectory()) findForeignEntries(join(directory, name))
+      }
+    }
+    let steps = 0
+    for (let failed: string | null = ''; steps < 2 || failed !== null; steps += 1) {
+      const { root, mount } = opened()
+      const place = async () => await mount.place('t1', owner, files, { signal, replace: true })
+      const task = await place()
+      const look = (): void => findForeignEntries(task)
+      failed = await withFault(steps, look, async () => {
+        await Promise.allSettled([place()])
+      })
+      await place()
+      expect(valuesIn(task)).toEqual({ both: 'value' })
+      await mount.withdraw('t1')
+      expect(readdirSync(root)).toEqual([])
+    }
+    expect([...foreignEntries]).toEqual([])
+    expect(steps).toBeGreaterThan(40)
+  })
+
   it('are all old or all new after a kill at any step, and the next process wipes them', () => {
     const directory = compiled()
     writeFileSync(join(directory, 'main.js'), KILLED)

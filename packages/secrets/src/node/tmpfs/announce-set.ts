@@ -8,8 +8,8 @@ import type { SecretFile } from '../../secret-file.ts'
 import { checkDevice, deviceAbove } from './anchor.ts'
 import { inTurns } from './in-turns.ts'
 import { isInPlace } from './placed-files.ts'
+import { writeComingFile } from './staged-entries.ts'
 import { COMING_FILE, removeIfPresent, type SetWork, whileOpen, whileWritable } from './task-sets.ts'
-import { writeSecretFile } from './write-secret-file.ts'
 
 /** The time until {@link remindWatchers}. chokidar 3 drops the events of a file for 5 ms after the first one. */
 export const REMINDER_DELAY_MS = 25
@@ -34,7 +34,7 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
           const path = `${setPath}/${file.name}`
           // The caller owns the value, and may have overwritten its bytes since the exchange.
           if (isInPlace(setPath, file)) {
-            writeSecretFile(taskPath, file, COMING_FILE)
+            writeComingFile(taskPath, taskPath, file)
             touch(copyPath)
             renameSync(copyPath, path)
           } else touch(path)

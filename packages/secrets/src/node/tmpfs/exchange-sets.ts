@@ -1,9 +1,10 @@
 // Replaces the files of a task. One rename makes a complete new set current, so a reader never mixes old and new values.
 
-import { mkdirSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
+import { readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'
 import { freeSet } from './former-sets.ts'
 import { inTurns } from './in-turns.ts'
+import { makeEmptySet, writeComingFile } from './staged-entries.ts'
 import {
   COMING_FILE,
   COMING_LINK,
@@ -13,14 +14,13 @@ import {
   type SetWork,
   whileWritable,
 } from './task-sets.ts'
-import { writeSecretFile } from './write-secret-file.ts'
 
 /** Returns the name of a free set, or of a new one. */
 function takeSet({ directory, sets }: SetWork): string {
   const reusedSet = sets.free.pop()
   if (reusedSet !== undefined) return reusedSet
   const newSet = `..${sets.count + 1}`
-  mkdirSync(`${directory}/${newSet}`, 0o700)
+  makeEmptySet(directory, newSet, sets.owner)
   sets.count += 1
   return newSet
 }
@@ -33,7 +33,7 @@ async function fillSet(
 ): Promise<void> {
   await whileWritable(`${directory}/${setName}`, sets.owner, async (setPath) => {
     await inTurns(files, mayGoOn, (file) => {
-      writeSecretFile(setPath, file, COMING_FILE)
+      writeComingFile(directory, setPath, file)
       renameSync(`${setPath}/${COMING_FILE}`, `${setPath}/${file.name}`)
       return file.value.sizeBytes
     })

@@ -71,8 +71,17 @@ export function renameDirectory(from: string, to: string): void {
   chmodSync(to, mode)
 }
 
-/** Creates one secret file. It sets the owner and mode before it writes the value. */
-export function writeSecretFile(directory: string, file: SecretFile, name: string = file.name): void {
+/**
+ * Creates one secret file. It sets the owner and mode before it writes the value.
+ *
+ * @param finalPath - The file is moved there between those two steps.
+ */
+export function writeSecretFile(
+  directory: string,
+  file: SecretFile,
+  name: string = file.name,
+  finalPath?: string,
+): void {
   const descriptor = openSync(
     `${directory}/${name}`,
     constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW,
@@ -82,6 +91,7 @@ export function writeSecretFile(directory: string, file: SecretFile, name: strin
     giveTo(descriptor, file)
     // Set the mode explicitly, because the umask applies to the mode that `open` gets.
     fchmodSync(descriptor, file.mode)
+    if (finalPath !== undefined) renameSync(`${directory}/${name}`, finalPath)
     file.value.expose((bytes) => {
       for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at)
     })
