@@ -1,5 +1,5 @@
 // Receives an eviction list that may come in several messages: a signed header with the hashes of the parts, and then
-// the parts. The view changes only when the whole list has arrived and is verified.
+// the parts. The view, which is what this peer knows of evictions, changes only when the whole list is verified.
 
 import type { Digest } from '../ports.ts'
 import { unionOf } from './eviction-set.ts'

@@ -1,6 +1,9 @@
 // The renewal of a node's certificate, in three steps. `renew` accepts a request with a new key from the holder of an
 // accepted certificate. `recordCertificate` stores the signed answer, so that an eviction covers it. `useCertificate`
 // notes that the node has used its newest certificate, which ends the older ones.
+//
+// A node's record has two lists. `accepted` has the certificates with which it may connect. `certificates` has those
+// that may still be valid, which an eviction must name. `roleEpoch` counts the node's changes of role.
 
 import { isStoredTrue } from '@leastwise/base'
 import { perRow, valuesOf } from '../collections/sharded-map.ts'
@@ -123,7 +126,8 @@ export function recordCertificate(
 }
 
 /**
- * With `exposed`, the node's other certificates are also evicted, so that peers without the membership refuse them.
+ * `exposed` says that the node's earlier keys may have leaked. Their certificates are then also evicted, so that peers
+ * without the membership refuse them.
  */
 export function useCertificate(
   state: Membership,

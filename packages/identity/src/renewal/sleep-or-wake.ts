@@ -1,3 +1,5 @@
+// The pause of a background loop, such as that of the renewals. Urgent work can end it early.
+
 import type { Clock } from '../ports.ts'
 
 /** Options of {@link sleepOrWake}. */
@@ -16,17 +18,17 @@ export type Woken = 'woken' | 'slept'
  */
 export async function sleepOrWake(ms: number, { clock, signal, wake }: SleepOptions): Promise<Woken> {
   signal.throwIfAborted()
-  const slice = new AbortController()
+  const bothWaits = new AbortController()
   const stop = (): void => {
-    slice.abort(signal.reason)
+    bothWaits.abort(signal.reason)
   }
   signal.addEventListener('abort', stop, { once: true })
-  const slept = clock.sleep(ms, { signal: slice.signal }).then((): Woken => 'slept')
+  const slept = clock.sleep(ms, { signal: bothWaits.signal }).then((): Woken => 'slept')
   try {
     if (wake === undefined) return await slept
-    return await Promise.race([slept, wake({ signal: slice.signal }).then((): Woken => 'woken')])
+    return await Promise.race([slept, wake({ signal: bothWaits.signal }).then((): Woken => 'woken')])
   } finally {
     signal.removeEventListener('abort', stop)
-    slice.abort()
+    bothWaits.abort()
   }
 }

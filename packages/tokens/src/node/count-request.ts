@@ -36,13 +36,15 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
   const subject = request?.subject ?? decodeFirstBlock(csr)
   const isRenewal = RETURN_CLAIM.test(subject.toString('latin1'))
   if (request === null) return { isRenewal, hashFor: () => textHash }
-  // The digest is another one, so that no text has the hash of a key.
+  // Keys get SHA-512 and texts get SHA-256, so that no text has the hash of a key.
   const keyHash = formatHex(createHash('sha512').update(request.key).digest(), 0, HASH_BYTES)
   const hashOfNewUse = isRenewal ? keyHash : textHash
   return { isRenewal, hashFor: (isRecorded) => [textHash, keyHash].find(isRecorded) ?? hashOfNewUse }
 }
 
 /**
+ * Marks the id in the grant for a renewal that the host has passed to `redeem`.
+ *
  * A running machine would not use a certificate for a new id, so `ca.sign` refuses this one. That is no access control,
  * because another CA signs any id.
  */

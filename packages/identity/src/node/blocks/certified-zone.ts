@@ -1,3 +1,6 @@
+// A zone is a named part of the cluster. The CA signs it into a node's DNS name, so the node cannot choose it. This
+// file only reads that name, and verifies no signature.
+
 import type { Certificate } from '../../certificate/certificate.ts'
 import { parseNodeSubject } from '../../certificate/node-identity.ts'
 import type { Zone } from '../../certificate/zone.ts'

@@ -38,13 +38,14 @@ export interface ListKey {
 
 /** The times and numbers of a CA. The numbers only rise. */
 interface Counters {
-  /** The last stored result of `trustedTime`. It is 0 in a state of release 0.4. */
+  /** A time that has certainly passed: the last stored result of `trustedTime`. It is 0 in a state of release 0.4. */
   readonly past: number
   /** By how much the clock has been ahead of `past`, at least, since `past` was `since`. Release 0.7 ignores it. */
   readonly lead: { readonly ms: number; readonly since: number } | null
+  /** The sequence number of the eviction list, by which a machine recognizes an old list. */
   readonly listNumber: number
   readonly crlNumber: number
-  /** Until this `past`, a server that lags may accept an exposed former root. Release 0.9 ignores it. */
+  /** Until this `past`, a server that lags may accept a former root whose key has leaked. Release 0.9 ignores it. */
   readonly exposedUntil?: number | undefined
 }
 
@@ -146,6 +147,7 @@ function withMembership(state: CaState, event: MembershipEvent, at: number): CaS
 
 function withCertificate(state: CaState, event: CertificateIssued): CaState {
   const { nodeId, role, serial, notAfter, at, request: csr = '', chain: certificate = '' } = event
+  // This CA stores no CSR. A node's field `csr` holds the event's `request`, by which a retry is recognized.
   const request = { nodeId, csr, publicKeyHash: '' }
   const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
   // A node that was forgotten may return with another role.

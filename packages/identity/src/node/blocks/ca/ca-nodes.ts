@@ -1,5 +1,7 @@
 // The decisions of `openCa` about its nodes: who gets a certificate, with which role and zone, and what an eviction or
 // a change of role revokes. An evicted id never gets a certificate again. These functions store nothing.
+//
+// `past` is a time that has certainly passed, even if the clock is ahead.
 
 import { withoutPrototype } from '@leastwise/base'
 import type { NodeId, Role } from '../../../certificate/node-identity.ts'
@@ -63,6 +65,7 @@ const begunCertificatesOf = (node: NodeRecord, now: number): NodeRecord['certifi
 
 /** Whether the request is a retry that the node's last certificate still answers. */
 function isRetry(state: CaState, node: NodeRecord, request: string, { now, past }: CaTimes): boolean {
+  // `node.csr` holds the `request` of the node's last certificate.
   if (node.csr !== request) return false
   const lastCertificate = begunCertificatesOf(node, now).at(-1)
   if (lastCertificate?.serial !== node.serial) return false

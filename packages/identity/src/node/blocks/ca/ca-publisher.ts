@@ -1,6 +1,7 @@
 // Publishes the evictions of a CA: as signed lists for its machines, and as a CRL for other software. A signed list is
 // reused only while its content is unchanged, so each request after an eviction gets that eviction.
-// A step is one version of the list. A base is the step that a machine has, so it needs only the later entries.
+// A step is one version of the list. A machine names its step by a short text, the mark. That step is the base of its
+// next list, which needs only the later entries.
 
 import { errorCodeOf } from '@leastwise/base'
 import type { ListWatch } from '@leastwise/base/node'

@@ -1,5 +1,8 @@
 // The decisions of a root rotation of `openCa`. The new root issues at once. Each machine renews when it gets the next
 // list, and then confirms the new root. The rotation ends with the last confirmation.
+//
+// A rotation is exposed if the old root's key has leaked, so that its thief can forge certificates. `past` is a time
+// that has certainly passed, even if the clock is ahead.
 
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -20,7 +23,10 @@ export const targetOf = (state: CaState): RotationTarget | null => authorityOf(s
 /** Returns the root that signs new certificates, in PEM. During a rotation, that is the new root. */
 export const issuingRootOf = ({ roots }: CaState): string => roots.at(-1)?.certificate ?? ''
 
-/** This also changes when a rotation ends. A later cross-signed chain would admit a machine that lacks the new root. */
+/**
+ * Returns the issuing root and its cross-signed copy. If these change before a commit, the CA signs again.
+ * After the end of a rotation, a cross-signed chain would admit a machine that lacks the new root.
+ */
 export const issuingPathOf = (state: CaState): string => issuingRootOf(state) + (targetOf(state)?.crossSigned ?? '')
 
 /** Whether a rotation with the option `exposed` is under way. */

@@ -1,6 +1,8 @@
-// The time by which `openCa` forgets evictions and nodes. An outage looks like a step of the clock, so this time falls
-// behind with each long outage, and catches up later. The lead is the amount by which the clock is ahead of it.
-// A clock that jumps ahead must never end an eviction early.
+// An eviction is forgotten after its certificates have expired, and a clock that jumps ahead must not end it early. So
+// `openCa` forgets evictions and nodes by a trusted time, `past`, which does not follow large jumps.
+//
+// A long outage looks like such a jump, so `past` then falls behind, and catches up later. The lead is the amount by
+// which the clock is ahead of `past`.
 
 import type { Clock } from '@leastwise/base'
 import { valuesOf } from '../../../collections/sharded-map.ts'

@@ -1,5 +1,7 @@
 // The events that the CA adds to each commit by itself: it stores the time, drops expired evictions, and ends a root
 // rotation that waits for nobody.
+//
+// `past` is a time that has certainly passed, even if the clock is ahead. Only that time ends an eviction.
 
 import { evictionBook } from '../../../eviction/eviction-book.ts'
 import { type CaEvent, type CaState, type CaTimes, evolveCa } from './ca-events.ts'

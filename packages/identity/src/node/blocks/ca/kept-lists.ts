@@ -1,5 +1,9 @@
-// Each signature of a KMS costs money, and may fail. So a server keeps its last lists for the requests of its machines.
-// A kept list is given only while it lacks no eviction and no root. Without such a list, the request fails.
+// If a key management service (KMS) has the root's key, each signature costs money, and may fail. So a server reuses
+// its signed eviction lists, but only while they lack no eviction and no root. Without such a list, a failure of the
+// signer fails the request.
+//
+// A step is one version of the list. A machine names its step by a mark, which also has the hour of signing. That step
+// is the base of a continuation, which is a list with only the later entries.
 
 import { asError } from '@leastwise/base'
 import { emitWarning, waitAtMost } from '@leastwise/base/node'

@@ -1,6 +1,8 @@
 // Renews a node that has shown a valid certificate, and compares that certificate with the CA's record of the node.
 // A difference is normally only reported, because a restore causes it too. After the key of a root has leaked, its thief
-// can forge certificates. The CA then renews only a peer that its record proves.
+// can forge certificates. Such a root is called exposed. The CA then renews only a peer that its record proves.
+//
+// A confirmation is a request by which a machine only says that it uses the new root of a rotation.
 
 import { equalBytes, formatHex } from '@leastwise/base'
 import { type Emit, emitWarning, systemDigest } from '@leastwise/base/node'

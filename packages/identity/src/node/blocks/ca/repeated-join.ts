@@ -25,6 +25,7 @@ export function checkKeyNotReplaced({ members }: CaState, { nodeId, tokenId, csr
   // A host may pass one form of the request to `redeem`, and another one to `ca.sign`.
   const forms = [csrText, csr.pem, csr.pem.trimEnd(), csr.der]
   // An id that the host has chosen may get a new key, as when a machine is installed again.
+  // `hasDrawn` is true only if the token has created this id for this very request.
   const isRepeatedJoin = findOpenTokens(tokenId).some(({ hasDrawn }) =>
     forms.some((form) => hasDrawn(tokenId, form, nodeId)),
   )

@@ -44,7 +44,7 @@ function checkNotRevoked(tokens: OpenTokens, tokenId: string): void {
     throw new IdentityError('TOKEN_REVOKED', 'the join token was revoked during the join; join with a new token')
 }
 
-/** Reads the store through the first of these blocks that is still open, and returns that block. */
+/** Reads the store through the first open block, and returns it. A block is one result of `openJoinTokens`. */
 async function syncFirstOpen(blocks: readonly OpenTokens[]): Promise<OpenTokens | null> {
   for (const tokens of blocks) {
     try {

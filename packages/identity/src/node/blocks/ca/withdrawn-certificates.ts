@@ -1,7 +1,9 @@
 // Revokes single certificates of a node that stays a member: after a change of its role, when a join withholds one, and
 // when its record has no room for a further one. So each valid certificate is either in the record or revoked.
 //
-// `evolveCa` revokes them too, as release 0.7 does, but it cannot refuse, and knows only the stored time.
+// `evolveCa` also revokes certificates when it applies a stored event, as release 0.7 does. But it cannot refuse when
+// the book of evictions is full, and knows only the stored time. So these decisions come first.
+// `past` is a time that has certainly passed, even if the clock is ahead.
 
 import { IdentityError } from '../../../errors.ts'
 import type { EvictionReason } from '../../../eviction/eviction.ts'
@@ -17,7 +19,7 @@ import { type CaEvent, type CaState, type CaTimes, isNeedless } from './ca-event
 // Limit (Members): evictions at which no renewal may replace a valid certificate | $ | `EVICTIONS_FULL`
 const MAX_BEFORE_RENEWAL: number = 15 * 2 ** 16
 
-/** The book is searched for needless entries whenever it has grown by this many. */
+/** The book is searched for needless entries, which revoke expired certificates, whenever it grows by this many. */
 const CLEANUP_STEP = MAX_EVICTIONS / 16
 
 /**

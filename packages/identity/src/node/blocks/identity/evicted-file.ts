@@ -1,4 +1,5 @@
 // Reads and extends `identity.evicted`, which has a line `NODE CLUSTER` for each eviction that a server has seen.
+// With it, the server still refuses those nodes after its CA was restored from an older backup.
 // Operators edit this file, so the reader accepts what an editor makes of it.
 
 import { constants, type FileHandle, open } from 'node:fs/promises'

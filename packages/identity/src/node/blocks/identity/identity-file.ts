@@ -16,7 +16,7 @@ import type { PendingKey } from '../../keys/next-key.ts'
 import type { TlsIdentity } from '../../tls/tls-options.ts'
 import { type Credentials, credentialsOf } from '../credentials.ts'
 
-/** Release 0.7 neither writes nor reads it. */
+/** The requests of an expired node, kept so that a retry sends the same text. Release 0.7 ignores them. */
 interface Returns {
   readonly returns?: readonly string[] | undefined
 }
@@ -27,7 +27,7 @@ export interface HostPair {
   readonly key: string
 }
 
-/** Release 0.10 neither writes nor reads it. */
+/** The certificate for the machine's host names. Release 0.10 neither writes nor reads it. */
 interface Host {
   /** The last host certificate. Null removes it, because a store keeps each field that a record leaves out. */
   readonly host?: HostPair | null | undefined
@@ -43,7 +43,7 @@ export interface IdentityRecord extends Host {
   readonly previous: Credentials | null
   /** The roots that rotations have replaced, in PEM. A program may still pass a token or a bundle with one of them. */
   readonly formerRoots: readonly string[]
-  /** The result of `addKeyLink`. It leads from former keys of the node to the key of `credentials`. */
+  /** The signatures by which each former key has named the next. They prove the node to a restored CA. */
   readonly keyLinks: Uint8Array
 }
 
@@ -125,7 +125,7 @@ function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '',
 
 /**
  * The key file holds the credentials. Before the first certificate, it holds the key and the companion `request`.
- * The companion `more` has the other fields as JSON, encrypted by the key wrapper.
+ * A companion is a named extra field of that file. `more` has the other fields as JSON, encrypted by the key wrapper.
  */
 async function openInDirectory(block: Block): Promise<IdentityFile> {
   const files = filesInHeldDirectory()

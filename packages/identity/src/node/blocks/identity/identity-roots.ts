@@ -1,4 +1,5 @@
-// The part of a machine in a root rotation: it trusts the new root, and confirms it after its renewal.
+// The part of a machine in a root rotation. It learns of the new root from a signed eviction list, trusts it, and
+// confirms it after its renewal. The CA waits for that confirmation before it drops the old root.
 
 import { emitWarning, systemClock } from '@leastwise/base/node'
 import { parseCertificate } from '../../../certificate/certificate.ts'
@@ -36,6 +37,8 @@ export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, 
 }
 
 /**
+ * Warns a machine that has joined with a further root, which it may then trust for ever.
+ *
  * No list removes a root that follows the CA's own, because it may be the next one. A machine cannot tell that from an
  * old root in the wrong place: a list names no former roots, and a new root is backdated.
  */
@@ -51,7 +54,7 @@ export function warnOfLaterRoots(joined: Credentials): void {
  * Returns the roots to trust after a verified list. A new root counts only if a trusted root has cross-signed it. The
  * root of the machine's own certificate is never dropped.
  *
- * @param listedPem - The result of `decodeListRoots`.
+ * @param listedPem - The roots in the list: the current one, and in a rotation the new one and its cross-signed copy.
  */
 export async function rootsInList(listedPem: string, credentials: Credentials, now: number): Promise<Roots> {
   const unchangedRoots = { trustBundle: credentials.trustBundle, nextRoot: null }

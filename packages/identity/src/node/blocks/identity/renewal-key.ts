@@ -22,7 +22,7 @@ export interface RenewalKeyParts {
   readonly hasCa: boolean
 }
 
-/** Returns the key of the next certificate, and the key links that lead to it. */
+/** Returns the key of the next certificate, and the key links: signatures by which each key has named the next. */
 export type ChooseKey = (nextKey: NextKey, now: number) => Promise<{ key: PendingKey; keyLinks: Uint8Array }>
 
 /** No server accepts a certificate from a time at which the clocks were ahead. The previous one may still be valid. */

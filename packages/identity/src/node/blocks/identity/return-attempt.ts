@@ -1,5 +1,8 @@
 // How an expired node asks for a certificate without a token. It first sends a short request with its newest key link.
 // If that fails, it sends a long one with all links, which a CA needs after a restore.
+//
+// A key link is the signature by which a former key of the node has named its next key. It proves the node, because TLS
+// refuses an expired certificate.
 
 import { asError, equalBytes, errorCodeOf, saysEvicted } from '@leastwise/base'
 import { lastKeyLinkOf } from '../../../recovery/key-links.ts'

@@ -1,5 +1,8 @@
 // A machine with `url` asks its server for the list of evictions about once a minute. It sends the mark of its last list,
 // and gets only what is new. When its list has become stale, it turns to another server.
+//
+// A mark is the server's name for one version of the list, and travels in the field `held`. An eviction is lost if an
+// earlier list had it and a later one lacks it, as after a restore of the CA.
 
 import { asError, type Clock, createBackoff, createDeadline, errorCodeOf, readMonotonic } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
