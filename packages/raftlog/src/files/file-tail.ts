@@ -23,6 +23,7 @@ interface FileTail {
   readonly cut: () => Promise<boolean>
 }
 
+/** `ahead` has the file's calls for preallocation. A storage that cannot preallocate lacks it. */
 export function createFileTail({ ahead }: AppendHandle, reusedFile: SpareFile | null): FileTail {
   const blockBytes = ahead?.blockBytes ?? 1
   let oldContentEnd = reusedFile?.sizeBytes ?? 0

@@ -75,6 +75,7 @@ export async function createSealedFile(
   const reusedFile = spare !== null && hasNewGeneration({ salt }, spare.life) ? spare : null
   const oldGeneration = reusedFile?.life ?? null
   const keyId = Uint8Array.from(keyIdText.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16))
+  // `over` is the generation of the frames that this file overwrites, and `life` is that of its own frames.
   const header: FileHeader = { ...headerFields, keyId, salt, over: oldGeneration, clusterId, logId }
   const key = await log.keys.fileKey(keyIdText, fileKeyContext(header, suite))
   const encodedHeader = encodeHeader(header, key, suite)

@@ -1,5 +1,5 @@
-// Begins a segment file. It gets its final name only with its first frames in it, so a crash leaves all of them or
-// none.
+// Begins a segment, one file in the chain that makes up a log. It gets its final name only with its first frames
+// (encrypted records) in it, so a crash leaves all of them or none.
 
 import { formatHex } from '@leastwise/base'
 import { segmentName } from '../format/file-names.ts'

@@ -90,6 +90,7 @@ export function openSegments(log: LogContext, start: SegmentsStart, segmentBytes
           await removeResealed(log, resealedFiles, snapshot)
           return refused
         }
+        // The new files now take the place of those under the former key.
         await takeNextFiles(log)
         await active()?.close()
         for (const file of resealedFiles.slice(0, -1)) await file.close()
@@ -103,6 +104,7 @@ export function openSegments(log: LogContext, start: SegmentsStart, segmentBytes
         const isBlank = newestFile.header.index > terms.last().index
         enter(newestFile, earlierSegments, isBlank)
       }
+      // This removes the spare files, which still have data under the former key.
       await spares.drop([])
       return null
     },

@@ -1,5 +1,7 @@
 // Creates or opens an encrypted log: it locks the directory, unwraps the data key, and verifies the files. With a
 // rollback anchor, it also proves that they are no older copy. Only then does `live-log.ts` take calls.
+//
+// The anchor is a record outside the directory of how far the log has come. `guard` compares the files with it.
 
 import { copyArgument } from '@leastwise/base'
 import { type AnchorGuard, openAnchorGuard } from '../anchor/anchor-guard.ts'

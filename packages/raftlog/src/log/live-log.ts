@@ -20,7 +20,9 @@ export interface LiveLogParts {
   readonly log: LogContext
   readonly segments: Segments
   readonly snapshot: KeptSnapshot | null
+  /** The incomplete last write that the opening has cut off, if any. */
   readonly repair: Repair | null
+  /** Yields to the event loop before a write, so that other appends can join it. */
   readonly turn: () => Promise<void>
   readonly unlock: () => Promise<void>
 }

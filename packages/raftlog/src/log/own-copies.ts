@@ -9,7 +9,7 @@ import type { HardState } from '../format/hard-state.ts'
 export const copyState = <State extends HardState | null | undefined>(state: State): State =>
   state && { ...state, term: state.term, vote: state.vote, commit: state.commit }
 
-/** Copies a snapshot, unless it is handed over. `wipe` overwrites only a copy. */
+/** Copies a snapshot, unless our own code has made it and never changes it. `wipe` overwrites only a copy. */
 export function copySnapshot(snapshot: Snapshot): Snapshot & { readonly wipe: () => void } {
   const { index, term, data } = snapshot
   const logData = isHandedOver(snapshot) ? data : copyBytes(data)

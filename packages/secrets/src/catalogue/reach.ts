@@ -69,7 +69,7 @@ export function checkReach(reach: Reach): Reach {
   return { ...(zones === undefined ? {} : { zones }), ...(services === undefined ? {} : { services }) }
 }
 
-/** A quick test for the letters of each name, which spares most fields the full comparison. */
+/** Matches the fields that could be a misspelt `zones` or `services`. Most fields then need no full comparison. */
 const MAY_SPELL = { zones: /^[zones]{4,5}$/i, services: /^[services]{7,8}$/i } as const
 
 const sortedLettersOf = (name: string): string => name.toLowerCase().replace(/s$/, '').split('').sort().join('')

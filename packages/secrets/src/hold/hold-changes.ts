@@ -3,6 +3,8 @@
 // - A value is wiped when the server removes or replaces it, and when its last task goes.
 // - An older version never replaces a newer one, so a server with old data cannot bring a former value back.
 // - A task that has ended on this worker gets no access again while the server still lists it.
+//
+// The hold is the worker's memory of its tasks and their secret values.
 
 import type { AssignmentChange, AssignmentSet } from '../assignments/assignment-set.ts'
 import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'

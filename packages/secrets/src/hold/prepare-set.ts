@@ -1,5 +1,5 @@
-// The steps of applying an assignment set that can fail. They run before the hold changes, so a refused set has no
-// effect.
+// A worker applies each assignment set (the server's list of changes) to its hold (its tasks and values in memory).
+// These are the steps that can fail. They run before the hold changes, so a refused set has no effect.
 
 import type { AssignmentSet } from '../assignments/assignment-set.ts'
 import type { AssignedSecret, AssignedTask } from '../assignments/assignments.ts'
@@ -26,6 +26,8 @@ export function prepareSet(state: State, set: AnySet): PreparedSet {
   const { listedSecrets, taskCounts } = state
   const touchedTasks = findTouchedTasks(state, set)
 
+  // The id `db.next` may be a secret of its own, or the next value of `db`. That depends on which secrets are granted
+  // after this set, so the tasks of each secret are counted first.
   const newCounts = new Map<string, number>()
   const countOf = (secretId: string): number => newCounts.get(secretId) ?? taskCounts.get(secretId) ?? 0
   for (const [taskId, secretIds] of touchedTasks) {

@@ -1,5 +1,8 @@
 // Decides which value a task reads from a hold. A task gets only values of the secrets that its grant names. A task
 // with a pinned value gets only that one, and never the value that the other tasks share.
+//
+// The hold is the worker's memory of its values. A pinned value is one version for one task, with the id `SECRET.TASK`.
+// During a rotation, the second valid value has the id `SECRET.next` or `SECRET.previous`.
 
 import type { AssignedTask } from '../assignments/assignments.ts'
 import { secretIdOf } from '../assignments/value-id.ts'

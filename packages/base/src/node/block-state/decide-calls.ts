@@ -18,9 +18,9 @@ export interface Decision<State, Event> {
 }
 
 export interface Call<State, Event> {
-  /** Null for a read without housekeeping. */
+  /** Returns the call's events. A read has one only if it also stores housekeeping events. */
   readonly decide: Decide<State, Event> | null
-  /** A read never depends on a write that is in doubt. */
+  /** A read need not wait to learn whether an earlier, failed write was stored after all. */
   readonly isRead: boolean
   readonly resolve: (state: State) => void
   readonly reject: (error: unknown) => void

@@ -63,6 +63,7 @@ export const encodeRecord = ({ line, key }: FileHeader, number: number, json: st
 
 /** Returns the pieces of a state file whose only record has these events. */
 export async function encodeStateFile({ line, key }: FileHeader, events: readonly unknown[]): Promise<Buffer[]> {
+  // The record is only the list, with no text before or after it.
   const box = Buffer.concat(await sealList(key, ['', events, ''], `${line} 0`))
   const starts = Array.from({ length: Math.ceil(box.length / BASE64_STEP) }, (_, at) => at * BASE64_STEP)
   const pieces: Buffer[] = []

@@ -34,7 +34,10 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
   readonly isRolledBack: () => boolean
 }
 
-/** A refusal would stop a rolling restart, in which the key may change in both directions. */
+/**
+ * With a pair of unlock keys, a thief of the former key could forge a snapshot. So a change of the key gives a warning.
+ * A refusal would stop a rolling restart, in which the key may change in both directions.
+ */
 function warnOfOtherKey({ name, formerWrapper }: Block, before: Position, { header }: Position): void {
   if (formerWrapper() === null || header.wrapper === before.header.wrapper) return
   emitWarning(
@@ -123,6 +126,7 @@ export function createStoreReader<State, Event>(
     isFailing: () => isFailing,
     isRolledBack: () => rollbackError !== null,
     listen: changed.listen,
+    // The last time at which the state is known to be current. While reads succeed, that time has no end.
     currentUntil: () => {
       if (isBehind) return -Infinity
       return isFailing ? lastReadAt : Infinity

@@ -1,5 +1,5 @@
 // A driver may change the bytes of a record, and a column may cut a long one, while `append` still reports success. The
-// older records are then the only whole state. So a trim first reads back the records that replace them.
+// older records are then the only whole state. So a trim, which deletes them, first reads back their replacement.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { reasonOfStoreFailure } from '../../errors/failure-reason.ts'

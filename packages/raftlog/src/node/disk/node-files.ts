@@ -121,6 +121,7 @@ export function nodeFiles(directory: string): LogFiles {
     enter: async ({ create }) => await enterDirectory(directory, create),
     lock: async () => {
       const lock = await guarded(async () => await lockDirectory(directory))
+      // A lock is inherited if its last holder has died, or has had a failed flush.
       isInDoubt = lock.isInherited
       const release = async (): Promise<void> => {
         takeoverWatch = undefined

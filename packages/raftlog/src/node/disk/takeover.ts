@@ -13,7 +13,7 @@ export interface TakeoverWatch {
    * Throws after a takeover. The new holder locks before it reads, so it has each write that precedes a passed check.
    */
   readonly check: () => void
-  /** Call it before each own rename. */
+  /** Call it before each own rename, so that this writer's new segment is not taken for that of another. */
   readonly renaming: (from: string, to: string) => void
 }
 

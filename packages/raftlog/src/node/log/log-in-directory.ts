@@ -49,7 +49,7 @@ async function refuseUnlockKeyIfNotLocked(options: LogOptions): Promise<void> {
   )
 }
 
-/** A marker file that exists while a log is being created. */
+/** This file exists while a log is being created. It tells an interrupted creation from a log that has lost files. */
 const CREATION_MARKER_FILE = 'creating'
 
 /** Creates the log, unless the directory has the remains of one whose creation was completed. */
@@ -90,7 +90,7 @@ async function openOrCreateLog(directory: string, options: LogOptions): Promise<
   }
 }
 
-/** A log that is open only for reading has no lock file. Its process listens on this socket instead. */
+/** A log that is open only for reading has no lock file. Its process keeps others out by listening on this socket. */
 const READER_SOCKET = 'reader.sock'
 
 function createReaderSocket(directory: string): Record<'listen' | 'unlisten', () => Promise<void>> {

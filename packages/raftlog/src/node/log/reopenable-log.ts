@@ -54,7 +54,10 @@ function createReadOnlyFiles(directory: string): LogFiles {
   }
 }
 
-/** Verifies the log against the anchor. The anchor does not move, because the newest entries may not be durable. */
+/**
+ * Verifies the log against its rollback anchor, the outside record of how far the log has come. The anchor does not
+ * move, because the newest entries may not be durable.
+ */
 const openForReading = async ({ anchoring, keys, ...options }: LogOptions): Promise<SealedLog> =>
   await openLog({
     ...options,

@@ -1,5 +1,8 @@
 // The message from `secrets.assignments` to `receiveSecrets`. A worker refuses an answer that is for another node, has
 // an unsafe task id, or continues another cursor than its own.
+//
+// A set lists the node's tasks and values, or only their changes since the set that the worker's cursor names. The mark
+// of a list of evictions names its version, so that the next list needs only the new entries.
 
 import { isBytes } from '@leastwise/base'
 import type { AssignmentSet } from '../../assignments/assignment-set.ts'

@@ -1,5 +1,7 @@
 // Emits the audit events `secrets-sent` and `secrets-received`. Both list all secrets of the node, also if the response
 // has only the changes. A receipt is a poll in which the worker says that its files have the current values.
+//
+// A view lists the tasks and the versions of secrets that a node should hold. Its hash changes with them.
 
 import type { NodeView } from './node-view.ts'
 import { holdsView, type PollRequest } from './poll-request.ts'

@@ -6,6 +6,7 @@ import { decideSecrets, type SecretsState, type StoredEvent } from './secrets-st
 export type TaskEnd = Extract<EventFacts, { event: 'task-ended' }>
 type Task = Pick<TaskEnd, 'nodeId' | 'taskId'>
 
+/** The end of a task whose node is evicted or gone, and so can report no outcome. */
 export const orphaned = (task: Task): TaskEnd => ({ event: 'task-ended', ...task, state: 'orphaned', exitCode: null })
 
 /** Reads one of a worker's `exitCodes`. A worker of release 0.8 sends none, and that is no success. */

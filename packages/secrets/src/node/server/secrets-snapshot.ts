@@ -1,4 +1,5 @@
-// Encodes the whole state of `openSecrets`. Each removal writes a snapshot, so each secret and grant is encoded only once.
+// Encodes the whole state of `openSecrets`. The removal of a secret writes such a snapshot, to erase the value from the
+// storage. To keep that fast, the JSON of each unchanged secret and grant is cached.
 
 import { eventOfTask, eventsOfSecret } from '../../catalogue/catalogue-history.ts'
 import type { CataloguedSecret, GrantedTask } from '../../catalogue/catalogue-parts.ts'

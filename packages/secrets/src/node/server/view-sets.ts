@@ -1,5 +1,8 @@
 // Turns the view of a node into the assignment set that is sent to it. Each value in a set belongs to a secret of that
 // view. So whatever cursor a worker sends, an incremental set has no value that its complete set lacks.
+//
+// A view lists the tasks and the versions of secrets that a node should hold, without values. A set adds the values. A
+// cursor is the hash of the view that the worker says it holds.
 
 import { type AssignmentChange, type AssignmentSet, completeSet } from '../../assignments/assignment-set.ts'
 import { partsOf } from '../../catalogue/catalogue-state.ts'

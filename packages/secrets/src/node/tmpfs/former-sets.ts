@@ -58,7 +58,7 @@ export async function redirectSet(work: SetWork, formerSet: string): Promise<voi
   await followNames(work, [...sets.redirected, ...sets.free])
 }
 
-/** Takes its name from an old value. A name that the task knows then leads to the current value. */
+/** Unlinks the file of an old value. If the task knows its name, that name becomes a link to the current value. */
 function unlinkValue(setPath: string, name: string): void {
   if (isReservedName(name)) {
     unlinkSync(`${setPath}/${name}`)

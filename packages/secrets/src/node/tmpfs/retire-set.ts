@@ -25,6 +25,8 @@ export function prepareRetirement(sets: TaskSets, formerSet: string, newFiles: r
     if (isWiped) return
     if (!isAnnounced) {
       const areNewFilesCurrent = sets.names === namesAfterExchange
+      // Some watchers notice only a file that is written again. That unlinks its first copy without overwriting it, so
+      // it is done only for a caller that accepts this.
       const rewritableFiles = unlinkOnly && areNewFilesCurrent ? newFiles : null
       // A failure of these events must not keep an old value.
       await announceSet(work, formerSet, rewritableFiles).catch(() => undefined)

@@ -1,3 +1,5 @@
+// Decides which version of a secret counts as newer in the hold, a worker's memory of its values.
+//
 // The hold refuses a value with a lower version than its own, because that comes from a restored server. But the next
 // `put` must count, even if a wrong clock or a dishonest server has made the held version far too high. So the hold
 // gets local numbers: one falls when the server's version falls, and exceeds all others when that version rises again.

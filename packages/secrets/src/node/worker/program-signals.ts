@@ -1,3 +1,5 @@
+// An isolated program may run below wrapper processes. This file makes a host's signal reach the program itself.
+
 import type { IsolationLevel } from '../isolation/isolation-capabilities.ts'
 import { flatten, programsOf } from '../processes/process-tree.ts'
 import type { RunningTask } from '../processes/start-task.ts'

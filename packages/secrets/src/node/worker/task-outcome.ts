@@ -21,7 +21,10 @@ export interface OutcomeRecord {
   readonly adopted: () => void
   readonly runFailed: (error: unknown) => void
   readonly read: () => Outcome
-  /** The reason why the failure may not be the task's own. */
+  /**
+   * Why the failure may not be the task's own: a stop signal from outside, or a failed setup of each program.
+   * The caller then checks whether the worker is stopping, or the machine is broken.
+   */
   readonly doubt: () => 'interrupted' | 'unstarted' | undefined
 }
 

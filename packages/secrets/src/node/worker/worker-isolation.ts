@@ -44,6 +44,7 @@ async function probeMachine(tmpfs: string | undefined, signal: AbortSignal): Pro
   try {
     await root.restore()
     const { capabilities, stderr } = await probeLevels(root.mount, signal)
+    // The strongest level comes first. At `directory`, all tasks have one user, and can read each other's files.
     if (capabilities.levels[0] === 'directory') throw cannotIsolate(isRoot, stderr)
     return { capabilities, root }
   } catch (error) {
