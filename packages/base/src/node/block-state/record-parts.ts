@@ -95,7 +95,12 @@ interface Attempt {
   seenAt: number
 }
 
-/** A driver that repeats an append reports a stored part as refused. That part is then read, and no trim checks it. */
+/**
+ * Whether the store has changed or cut a part that this process has sent.
+ *
+ * Before older records are deleted, `verified-trim.ts` checks only the appends that were reported as stored. A driver
+ * that repeats an append reports a stored part as refused, so that part must be compared here.
+ */
 function hasChangedPart(attempt: Attempt | undefined, sentParts: readonly Uint8Array[]): boolean {
   return sentParts.some((sentPart, partNumber) => {
     const storedPart = attempt?.parts[partNumber]

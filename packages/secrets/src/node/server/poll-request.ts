@@ -3,6 +3,8 @@
 // - `tag` is `HASH.NUMBER`: the hash of the node's view, and the number of the list of evictions.
 // - `held` is `tag`, with the mark of that list in place of the end of the hash. The next list can then be shorter.
 //
+// Both have the same form, because a host's own route may check the form of `after`.
+//
 // A view lists the node's tasks and the versions of their secrets. A mark names one version of the list of evictions.
 
 import type { NodeView } from './node-view.ts'

@@ -1,9 +1,13 @@
-// A decision on secrets may need the zones of nodes, which only the CA knows. Decisions are synchronous, so the nodes
-// are read first.
+// A decision on secrets may need to know whether a node is still a member, and its zone. Only the CA knows that.
+// Decisions are synchronous, so the nodes are read first.
 
 import type { SecretsCa } from './secrets-types.ts'
 
-/** Returns null for a node that the CA does not have, and undefined if the CA was not asked for it. */
+/**
+ * Returns null for a node that the CA does not have. A decision may release the tasks of such a node.
+ *
+ * Returns undefined if the CA was not asked, because the node got its task after the read. That task keeps its grant.
+ */
 export type FindNode = (nodeId: string) => { readonly zone?: string | undefined } | null | undefined
 
 /** Asks the CA for the nodes of these tasks, so that a decision can look them up without waiting. */

@@ -84,7 +84,12 @@ function isTokenOfAnotherCa(token: string | Uint8Array, bundles: readonly string
   }
 }
 
-/** Says how many roots that the options name are unknown to the machine. It knows its former roots too. */
+/**
+ * Says how many roots that the options name are unknown to the machine. It knows its former roots too.
+ *
+ * `all` suggests another CA. But an expired machine may have missed a root rotation, so both `all` and `some` are a
+ * reason for it to join again.
+ */
 export function unknownRootsIn(
   { token, trustBundle: source }: Joining,
   { trustBundle }: Credentials,
