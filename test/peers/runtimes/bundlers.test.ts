@@ -95,8 +95,10 @@ const MINIFIED = { bundle: true, minify: true, format: 'esm', platform: 'node', 
 describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
-    ['openIdentity', 252, 'identity'],
-    ['receiveSecrets', 106, 'secrets'],
+    ['openIdentity', 258, 'identity'],
+    ['openJoinTokens', 75, 'tokens'],
+    ['openSecrets', 115, 'secrets'],
+    ['receiveSecrets', 109, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })

@@ -86,8 +86,13 @@ export async function awaitUnlessAborted<T>(work: Promise<T>, signal: AbortSigna
   const aborted = new Promise<never>((_resolve, reject) => {
     fail = reject
   })
-  using _listener = onAbort(signal, () => fail(signal.reason))
-  return await Promise.race([work, aborted])
+  // `using` would add its helper of 1 kB to the bundle of each worker.
+  const listener = onAbort(signal, () => fail(signal.reason))
+  try {
+    return await Promise.race([work, aborted])
+  } finally {
+    listener[Symbol.dispose]()
+  }
 }
 
 /**

@@ -1,7 +1,7 @@
 import { checkStringOrNumber } from '../arguments/argument-checks.ts'
 import { concatBytes } from './bytes.ts'
 
-const encoder = new TextEncoder()
+const encoder = /* @__PURE__ */ new TextEncoder()
 
 // These functions encode an unsigned integer of 8, 16, 32 or 64 bits in big-endian order.
 export const u8 = (value: number): Uint8Array => Uint8Array.of(value)

@@ -1,4 +1,4 @@
-const DIGITS = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0))
+const DIGITS = /* @__PURE__ */ Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0))
 const high = (byte: number): number => DIGITS[byte >> 4] ?? 0
 const low = (byte: number): number => DIGITS[byte & 0x0f] ?? 0
 

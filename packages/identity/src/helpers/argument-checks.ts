@@ -39,8 +39,11 @@ export const checkZone: Check = textCheck(
   'a zone of up to 40 characters of a-z, 0-9 and inner hyphens, a letter first',
   isZone,
 )
-export const checkSpiffeId: Check = textCheck('a SPIFFE ID, as parseSpiffeId accepts it', isSpiffeId)
-export const checkTrustDomain: Check = textCheck('a trust domain, as parseTrustDomain accepts it', isTrustDomain)
+export const checkSpiffeId: Check = /* @__PURE__ */ textCheck('a SPIFFE ID, as parseSpiffeId accepts it', isSpiffeId)
+export const checkTrustDomain: Check = /* @__PURE__ */ textCheck(
+  'a trust domain, as parseTrustDomain accepts it',
+  isTrustDomain,
+)
 
 export const checkSigner = (signer: unknown): void =>
   checkShape(

@@ -14,7 +14,10 @@ export interface Membership {
 }
 
 /** A cluster without nodes. */
-export const noMembers: Membership = { nodes: emptyShardedMap(), evictions: emptyShardedMap() }
+export const noMembers: Membership = {
+  nodes: /* @__PURE__ */ emptyShardedMap(),
+  evictions: /* @__PURE__ */ emptyShardedMap(),
+}
 
 const byText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)
 
@@ -35,7 +38,7 @@ export function listNodes({ nodes }: Membership): readonly NodeRecord[] {
   return [...list]
 }
 
-const unsignedNodesPerRow = perRow((nodes: readonly NodeRecord[]) =>
+const unsignedNodesPerRow = /* @__PURE__ */ perRow((nodes: readonly NodeRecord[]) =>
   nodes.filter(({ status }) => status === 'pending' || status === 'renew'),
 )
 

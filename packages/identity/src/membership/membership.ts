@@ -152,7 +152,7 @@ function prune(state: Membership, now: number): readonly MembershipEvent[] {
   return events
 }
 
-const CHECKS: CommandChecks<MembershipCommand> = {
+const createChecks = (): CommandChecks<MembershipCommand> => ({
   admit: {
     nodeId: checkNodeId,
     role: checkRole,
@@ -179,7 +179,8 @@ const CHECKS: CommandChecks<MembershipCommand> = {
   'set-role': { nodeId: checkString, role: checkRole, now: checkEpochMs },
   evict: { nodeId: checkString, reason: checkStringOrNumber, now: checkEpochMs, until: optional(checkComparableTime) },
   prune: { now: checkComparableTime },
-}
+})
+const CHECKS = /* @__PURE__ */ createChecks()
 
 function decide(state: Membership, givenCommand: MembershipCommand): readonly MembershipEvent[] {
   const command = checkCommand(givenCommand, CHECKS)

@@ -83,7 +83,7 @@ function serialsOf(nodes: readonly NodeRecord[]): ReadonlySet<string> {
   }
   return serials
 }
-const serialsPerRow = perRow(serialsOf)
+const serialsPerRow = /* @__PURE__ */ perRow(serialsOf)
 
 /** Whether another node has a certificate with this serial number. */
 const isSerialOfOtherNode = ({ nodes }: Membership, serial: string, nodeId: string): boolean =>

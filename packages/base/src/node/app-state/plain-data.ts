@@ -131,7 +131,7 @@ export function parseTagged(text: string): unknown {
   return mayHaveTag(text) ? fromJson(json) : json
 }
 
-const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const UTF8 = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 export function encodePlainData(value: unknown): Uint8Array {
   return new TextEncoder().encode(stringifyTagged(value))
@@ -158,8 +158,13 @@ export function decodePlainData(bytes: Uint8Array, Refusal: RecordErrorClass): u
   throw unreadableRecordError(Refusal)
 }
 
-const [QUOTE, BACKSLASH, COMMA] = Buffer.from('"\\,')
-const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const COMMA = 0x2c
+const OPEN_LIST = 0x5b
+const CLOSE_LIST = 0x5d
+const OPEN_OBJECT = 0x7b
+const CLOSE_OBJECT = 0x7d
 
 /**
  * Encodes an array item by item, with the same result as {@link encodePlainData}. Encoding the whole array at once

@@ -6,11 +6,13 @@ import { type Processes, sendSignal } from './task-processes.ts'
 const namesIn = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/))
 
 /** Programs that start another command. Many of them catch a signal only to forward it, or to end the command. */
-const LAUNCHERS = namesIn(`bwrap catatonit chronic concurrently cross-env doas docker-init dotenv dotenvx dumb-init
+const LAUNCHERS =
+  /* @__PURE__ */ namesIn(`bwrap catatonit chronic concurrently cross-env doas docker-init dotenv dotenvx dumb-init
   flock gtimeout npm-run-all run-p run-s runuser script setsid strace su sudo time timeout tini tini-static tsx unshare
   uv uvx watch xargs`)
 /** Programs that only wait, or pass text on. They have nothing to reload. */
-const HELPERS = namesIn(`awk cat cronolog cut egrep gawk grep gzip head inotifywait jq logger mawk multilog pv
+const HELPERS =
+  /* @__PURE__ */ namesIn(`awk cat cronolog cut egrep gawk grep gzip head inotifywait jq logger mawk multilog pv
   rotatelogs s6-log sed sleep sort svlogd systemd-cat tail tee tr ts uniq wc xz yes zstd`)
 /** These shells catch a signal only if a script sets a trap. Other shells also catch signals without a trap. */
 const CATCHES_ONLY_FOR_TRAPS = /^-?(?:a|ba|da)?sh$/

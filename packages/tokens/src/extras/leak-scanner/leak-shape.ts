@@ -17,7 +17,7 @@ const MAX_SHARE_CHARS = 108
 const DIGEST_PREFIX_DIGITS = 8
 
 /** The length of the longest token, key or key share, in characters. */
-export const MAX_LEAK_CHARS: number = Math.max(MAX_JOIN_TOKEN_CHARS, MAX_SHARE_CHARS)
+export const MAX_LEAK_CHARS: number = /* @__PURE__ */ Math.max(MAX_JOIN_TOKEN_CHARS, MAX_SHARE_CHARS)
 
 /** The kind of secret that was leaked. */
 export type LeakKind = 'join-token' | 'unlock-key' | 'unlock-key-share'
