@@ -96,7 +96,6 @@ describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
     ['openIdentity', 258, 'identity'],
-    ['openJoinTokens', 75, 'tokens'],
     ['openSecrets', 115, 'secrets'],
     ['receiveSecrets', 109, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {

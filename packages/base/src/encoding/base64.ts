@@ -1,15 +1,10 @@
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const PAD = 0x3d
-const CODES = /* @__PURE__ */ Uint8Array.from(ALPHABET, (letter) => letter.charCodeAt(0))
+const CODES = Uint8Array.from(ALPHABET, (letter) => letter.charCodeAt(0))
 // Marks an invalid character. Valid values are below 64, so this bit survives a bitwise OR with them.
 const NO_LETTER = 0x80
-const VALUES = /* @__PURE__ */ tabulateValues()
-
-function tabulateValues(): Uint8Array {
-  const values = new Uint8Array(256).fill(NO_LETTER)
-  for (const [value, code] of CODES.entries()) values[code] = value
-  return values
-}
+const VALUES = new Uint8Array(256).fill(NO_LETTER)
+for (const [value, code] of CODES.entries()) VALUES[code] = value
 
 /** Returns the length of the padded base64 encoding of `length` bytes. */
 export const base64Length = (length: number): number => Math.ceil(length / 3) * 4
