@@ -108,7 +108,7 @@ export const returnAfterExpiry: readonly Scenario[] = [
     },
   },
   {
-    situation: 'A worker starts after the grace period.',
+    situation: "A worker's certificate has been expired for longer than the grace period.",
     lastsMs: LIFETIME_MS + 7 * DAY + HOUR,
     run: async (side) => {
       await expire(side, 7 * DAY + HOUR)
