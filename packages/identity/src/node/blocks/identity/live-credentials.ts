@@ -79,8 +79,7 @@ export function createLiveCredentials(
     takeOver: () =>
       inTurn(async () => {
         const hasChanged = await file.takeOver?.(current.nodeId)
-        if (hasChanged !== true) return false
-        const storedCredentials = file.record().credentials
+        const storedCredentials = hasChanged === true ? file.record().credentials : null
         if (storedCredentials === null || storedCredentials.serial === current.serial) return false
         const { trustBundle, nextRoot: listedNextRoot } = await evictions.rootsFor(storedCredentials)
         isRootStored = trustBundle === storedCredentials.trustBundle
