@@ -29,53 +29,89 @@ const JOBS = 20_000
 const jobOf = (at: number) => ({ id: `job${at}`, state: 'running', note: 'v'.repeat(100), at })
 type StoredJob = ReturnType<typeof jobOf>
 
-/** SQLite blocks its caller. Reopening loads all jobs. */
-async function* compareJournal(directory: string, name: string, effort: Effort): AsyncGenerator<Row, void, void> {
-  const sides = (ours: Side['call'], theirs: Side['call'], atMost?: number): readonly Side[] => [
-    { name: 'leastwise', pid: process.pid, call: ours },
-    { name, pid: process.pid, call: theirs, ...(atMost === undefined ? {} : { atMost }) },
-  ]
-  const [unlockKey, path] = [generateUnlockKey(), join(directory, 'jobs.db')]
-  const evolve = (jobs: Map<string, StoredJob>, job: StoredJob) => jobs.set(job.id, job)
-  const open = async () =>
-    await openJournal({
-      directory: join(directory, 'journal'),
-      unlockKey,
-      initial: new Map<string, StoredJob>(),
-      evolve,
-    })
-  const journal = await open()
-  const database = openSqlite(name, path).exec(
-    'PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; CREATE TABLE jobs (id PRIMARY KEY, job)',
+const openJobs = async (directory: string, unlockKey: string) =>
+  await openJournal({
+    directory: join(directory, 'journal'),
+    unlockKey,
+    initial: new Map<string, StoredJob>(),
+    evolve: (jobs: Map<string, StoredJob>, job: StoredJob) => jobs.set(job.id, job),
+  })
+
+function openJobTable(directory: string, name: string) {
+  const database = openSqlite(name, join(directory, 'jobs.db')).exec(
+    'PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS jobs (id PRIMARY KEY, job)',
   )
   const insert = database.prepare('INSERT OR REPLACE INTO jobs VALUES (?, ?)')
-  const append = async (at: number): Promise<unknown> => await journal.append(jobOf(at))
   const store = (at: number): unknown => insert.run(`job${at}`, JSON.stringify(jobOf(at)))
-  for (let at = 0; at < JOBS; at += 500)
-    await Promise.all(Array.from({ length: 500 }, async (_, more) => await append(at + more)))
-  database.exec('BEGIN')
-  for (let at = 0; at < JOBS; at += 1) store(at)
-  database.exec('COMMIT')
-
-  yield* compare({ job: 'one append', calls: 500, callers: 1 }, sides(append, store, 2), effort)
-  const sixteenFrom = (at: number): number[] => Array.from({ length: 16 }, (_, more) => 16 * at + more)
-  const appendAll = async (at: number): Promise<unknown> => await Promise.all(sixteenFrom(at).map(append))
-  const storeAll = (at: number): void => {
+  const storeAll = (numbers: readonly number[]): void => {
     database.exec('BEGIN')
-    for (const each of sixteenFrom(at)) store(each)
+    for (const at of numbers) store(at)
     database.exec('COMMIT')
   }
-  yield* compare({ job: '16 appends in one commit', calls: 100, callers: 1 }, sides(appendAll, storeAll), effort)
+  return { store, storeAll, close: () => database.close() }
+}
+
+/** Both sides keep their files in one directory. `name` is the package of the peer. */
+interface Setup {
+  readonly directory: string
+  readonly name: string
+  readonly unlockKey: string
+}
+
+const numbersFrom = (first: number, length: number): number[] => Array.from({ length }, (_, more) => first + more)
+
+const sidesOf = (name: string, ours: Side['call'], theirs: Side['call'], atMost?: number): readonly Side[] => [
+  { name: 'leastwise', pid: process.pid, call: ours },
+  { name, pid: process.pid, call: theirs, ...(atMost === undefined ? {} : { atMost }) },
+]
+
+async function storeJobs({ directory, name, unlockKey }: Setup): Promise<void> {
+  const journal = await openJobs(directory, unlockKey)
+  for (let first = 0; first < JOBS; first += 500)
+    await Promise.all(numbersFrom(first, 500).map(async (at) => await journal.append(jobOf(at))))
   await journal.close()
-  database.close()
+  const table = openJobTable(directory, name)
+  table.storeAll(numbersFrom(0, JOBS))
+  table.close()
+}
+
+/** Both sides load all jobs. A journal opens fastest after a snapshot, and slowest just before the next one. */
+async function* compareReopening({ directory, name, unlockKey }: Setup, effort: Effort): AsyncGenerator<Row> {
   const load = (): unknown => {
-    const again = openSqlite(name, path)
-    const rows = again.prepare('SELECT * FROM jobs').all()
-    again.close()
+    const database = openSqlite(name, join(directory, 'jobs.db'))
+    const rows = database.prepare('SELECT * FROM jobs').all()
+    database.close()
     return new Map(rows.map(({ id, job }) => [id, JSON.parse(job!) as unknown]))
   }
-  const reopen = async (): Promise<void> => await (await open()).close()
-  yield* compare({ job: `reopening with ${JOBS} jobs`, calls: 1, callers: 1 }, sides(reopen, load, 5), effort)
+  const reopen = async (): Promise<void> => await (await openJobs(directory, unlockKey)).close()
+  const sides = sidesOf(name, reopen, load, 5)
+
+  // `lock` writes a snapshot.
+  const compacted = await openJobs(directory, unlockKey)
+  await compacted.lock({ unlockKey })
+  await compacted.close()
+  yield* compare({ job: `reopening after a snapshot of ${JOBS} jobs`, calls: 1, callers: 1 }, sides, effort)
+
+  // The next snapshot is due when the events are as large as the last one, which takes a few more appends than these.
+  const journal = await openJobs(directory, unlockKey)
+  for (let at = 0; at < JOBS; at += 1) await journal.append(jobOf(at))
+  await journal.close()
+  yield* compare({ job: `reopening after ${JOBS} more single appends`, calls: 1, callers: 1 }, sides, effort)
+}
+
+/** SQLite blocks its caller. */
+async function* compareAppends({ directory, name, unlockKey }: Setup, effort: Effort): AsyncGenerator<Row> {
+  const journal = await openJobs(directory, unlockKey)
+  const table = openJobTable(directory, name)
+  const append = async (at: number): Promise<unknown> => await journal.append(jobOf(at))
+  yield* compare({ job: 'one append', calls: 500, callers: 1 }, sidesOf(name, append, table.store, 2), effort)
+
+  const appendAll = async (at: number): Promise<unknown> => await Promise.all(numbersFrom(16 * at, 16).map(append))
+  const storeAll = (at: number): void => table.storeAll(numbersFrom(16 * at, 16))
+  const sides = sidesOf(name, appendAll, storeAll)
+  yield* compare({ job: '16 appends in one commit', calls: 100, callers: 1 }, sides, effort)
+  await journal.close()
+  table.close()
 }
 
 /** A journal in a directory beside SQLite, by the CPU time of this process. */
@@ -91,7 +127,10 @@ export const journal: Area = async function* (effort) {
     }
     const directory = diskDirectory()
     try {
-      yield* compareJournal(directory, name, effort)
+      const setup = { directory, name, unlockKey: generateUnlockKey() }
+      await storeJobs(setup)
+      yield* compareAppends(setup, effort)
+      yield* compareReopening(setup, effort)
     } finally {
       rmSync(directory, { recursive: true, force: true })
     }
