@@ -96,12 +96,21 @@ describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
     ['openIdentity', 258, 'identity'],
+    ['openJoinTokens', 75, 'tokens'],
     ['openSecrets', 115, 'secrets'],
     ['receiveSecrets', 109, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
+  })
+
+  it('of a whole worker has at most 350 kB', async () => {
+    const contents = `export { openIdentity } from '@leastwise/identity/node'
+      export { receiveSecrets } from '@leastwise/secrets/node'`
+    const stdin = { contents, resolveDir: import.meta.dirname }
+    const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
+    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(350_000)
   })
 })
 

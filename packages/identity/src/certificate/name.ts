@@ -23,7 +23,7 @@ export const ORGANIZATION = '2.5.4.10'
 export const ORGANIZATIONAL_UNIT = '2.5.4.11'
 export const COMMON_NAME = '2.5.4.3'
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const utf8 = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const lenient = new TextDecoder('utf-8', { ignoreBOM: true })
 
 // This table has a 1 for each character that a PrintableString may contain (X.680 section 41.4).
@@ -204,7 +204,7 @@ export function holderOf({ attributes }: DistinguishedName): Holder | null {
     : null
 }
 
-const O = encodeOid(ORGANIZATION)
+const O = /* @__PURE__ */ encodeOid(ORGANIZATION)
 const OU = encodeOid(ORGANIZATIONAL_UNIT)
 const CN = encodeOid(COMMON_NAME)
 

@@ -41,7 +41,7 @@ export const MAX_CRL_ENTRIES = 250_000
 
 const CRL_NUMBER = '2.5.29.20'
 const REASON_CODE = '2.5.29.21'
-const VERSION_2 = encodeUnsigned(Uint8Array.of(1))
+const VERSION_2 = 1
 const ENUMERATED = 0x0a
 
 function bytesOfHex(hex: string): Uint8Array {
@@ -120,7 +120,7 @@ export async function createCrl(
   )
   const encoded = entries.map((entry) => encodeEntry(entry, thisUpdate))
   const tbs = encodeSequence(
-    VERSION_2,
+    encodeUnsigned(Uint8Array.of(VERSION_2)),
     algorithm,
     certificate.subject.der,
     encodeTime(thisUpdate),

@@ -60,7 +60,7 @@ export const RESTORED_LEAP: number = 2 ** 20
 const MAX_PER_EVENT = 1000
 
 /** The book before the first eviction. */
-const EMPTY: EvictionBook = { sequence: 0, set: emptyEvictionSet, size: 0, details: emptyBuckets() }
+const EMPTY: EvictionBook = { sequence: 0, set: emptyEvictionSet, size: 0, details: /* @__PURE__ */ emptyBuckets() }
 
 const decode = (entry: Uint8Array): Eviction => readEviction({ bytes: entry, at: 0 })
 

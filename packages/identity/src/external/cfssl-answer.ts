@@ -22,7 +22,7 @@ const isPassing = (code: unknown): boolean =>
   typeof code === 'number' &&
   ((code >= 6000 && code < 7000) || [7300, 7400, 10_100, 10_200].includes(code) || (code >= 11_000 && code < 11_200))
 
-const utf8 = new TextDecoder('utf-8', { fatal: true })
+const utf8 = /* @__PURE__ */ new TextDecoder('utf-8', { fatal: true })
 
 type Fields = Readonly<Record<string, unknown>>
 

@@ -45,8 +45,8 @@ export const INTERMEDIATE_UNIT = 'swarm-issuer'
 const NOWHERE = 'invalid'
 
 // Basic constraints with path length 0: this CA can issue only leaf certificates.
-const NO_CA_BELOW = encodeSequence(TRUE, encodeUnsigned(Uint8Array.of(0)))
-const USES = encodeSequence(encodeOid(SERVER_AUTH), encodeOid(CLIENT_AUTH))
+const encodeNoCaBelow = (): Uint8Array => encodeSequence(TRUE, encodeUnsigned(Uint8Array.of(0)))
+const encodeUses = (): Uint8Array => encodeSequence(encodeOid(SERVER_AUTH), encodeOid(CLIENT_AUTH))
 
 /** The cluster, roles, zones and trust domain to which an intermediate's name constraints restrict it. */
 export interface IntermediateBounds {
@@ -96,8 +96,8 @@ export const encodeIntermediateExtensions = (
   { keyId, issuerKeyId }: { readonly keyId: Uint8Array; readonly issuerKeyId: Uint8Array },
 ): readonly Uint8Array[] => [
   encodeCritical(KEY_USAGE, CA_KEY_USAGE),
-  encodeExtension(EXT_KEY_USAGE, USES),
-  encodeCritical(BASIC_CONSTRAINTS, NO_CA_BELOW),
+  encodeExtension(EXT_KEY_USAGE, encodeUses()),
+  encodeCritical(BASIC_CONSTRAINTS, encodeNoCaBelow()),
   encodeExtension(SUBJECT_KEY_ID, encodeOctets(keyId)),
   encodeExtension(AUTHORITY_KEY_ID, encodeSequence(encodeElement(implicit(0), issuerKeyId))),
   encodeCritical(NAME_CONSTRAINTS, encodeNameConstraints(bounds)),

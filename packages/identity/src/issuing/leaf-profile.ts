@@ -25,31 +25,39 @@ export const encodeCritical = (type: string, value: Uint8Array): Uint8Array<Arra
 
 // The key usages are digitalSignature and keyEncipherment, as in Docker's node certificates. These are bits 0 and 2,
 // with five unused bits.
-const KEY_USAGE_BITS = encodeElement(BIT_STRING, Uint8Array.of(5, 0xa0))
-const KEY_USAGE_EXTENSION = encodeCritical(KEY_USAGE, KEY_USAGE_BITS)
+const encodeKeyUsage = (): Uint8Array => encodeCritical(KEY_USAGE, encodeElement(BIT_STRING, Uint8Array.of(5, 0xa0)))
 
 /**
  * The offset of the two bytes of the key usage in {@link CONSTANT_EXTENSIONS}: the count of unused bits, and the usage
  * bits.
  */
-export const KEY_USAGE_AT: number = KEY_USAGE_EXTENSION.length - 2
+export const KEY_USAGE_AT: number = /* @__PURE__ */ findKeyUsage()
+
+function findKeyUsage(): number {
+  return encodeKeyUsage().length - 2
+}
+
 /**
  * The two bytes of the key usage for an Ed25519 key, which cannot encrypt: only digitalSignature (RFC 9295 section 3).
  */
-export const SIGNING_ALONE: Uint8Array = Uint8Array.of(7, 0x80)
+export const SIGNING_ALONE: Uint8Array = /* @__PURE__ */ Uint8Array.of(7, 0x80)
 
 /**
  * The encoded extensions with which every node certificate begins: the key usage, TLS server and client authentication,
  * and basic constraints that say "not a CA".
  */
-export const CONSTANT_EXTENSIONS: Uint8Array<ArrayBuffer> = concatBytes([
-  KEY_USAGE_EXTENSION,
-  encodeExtension(EXT_KEY_USAGE, encodeSequence(encodeOid(SERVER_AUTH), encodeOid(CLIENT_AUTH))),
-  encodeCritical(BASIC_CONSTRAINTS, encodeSequence()),
-])
+export const CONSTANT_EXTENSIONS: Uint8Array<ArrayBuffer> = /* @__PURE__ */ encodeConstantExtensions()
 
-const ALT_NAME_TYPE = encodeOid(SUBJECT_ALT_NAME)
-const KEY_ID_TYPE = encodeOid(SUBJECT_KEY_ID)
+function encodeConstantExtensions(): Uint8Array<ArrayBuffer> {
+  return concatBytes([
+    encodeKeyUsage(),
+    encodeExtension(EXT_KEY_USAGE, encodeSequence(encodeOid(SERVER_AUTH), encodeOid(CLIENT_AUTH))),
+    encodeCritical(BASIC_CONSTRAINTS, encodeSequence()),
+  ])
+}
+
+const ALT_NAME_TYPE = /* @__PURE__ */ encodeOid(SUBJECT_ALT_NAME)
+const KEY_ID_TYPE = /* @__PURE__ */ encodeOid(SUBJECT_KEY_ID)
 
 /** Encodes the subject key identifier extension. */
 export const encodeSubjectKeyId = (keyId: Uint8Array): Uint8Array<ArrayBuffer> =>

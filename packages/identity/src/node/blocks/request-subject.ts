@@ -9,7 +9,7 @@ import { encodeElement, encodeSequence } from '../../der/writer.ts'
 import type { Csr } from '../../request/csr.ts'
 
 /** The DER of the object identifier 2.5.4.3. */
-const COMMON_NAME = Uint8Array.of(0x06, 0x03, 0x55, 0x04, 0x03)
+const COMMON_NAME = /* @__PURE__ */ Uint8Array.of(0x06, 0x03, 0x55, 0x04, 0x03)
 
 /** Encodes a subject that has only a common name, as a string with this tag. */
 export const encodeCommonName = (tag: number, text: string): Uint8Array =>

@@ -3,8 +3,8 @@ import { BOOLEAN, implicit, OCTET_STRING, SEQUENCE } from '../../../der/tags.ts'
 import { CSR_DOCUMENT, type Csr } from '../../../request/csr.ts'
 
 /** The DER of the object identifiers 2.5.4.3 and 2.5.29.17. */
-const COMMON_NAME = Buffer.of(0x06, 0x03, 0x55, 0x04, 0x03)
-const SUBJECT_ALT_NAME = Buffer.of(0x06, 0x03, 0x55, 0x1d, 0x11)
+const COMMON_NAME = /* @__PURE__ */ Buffer.of(0x06, 0x03, 0x55, 0x04, 0x03)
+const SUBJECT_ALT_NAME = /* @__PURE__ */ Buffer.of(0x06, 0x03, 0x55, 0x1d, 0x11)
 const DNS_NAME = implicit(2)
 const IP_ADDRESS = implicit(7)
 
