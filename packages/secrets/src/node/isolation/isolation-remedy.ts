@@ -54,13 +54,15 @@ function remedyForRoot(): string {
 }
 
 function remedyWithoutSetting(): string {
+  const mounts = readSetting('self/mountinfo') ?? ''
   // The kernel refuses a new /proc while a part of the present one is covered. Each container covers such parts too.
-  const isProcCovered = / \/proc\/(?:sys|kmsg|sys\/kernel\/hostname) /.test(readSetting('self/mountinfo') ?? '')
+  const isProcCovered = / \/proc\/(?:sys|kmsg|sys\/kernel\/hostname) /.test(mounts)
   const remedies = [
-    hasSystemCallFilter() &&
-      'system calls are filtered, so under systemd remove RestrictNamespaces, and set SystemCallFilter only to "@system-service @mount"',
     isProcCovered &&
       'a part of /proc is covered, so under systemd remove ProtectKernelTunables, ProtectKernelLogs and ProtectHostname',
+    mounts.includes('subset=pid') && 'a part of /proc is hidden, so under systemd remove ProcSubset',
+    hasSystemCallFilter() &&
+      'system calls are filtered, so under systemd remove RestrictNamespaces, and set SystemCallFilter only to "@system-service @mount"',
     "allow user namespaces, which AppArmor or a container such as Docker's may forbid",
   ]
   return remedies.filter(Boolean).join('; otherwise ')
