@@ -146,6 +146,17 @@ describe('serveHttps', () => {
     await until('the end of the connection', async () => (await connection()) === 'close')
   })
 
+  it("closes although a member keeps calling the host's route on one connection", async () => {
+    const { me, server, url } = await openServer()
+    const closed = once(server, 'close')
+    server.prependOnceListener('request', () => server.close())
+    const sendHeartbeat = async () => await send(`${url}/heartbeat`, me.clientOptions())
+    expect(await sendHeartbeat()).toEqual([200, 'host'])
+    expect(await sendHeartbeat()).toEqual([200, 'host'])
+    await expect(sendHeartbeat()).rejects.toThrow()
+    await closed
+  })
+
   it('closes while a worker waits for tasks and a client is silent, and can listen again', async () => {
     const { secrets, server, url, join } = await openServer()
     const worker = await join()
