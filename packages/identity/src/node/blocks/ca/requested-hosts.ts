@@ -5,8 +5,8 @@ import { CSR_DOCUMENT, type Csr } from '../../../request/csr.ts'
 /** The DER of the object identifiers 2.5.4.3 and 2.5.29.17. */
 const COMMON_NAME = /* @__PURE__ */ Buffer.of(0x06, 0x03, 0x55, 0x04, 0x03)
 const SUBJECT_ALT_NAME = /* @__PURE__ */ Buffer.of(0x06, 0x03, 0x55, 0x1d, 0x11)
-const DNS_NAME = implicit(2)
-const IP_ADDRESS = implicit(7)
+const DNS_NAME = /* @__PURE__ */ implicit(2)
+const IP_ADDRESS = /* @__PURE__ */ implicit(7)
 
 /** A request that was made from a certificate of the CA has these names. */
 const NODE_NAME = /^(?:swarm-(?:ca|manager|worker)$|[0-9a-z]{25}(?:\.|$))/
