@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
 import { mongoStore, redisStore } from '../../../../packages/base/src/node/stores/ready-stores.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 
 const record = Uint8Array.of(1)
 type Level = 'linearizable' | 'local' | 'majority'
@@ -89,3 +90,22 @@ it('redisStore does not report a lost race for an append that ioredis may have s
   expect([await store.append('a', 1, record), await store.append('a', 1, record)]).toEqual([false, true])
   await expect(store.append('a', 2, record)).rejects.toThrow('may be stored')
 })
+
+it.each([
+  ['master', []],
+  ['slave', expect.stringContaining('read-only replica')],
+])(
+  'redisStore asks the server of its scripts for the role, if a sentinel reads from replicas: %s',
+  async (role, expected) => {
+    collectWarnings()
+    const sentinel = {
+      getMasterNode: () => ({}),
+      info: () => 'role:slave',
+      sendCommand: (isReadonly: boolean) => (isReadonly ? 'role:slave' : `role:${role}`),
+      eval: vi.fn().mockReturnValueOnce(1).mockReturnValue([]),
+    }
+    const store = redisStore(sentinel)
+    await store.append('a', 0, record)
+    expect(await store.read('a', 0).catch(String)).toEqual(expected)
+  },
+)
