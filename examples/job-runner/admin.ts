@@ -17,7 +17,7 @@ const USAGE = `commands:
   cancel JOB                       stop a job that has not ended
   workers                          list the workers
   remove NODE                      evict a worker`
-const OUTAGE_CODES = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EHOSTUNREACH', 'ABORT_ERR'])
+const OUTAGE_CODES = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EHOSTUNREACH', 'ABORT_ERR', 'NOT_READY'])
 const MONTH_MS = 30 * 86_400_000
 
 const { SERVER_URL: url = 'https://127.0.0.1:8443', JOIN_TOKEN: token, LIMIT_SECONDS } = process.env

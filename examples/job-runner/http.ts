@@ -43,6 +43,10 @@ export function createClient(identity: OpenIdentity, url: string): Call {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       https.request(new URL(path, url), options, resolve).on('error', reject).end(JSON.stringify(body))
     })
+    if (response.statusCode === 503) {
+      response.resume()
+      throw Object.assign(new Error("the server is not ready; see the server's log"), { code: 'NOT_READY' })
+    }
     if (response.statusCode !== 200) throw new Error(await text(response))
     return (await json(response)) as Answer
   }
