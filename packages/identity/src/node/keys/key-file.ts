@@ -103,17 +103,14 @@ function checkFile(facts: FileFacts, user: number | null): void {
     throw unsafe('others may read it; remove that permission (chmod 600) and let the node renew its key')
 }
 
+const NO_PERMISSION =
+  'this user has no permission to access it; give the directory and the file to the user who runs this process'
+
 const REASONS: readonly (readonly [code: string, reason: string])[] = [
   ['ENOSPC', 'no space is left on its disk; free some, then try again'],
   ['EDQUOT', 'the disk quota of this user is used up; free some space, then try again'],
-  [
-    'EACCES',
-    'this user has no permission to access it; give the directory and the file to the user who runs this process',
-  ],
-  [
-    'EPERM',
-    'this user has no permission to access it; give the directory and the file to the user who runs this process',
-  ],
+  ['EACCES', NO_PERMISSION],
+  ['EPERM', NO_PERMISSION],
   ['EROFS', 'its file system is read-only; choose a directory that can be written'],
   ['ENOENT', 'its directory does not exist; create it first'],
   ['ENOTDIR', 'its parent is not a directory; choose another path'],

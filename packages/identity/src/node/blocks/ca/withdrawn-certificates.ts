@@ -17,7 +17,7 @@ import { type CaEvent, type CaState, type CaTimes, isNeedless } from './ca-event
 
 /** The last sixteenth of the list stays free for `evict` and `setRole`. */
 // Limit (Members): evictions at which no renewal may replace a valid certificate | $ | `EVICTIONS_FULL`
-const MAX_BEFORE_RENEWAL: number = 15 * 2 ** 16
+const MAX_BEFORE_RENEWAL = 983_040
 
 /** The book is searched for needless entries, which revoke expired certificates, whenever it grows by this many. */
 const CLEANUP_STEP = /* @__PURE__ */ (() => MAX_EVICTIONS / 16)()
