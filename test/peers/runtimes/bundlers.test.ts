@@ -106,7 +106,7 @@ describe('a minified bundle', () => {
   })
 
   it('of a whole worker has at most 350 kB', async () => {
-    const contents = `export { openIdentity } from '@leastwise/identity/node'
+    const contents = `export { memoryStore, openIdentity } from '@leastwise/identity/node'
       export { receiveSecrets } from '@leastwise/secrets/node'`
     const stdin = { contents, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })

@@ -17,10 +17,10 @@ import { type CaEvent, type CaState, type CaTimes, isNeedless } from './ca-event
 
 /** The last sixteenth of the list stays free for `evict` and `setRole`. */
 // Limit (Members): evictions at which no renewal may replace a valid certificate | $ | `EVICTIONS_FULL`
-const MAX_BEFORE_RENEWAL = 983_040
+const MAX_BEFORE_RENEWAL: number = 15 * 2 ** 16
 
 /** The book is searched for needless entries, which revoke expired certificates, whenever it grows by this many. */
-const CLEANUP_STEP = /* @__PURE__ */ (() => MAX_EVICTIONS / 16)()
+const CLEANUP_STEP = MAX_EVICTIONS / 16
 
 /**
  * Evicts certificates. This includes those that have just expired, because the clock may be some hours ahead.
