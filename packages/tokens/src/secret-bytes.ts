@@ -1,3 +1,6 @@
+/** The key of the hook that Node's `inspect` calls. */
+export const INSPECT: symbol = Symbol.for('nodejs.util.inspect.custom')
+
 /**
  * A container for secret bytes. It hides them from logs, and overwrites them with zeros when it is disposed.
  *
@@ -9,7 +12,7 @@ export abstract class SecretBytes implements Disposable {
   // Sets the hook for Node's `inspect`. It is set here because `isolatedDeclarations` does not allow this computed
   // member name.
   static {
-    Object.defineProperty(SecretBytes.prototype, Symbol.for('nodejs.util.inspect.custom'), {
+    Object.defineProperty(SecretBytes.prototype, INSPECT, {
       value: function (this: SecretBytes): string {
         return this.toString()
       },

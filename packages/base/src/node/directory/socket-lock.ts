@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { chmodSync, linkSync, lstatSync, rmSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
@@ -62,7 +62,7 @@ function readFileIdentity(path: string): string | null {
 async function claimSocketName(own: string, path: string): Promise<boolean> {
   if (linkSocketToFinalName(own, path)) return true
   if (await isSocketAlive(path)) return false
-  const guard = temporaryPathBeside(path, createHash('sha256').update(basename(path)).digest('hex'))
+  const guard = temporaryPathBeside(path, hash('sha256', basename(path)))
   if (!(await claimSocketName(own, guard))) return false
   try {
     const found = readFileIdentity(path)
