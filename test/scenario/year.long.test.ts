@@ -13,9 +13,10 @@ import { playYear } from './year.ts'
 let sim: Sim
 
 // Two laws are judged while it plays, after each step: a broken one ends the play with its message.
+// The time limit is the one that `.ci/run` gives each long test, which runs at a low priority there.
 beforeAll(async () => {
   sim = await playYear()
-}, 600_000)
+}, 1_200_000)
 
 describe('a year of ten thousand nodes', () => {
   it('no running node is ever without a valid certificate', () => {
