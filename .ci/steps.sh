@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 
 mkdir "$work/logs" "$work/failed" "$work/times"
-# The reporter tools/file-times.mjs appends to this file.
+# The reporter tools/test/file-times.mjs appends to this file.
 export FILE_TIMES="$work/times/files"
 nothing='a^'
 

@@ -25,7 +25,7 @@ it('check:imports names each cycle of folders once, and allows the lists of expo
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, text)
   }
-  const { status, stderr } = spawnSync(process.execPath, [join(ROOT, 'tools/check-folders.mjs')], {
+  const { status, stderr } = spawnSync(process.execPath, [join(ROOT, 'tools/lint/check-folders.mjs')], {
     cwd,
     encoding: 'utf8',
   })

@@ -23,7 +23,7 @@ it('the linter refuses a list of names with a list of values, except in a swap',
   const cwd = tempDir()
   const lines = [...REFUSED, ...ALLOWED]
   const config = {
-    jsPlugins: [join(ROOT, 'tools/lint-rules.mjs')],
+    jsPlugins: [join(ROOT, 'tools/lint/lint-rules.mjs')],
     categories: { correctness: 'off' },
     rules: { 'leastwise/one-at-a-time': 'error' },
   }

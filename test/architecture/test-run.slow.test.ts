@@ -11,8 +11,8 @@ function runTests(source: string, env: NodeJS.ProcessEnv = {}, testTimeout = 0) 
   const cwd = tempDir()
   const reporters = [
     'minimal',
-    [join(ROOT, 'tools/progress.mjs'), { intervalMs: 50 }],
-    join(ROOT, 'tools/closing-line.mjs'),
+    [join(ROOT, 'tools/test/progress.mjs'), { intervalMs: 50 }],
+    join(ROOT, 'tools/test/closing-line.mjs'),
   ]
   const test = {
     name: 'quick',

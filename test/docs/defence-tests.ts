@@ -1,4 +1,4 @@
-// Reads from the source of a test file whether a test proves something. `tools/defences-ran.mjs` checks the run.
+// Reads from the source of a test file whether a test proves something. `tools/test/defences-ran.mjs` checks the run.
 import { parseAst } from 'rolldown/parseAst'
 
 interface Syntax {

@@ -1,5 +1,5 @@
 import { encodeElement } from '../../packages/identity/src/der/writer.ts'
-import type { Dice } from '../swarm/http2/fuzz/dice.ts'
+import type { Dice } from '../support/dice.ts'
 
 /** What a mutation draws from. */
 export interface Material {

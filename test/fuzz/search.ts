@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
-import type { Dice } from '../swarm/http2/fuzz/dice.ts'
+import type { Dice } from '../support/dice.ts'
 import { type Material, mutateBytes, mutateDer } from './mutate.ts'
 import { isRefusal, type Target } from './target.ts'
 

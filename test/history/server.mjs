@@ -2,9 +2,16 @@
 import { statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
-import { mongoStore, mysqlStore, postgresStore, redisStore, sqliteStore } from '@leastwise/cluster/stores'
 import { createCsr } from '@leastwise/identity'
-import { createNodeKey, openCa } from '@leastwise/identity/node'
+import {
+  createNodeKey,
+  mongoStore,
+  mysqlStore,
+  openCa,
+  postgresStore,
+  redisStore,
+  sqliteStore,
+} from '@leastwise/identity/node'
 import { openJournal } from '@leastwise/raftlog/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'

@@ -1,4 +1,4 @@
-// A setup file: notes the checks that fire in each test, for the reporter in `tools/pins-records.mjs`.
+// A setup file: notes the checks that fire in each test, for the reporter in `tools/mutation/pins-records.mjs`.
 import { afterAll, afterEach, beforeEach } from 'vitest'
 import { onCheck } from './switch.ts'
 

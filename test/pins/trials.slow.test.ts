@@ -21,7 +21,7 @@ it('a trial of `npm run test:mutation` counts only a test that fails with the ch
   }
   const records = [recordOf('door', door, ['in a hook']), recordOf('broken', { 'always fails': 'failing' })]
   const program = `
-    import { runTrials } from ${JSON.stringify(new URL('../../tools/pins-trials.mjs', import.meta.url))}
+    import { runTrials } from ${JSON.stringify(new URL('../../tools/mutation/pins-trials.mjs', import.meta.url))}
     const records = ${JSON.stringify(records)}
     await runTrials(${JSON.stringify([...Object.values(door), 'in a hook', 'failing', 'never fired'])}, records, () => {})
     console.log(JSON.stringify(Object.assign({}, ...records.map(({ verdicts }) => verdicts))))

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { checkStore } from '@leastwise/cluster/testing'
 import { createCsr } from '@leastwise/identity'
-import { createNodeKey, openCa, openIdentity, type Store } from '@leastwise/identity/node'
+import { checkStore, createNodeKey, openCa, openIdentity, type Store } from '@leastwise/identity/node'
 import { generateUnlockKey, openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
 import { closedAtEnd, newCsr, newGrant } from '../identity/blocks/support.ts'

@@ -7,7 +7,7 @@ import type { TestOptions } from 'vitest'
 
 declare module 'vitest' {
   interface TaskMeta {
-    /** What the machine lacks for this test. `tools/closing-line.mjs` reports it. */
+    /** What the machine lacks for this test. `tools/test/closing-line.mjs` reports it. */
     missing?: readonly string[]
   }
 }

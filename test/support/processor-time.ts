@@ -1,5 +1,5 @@
 // Measures the processor time of each test file, with its imports and its finished child processes.
-// `tools/file-times.mjs` reports it. Vitest runs this file anew before each test file.
+// `tools/test/file-times.mjs` reports it. Vitest runs this file anew before each test file.
 import { existsSync, readFileSync } from 'node:fs'
 import { afterAll } from 'vitest'
 

@@ -131,7 +131,9 @@ describePeer('the Python worker', HAS_PYTHON ? needs('openssl') : 'no python3-cr
     expect(await once(child, 'exit')).toEqual([0, null])
     expect([file, join(cwd, 'state/state.json')].map(existsSync)).toEqual([false, true])
     // The last block would start this test again.
-    expect(test).toContain(`--config vitest.peers.config.ts test/peers/examples/${basename(import.meta.filename)}`)
+    expect(test).toContain(
+      `--config tools/test/vitest.peers.config.ts test/peers/examples/${basename(import.meta.filename)}`,
+    )
   })
 
   it('receives, replaces and removes a secret, and stops without its files at its own eviction', async () => {

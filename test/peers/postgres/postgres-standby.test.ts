@@ -1,5 +1,11 @@
-import { postgresStore } from '@leastwise/cluster/stores'
-import { createManualClock, memoryStore, openCa, openIdentity, type Store } from '@leastwise/identity/node'
+import {
+  createManualClock,
+  memoryStore,
+  openCa,
+  openIdentity,
+  postgresStore,
+  type Store,
+} from '@leastwise/identity/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'

@@ -1,8 +1,7 @@
 // Follows the steps of the page, with its own program and statements.
 import { readFileSync } from 'node:fs'
 import { runInThisContext } from 'node:vm'
-import { mysqlStore, postgresStore } from '@leastwise/cluster/stores'
-import { checkStore, generateUnlockKey, openCa, type Store } from '@leastwise/identity/node'
+import { checkStore, generateUnlockKey, mysqlStore, openCa, postgresStore, type Store } from '@leastwise/identity/node'
 import { openSecrets } from '@leastwise/secrets/node'
 import { createPool } from 'mysql2/promise'
 import pg from 'pg'

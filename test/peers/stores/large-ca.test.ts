@@ -1,4 +1,4 @@
-import { mysqlStore } from '@leastwise/cluster/stores'
+import { mysqlStore } from '@leastwise/identity/node'
 import { generateUnlockKey } from '@leastwise/tokens/node'
 import { createPool } from 'mysql2/promise'
 import { expect, it, onTestFinished } from 'vitest'

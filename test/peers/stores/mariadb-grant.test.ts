@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { mysqlStore } from '@leastwise/cluster/stores'
-import { checkStore } from '@leastwise/identity/node'
+import { checkStore, mysqlStore } from '@leastwise/identity/node'
 import { createConnection, createPool } from 'mysql2/promise'
 import { expect, it, onTestFinished } from 'vitest'
 import { blocks } from '../../docs/blocks.ts'

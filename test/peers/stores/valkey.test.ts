@@ -1,6 +1,5 @@
 import { rmSync } from 'node:fs'
-import { isStoreFull } from '@leastwise/base/node'
-import { type RedisHandle, redisStore } from '@leastwise/cluster/stores'
+import { isStoreFull, type RedisHandle, redisStore } from '@leastwise/base/node'
 import { checkStore } from '@leastwise/identity/node'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { tempDir } from '../../support/temp-dir.ts'

@@ -1,4 +1,4 @@
-import type { MongoHandle } from '@leastwise/cluster/stores'
+import type { MongoHandle } from '@leastwise/base/node'
 import { onTestFinished } from 'vitest'
 import { closedAtEnd } from '../../identity/blocks/support.ts'
 import { until } from '../../support/until.ts'

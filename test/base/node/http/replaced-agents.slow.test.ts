@@ -1,4 +1,4 @@
-// test/peers/frameworks/global-agent.test.ts has the real package.
+// manager/test/peers/frameworks/global-agent.test.ts has the real package.
 import { once } from 'node:events'
 import http, { type IncomingMessage } from 'node:http'
 import https, { type RequestOptions } from 'node:https'

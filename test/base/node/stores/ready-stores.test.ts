@@ -205,7 +205,7 @@ it("sqliteStore follows a host's adapter to its next database", async () => {
 it('sqliteStore works under fake timers that were there before its import', () => {
   const program = `const never = () => new Promise(() => {})
     globalThis.setImmediate = require('node:timers').setImmediate = require('node:timers/promises').setImmediate = never
-    import('@leastwise/cluster/stores').then(({ sqliteStore }) => sqliteStore({ query: () => [] }).read('a', 0)).then(console.log)`
+    import('@leastwise/identity/node').then(({ sqliteStore }) => sqliteStore({ query: () => [] }).read('a', 0)).then(console.log)`
   expect(execFileSync(process.execPath, ['-e', program], { encoding: 'utf8' })).toBe('[]\n')
 })
 

@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs'
-import { createManualClock } from '@leastwise/cluster/testing'
-import { memoryStore } from '@leastwise/identity/node'
+import { createManualClock, memoryStore } from '@leastwise/identity/node'
 import { generateUnlockKey, openJournal } from '@leastwise/raftlog/node'
 import { describe, expect, it } from 'vitest'
 import { requires } from '../../../support/probes.ts'

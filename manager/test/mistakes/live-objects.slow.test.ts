@@ -1,0 +1,224 @@
+// Released programs change some objects on purpose, or know them by their identity. No copy may hide that.
+import { createServer as createHttpServer } from 'node:http'
+import { createServer } from 'node:https'
+import { PassThrough } from 'node:stream'
+import { TLSSocket } from 'node:tls'
+import { runInNewContext } from 'node:vm'
+import { createUnlockKey, openManager } from '@leastwise/cluster'
+import * as node from '@leastwise/identity/node/parts'
+import * as identity from '@leastwise/identity/parts'
+import { memoryStore, openJournal } from '@leastwise/raftlog/node'
+import { httpSource } from '@leastwise/trust/node'
+import { describe, expect, it, vi } from 'vitest'
+import { goodAnswer, URL_1 } from '../../../test/identity/support/external-support.ts'
+import * as cluster from '../../../test/mistakes/support/cluster.ts'
+import { listen } from '../../../test/mistakes/support/network.ts'
+
+const { ca, manager, now, otherRoot, ports, root, signal, trustDomain, verifier, worker } = cluster
+
+describe('trust that the host withdraws in place', () => {
+  it('ends in federatedRoots', () => {
+    const own = { trustDomain, roots: [root, otherRoot] }
+    const { rootsOf } = identity.federatedRoots(own, new Map())
+    own.roots.shift()
+    expect(rootsOf(trustDomain)).toEqual([otherRoot])
+    own.roots = [root]
+    expect(rootsOf(trustDomain)).toEqual([root])
+  })
+
+  it('is not taken from an object that is reused for another domain', () => {
+    const own = { trustDomain, roots: [root] }
+    const { rootsOf } = identity.federatedRoots(own, new Map())
+    own.trustDomain = identity.parseTrustDomain('other.test')
+    own.roots[0] = otherRoot
+    expect([rootsOf(trustDomain), rootsOf(own.trustDomain)]).toEqual([[root], null])
+  })
+
+  it('ends in an external authority', async () => {
+    const [roots, urls] = [[root, otherRoot], [identity.parseCfsslUrl(URL_1)]]
+    const http = { post: async () => goodAnswer(worker.leaf) }
+    const { issue } = identity.openExternalAuthority({ roots, urls, http, verifier })
+    await issue(worker.csr, worker.grant, { now, signal })
+    roots.shift()
+    await expect(issue(worker.csr, worker.grant, { now, signal })).rejects.toThrowCode('ISSUED_ISSUER_UNTRUSTED')
+  })
+
+  it('ends in httpsPost', async () => {
+    const request = { url: (await startCa()).url, body: root.der, deadlineMs: 60_000, maxAnswerBytes: 100, signal }
+    const options = { serverRoots: root.pem, identity: () => worker.tls }
+    const { post } = node.httpsPost(options)
+    options.serverRoots = otherRoot.pem
+    await expect(post(request)).rejects.toThrowCode('EXTERNAL_CA_UNTRUSTED')
+  })
+
+  it('ends in listedIssuers', () => {
+    const from = { readView: () => cluster.viewWith(), now: () => now }
+    const isRevoked = identity.listedIssuers(from)
+    from.readView = () => cluster.viewWith(cluster.evictionOf(manager))
+    expect(isRevoked(cluster.delegated.chain[1]!)).toBe(true)
+  })
+
+  it.each([{ role: 'worker' }, { zone: 'quarantine' }])('ends the connection of a peer that gets %o', (change) => {
+    const registry = node.createConnectionRegistry({ authorize: (one) => expect(one).not.toMatchObject(change) })
+    const peer = { ...manager.peer }
+    registry.bind(new PassThrough(), peer)
+    Object.assign(peer, change)
+    expect(registry.recheck()).toHaveLength(1)
+  })
+
+  it('ends in a cache that a registry has got later', () => {
+    const [caches, clear] = [[] as { clear: () => void }[], vi.fn()]
+    const registry = node.createConnectionRegistry({ authorize: () => undefined, caches })
+    caches.push({ clear })
+    registry.recheck()
+    expect(clear).toHaveBeenCalledOnce()
+  })
+})
+
+/** An external CA that notes the certificate of each client. */
+async function startCa() {
+  const grant = { hosts: ['127.0.0.1'], lifetimeMs: cluster.HOUR_MS }
+  const { pem } = await identity.issueHostCertificate(ca, worker.csr, grant, ports)
+  const tls = { ...node.secureContextOptions({ ...worker.tls, certificateChain: pem }), requestCert: true }
+  const clients: string[] = []
+  const server = createServer(tls, ({ socket }, response) => {
+    if (socket instanceof TLSSocket) clients.push(identity.parseCertificate(socket.getPeerCertificate().raw).pem)
+    response.writeHead(403).end()
+  })
+  return { clients, url: `https://127.0.0.1:${await listen(server)}/api/v1/cfssl/sign` }
+}
+
+describe.each(['connectExternalCa', 'openCa'])('the client certificate of %s', async (call) => {
+  const renewed = await identity.issueCertificate(ca, manager.csr, worker.grant, ports)
+  const next = { privateKey: manager.tls.privateKey, certificateChain: renewed.pem }
+
+  it.each<[string, (client: typeof next) => unknown, string]>([
+    ['follows a renewal in place', (client) => Object.assign(client, next), renewed.pem],
+    ['stays if its object is reused', (client) => Object.assign(client, manager.tls), worker.leaf.pem],
+    ['stays if its key is wiped', (client) => client.privateKey.fill(0), worker.leaf.pem],
+  ])('%s', async (_what, change, presented) => {
+    const { url, clients } = await startCa()
+    const external = { urls: [url], client: structuredClone(worker.tls) }
+    const asking =
+      call === 'openCa'
+        ? node.openCa({ store: memoryStore(), root: root.pem, external })
+        : node.connectExternalCa(external, root).issue(worker.csr, worker.grant, { now, signal })
+    change(external.client)
+    await expect(asking).rejects.toThrowCode('EXTERNAL_CA_REFUSED')
+    expect(clients).toEqual([presented])
+  })
+})
+
+it.each([
+  ['follows a new password', 'ada', 'ada:second'],
+  ['stays if its object is reused', 'bob', 'ada:first'],
+])('a login %s', async (_what, username, sent) => {
+  const server = createHttpServer(({ headers: { authorization } }, response) =>
+    response.writeHead(authorization === undefined ? 401 : 200, { 'www-authenticate': 'Basic' }).end(authorization),
+  )
+  const credentials = { username: 'ada', password: 'first' }
+  const source = httpSource(`http://127.0.0.1:${await listen(server)}`, { credentials })
+  Object.assign(credentials, { username, password: 'second' })
+  expect(Buffer.from((await source.fetch('root.json', 100))!).toString()).toBe(`Basic ${btoa(sent)}`)
+})
+
+describe.each(['journal', 'manager'])('the command of a %s in a store', (kind) => {
+  const link = new URL('https://shop.test')
+  const make = () => ({
+    link,
+    user: { id: 1 },
+    bytes: Buffer.of(1),
+    list: [1],
+    at: new Date(1),
+    map: new Map([[1, 1]]),
+  })
+
+  async function open() {
+    const decide = vi.fn((_state: number, _command: object) => [])
+    const [store, rules] = [memoryStore(), { initial: 0, evolve: () => 0, decide }]
+    const last = () => decide.mock.lastCall?.[1]
+    if (kind === 'journal') return { ...(await openJournal({ store, ...rules })), last }
+    const opened = await openManager({ store, listen: '127.0.0.1:0', unlockKey: createUnlockKey(), state: { rules } })
+    return { commit: (command: object) => opened.commit('rules', command), last, [Symbol.asyncDispose]: opened.close }
+  }
+
+  it('keeps its identity, so a set of banned users works', async () => {
+    await using state = await open()
+    const command = make()
+    await state.commit(command)
+    expect(state.last()).toBe(command)
+  })
+
+  it('keeps the identity or else the content of plain data', async () => {
+    await using state = await open()
+    const command = { user: { id: 1 }, zones: ['web'] }
+    await state.commit(command)
+    expect(state.last()).toBe(command)
+    for (const change of [
+      (): unknown => command.user.id++,
+      () => command.zones.push('pay'),
+      () => (command.zones = []),
+    ]) {
+      const before = structuredClone(command)
+      await Promise.all([state.commit(command), change()])
+      expect(state.last()).toEqual(before)
+    }
+  })
+
+  it('keeps its content if it is reused', async () => {
+    await using state = await open()
+    const changes: ((command: ReturnType<typeof make>) => unknown)[] = [
+      (command) => Object.assign(command, { zone: 'pay' }),
+      ({ user }) => user.id++,
+      ({ bytes }) => bytes.fill(0),
+      ({ list }) => list.pop(),
+      ({ at }) => at.setTime(2),
+      ({ map }) => map.set(1, 2),
+    ]
+    for (const change of changes) {
+      const command = make()
+      await Promise.all([state.commit(command), change(command)])
+      expect(state.last()).toEqual(make())
+    }
+  })
+})
+
+describe('a proxy with members that it does not list', () => {
+  const over = <Own extends object, Rest extends object>(own: Own, rest: Rest) =>
+    new Proxy(own, { get: (_, key): unknown => Reflect.get(key in own ? own : rest, key) }) as Own & Rest
+
+  it('works as a store', async () => {
+    const store = over({ tenant: 'shop' }, memoryStore())
+    await using journal = await openJournal({ store, initial: 0, evolve: (sum: number, one: number) => sum + one })
+    await journal.append(2)
+    expect(journal.state).toBe(2)
+  })
+
+  it('gives its default unlock key', async () => {
+    const store = memoryStore()
+    await (await node.openCa(over({ store }, { unlockKey: createUnlockKey() }))).close()
+    await expect(node.openCa({ store })).rejects.toThrowCode('KEY_FILE_LOCKED')
+  })
+
+  it('can be reused as a grant', async () => {
+    await using signer = await node.openCa({ store: memoryStore() })
+    const grant = over({ nodeId: cluster.newId(), role: 'worker' as const }, {})
+    const signing = signer.sign(worker.csr.pem, grant)
+    Object.assign(grant, { zone: 'pay' })
+    expect(identity.parseCertificate(await signing).dnsNames.join()).not.toContain('pay.')
+  })
+})
+
+it.each([
+  ['another realm', runInNewContext('Uint8Array.of(1, 2)') as Uint8Array],
+  ['the proxy of a sandbox', new Proxy<Uint8Array>(Uint8Array.of(1, 2), { get: forward })],
+])('a store takes bytes from %s', async (_what, bytes) => {
+  const store = memoryStore()
+  await store.append('ca', 0, bytes)
+  expect([...(await store.read('ca', 0))[0]!.record]).toEqual([1, 2])
+})
+
+function forward(target: object, key: PropertyKey): unknown {
+  const member: unknown = Reflect.get(target, key)
+  return typeof member === 'function' && key !== 'constructor' ? member.bind(target) : member
+}

@@ -1,0 +1,133 @@
+import { execFileSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join, relative, resolve } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
+
+const ROOT = resolve(import.meta.dirname, '../../../..')
+const SITE = join(ROOT, 'site')
+const urlOf = (path: string): string => pathToFileURL(join(SITE, path)).href
+
+describePeer('the site of the manual in Chromium', needs('chromium'), () => {
+  let browser: Browser | undefined
+  let page: Page
+  let pages: ReadonlyMap<string, string>
+  const faults: string[] = []
+
+  beforeAll(async () => {
+    execFileSync(process.execPath, [join(ROOT, 'tools/site/site.mjs')])
+    const files = readdirSync(SITE, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.html'))
+    pages = new Map(files.map((file) => [file, readFileSync(join(SITE, file), 'utf8')]))
+    // No host name resolves, so the browser can read only files.
+    const args = ['--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND']
+    browser = await chromium.launch({ executablePath: program('chromium'), args })
+    page = await browser.newPage()
+    page.on('request', (request) => {
+      if (/^(https?|wss?):/.test(request.url())) faults.push(request.url())
+    })
+    page.on('pageerror', (error) => faults.push(`${page.url()}: ${error.message}`))
+  })
+
+  afterAll(async () => {
+    await browser?.close()
+  })
+
+  it('has a file for each link, and embeds nothing from another host', () => {
+    const broken = [...pages].flatMap(([file, html]) =>
+      [...html.matchAll(/<(\w+)[^<>]* (?:href|src)="([^"]+)"/g)]
+        .filter(([, tag, target]) => {
+          const url = new URL(target!, urlOf(file))
+          return url.protocol === 'file:' ? !existsSync(fileURLToPath(url)) : tag !== 'a'
+        })
+        .map(([, , target]) => `${file}: ${target}`),
+    )
+    expect(pages.size).toBeGreaterThan(100)
+    expect(broken).toEqual([])
+  })
+
+  it('draws a diagram, and understands all others', async () => {
+    await page.goto(urlOf('index.html'))
+    await page.locator('.mermaid svg').waitFor()
+
+    // Loading Mermaid takes a second, so this one page parses the diagrams of all pages.
+    const diagrams = [...pages.values()].flatMap((html) => html.match(/(?<=<div class="mermaid">)[^<]+/g) ?? [])
+    const refused = await page.evaluate(`Promise.all(${JSON.stringify(diagrams)}.map((html) => {
+      const text = new DOMParser().parseFromString(html, 'text/html').body.textContent
+      return mermaid.parse(text).then(() => [], () => [text])
+    })).then((lists) => lists.flat())`)
+    expect(diagrams.length).toBeGreaterThan(10)
+    expect(refused).toEqual([])
+  })
+
+  /** Types a query on a page, and returns the paths of the results. */
+  async function search(start: string, query: string): Promise<readonly string[]> {
+    await page.goto(urlOf(start))
+    await page.locator('#tsd-search-trigger').click()
+    await page.locator('#tsd-search-input').fill(query)
+    await page.locator('#tsd-search-results a, #tsd-search-status:not(:empty)').first().waitFor()
+    const urls = await page.evaluate<string[]>(
+      `[...document.querySelectorAll('#tsd-search-results a')].map((link) => link.href)`,
+    )
+    return urls.map((url) => relative(SITE, fileURLToPath(url)))
+  }
+
+  it.each([
+    ['secrets.grant', 'docs/api/secrets-node.html'],
+    ['tokens.create', 'docs/api/tokens-node.html'],
+    ['rotate secret', 'docs/blocks/secret-rotation.html'],
+    ['exit code', 'docs/blocks/tasks.html'],
+    ['evict', 'docs/blocks/nodes.html'],
+    ['SECRET_WRONG_ZONE', 'docs/reference/errors.html'],
+  ])('finds "%s" first in %s, and in no page of the manager', async (query, expected) => {
+    const results = await search('docs/README.html', query)
+    expect(results[0]).toBe(expected)
+    expect(results.filter((path) => path.startsWith('docs/manager/'))).toEqual([])
+  })
+
+  it('gives the manager its own search and navigation', async () => {
+    const results = await search('docs/manager/README.html', 'tokens.create')
+    expect(results.filter((path) => !path.startsWith('docs/manager/'))).toEqual([])
+    await page.keyboard.press('ArrowDown')
+    await page.keyboard.press('Enter')
+    await page.waitForURL('**/manager.tokens.create.html')
+    expect(await page.locator('h1').textContent()).toBe('manager.tokens.create')
+    expect(await page.locator('#tsd-nav-container a').first().textContent()).toBe('The ready-made manager')
+  })
+
+  it("finds a code of the SDK from the manager's manual too", async () => {
+    const [first] = await search('docs/manager/README.html', 'PEER_EXPIRED')
+    expect(first).toBe('docs/reference/errors.html')
+  })
+
+  it('closes the search for a result on the same page', async () => {
+    await search('docs/reference/errors.html', 'SECRET_WRONG_ZONE')
+    await page.locator('#tsd-search-results a').first().click()
+    await page.locator('#tsd-search').waitFor({ state: 'hidden' })
+    expect(await page.locator('tr:target td').first().textContent()).toBe('SECRET_WRONG_ZONE')
+  })
+
+  it('says when no section has the words', async () => {
+    expect(await search('docs/README.html', '<img src=x> (*:')).toEqual([])
+    expect(await page.locator('#tsd-search-status').textContent()).toMatch(/^No section/)
+  })
+
+  it('clips no code and no table at a width of 1,280 pixels', async () => {
+    await page.setViewportSize({ width: 1280, height: 800 })
+    await page.goto(urlOf('docs/README.html'))
+    // All pages have the same frame, so one page lays out the content of each.
+    const clipped = await page.evaluate(`${JSON.stringify([...pages])}.flatMap(([file, html]) => {
+      const content = new DOMParser().parseFromString(html, 'text/html').querySelector('.col-content')
+      document.querySelector('.col-content').replaceWith(content)
+      return [...content.querySelectorAll('pre, pre code, table, p, li')]
+        .filter((box) => box.scrollWidth > box.clientWidth + 1)
+        .map((box) => file + ': ' + box.textContent.slice(0, 60))
+    })`)
+    expect(clipped).toEqual([])
+  })
+
+  it('has had no error in a script, and no request to a host', () => {
+    expect(faults).toEqual([])
+  })
+})

@@ -1,0 +1,82 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { verifyAudit } from '@leastwise/cluster'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
+import { startPostgres, type TestPostgres } from '../../../../test/peers/support/postgres.ts'
+import { openManager as openOlderReplica } from '../../../packages/manager/src/api/open-manager.ts'
+import { postgresLog as olderPostgresLog } from '../../../packages/manager/src/stores/postgres/postgres-log.ts'
+import { readRecords, summarize } from '../../cluster/support/audit-records.ts'
+import { run } from '../../cluster/support/cluster-processes.ts'
+import { replicasOn, secretNames } from '../support/replicas.ts'
+
+// The sources stand for release 0.4. All other replicas here run the built packages.
+vi.mock('../../../packages/manager/src/state/event-generation.ts', () => ({ EVENT_GENERATION: 4 }))
+
+const WRITER = join(import.meta.dirname, '../support/writing-replica.mjs')
+
+/** Kills a writing replica after it has acknowledged `count` secrets. Returns the names of all acknowledged ones. */
+async function killDuringWrites(env: NodeJS.ProcessEnv, count: number): Promise<readonly string[]> {
+  const child = spawn(process.execPath, [WRITER], { env, stdio: ['ignore', 'pipe', 'inherit'] })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = once(child, 'exit')
+  const names: string[] = []
+  for await (const name of createInterface(child.stdout))
+    if (names.push(name) === count) setTimeout(() => child.kill('SIGKILL'), count % 7)
+  expect(await ended).toEqual([null, 'SIGKILL'])
+  return names
+}
+
+describePeer('the audit trail on PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+  let postgres: TestPostgres
+  beforeAll(async () => {
+    postgres = await startPostgres()
+  })
+  afterAll(async () => {
+    await postgres.close()
+  })
+
+  it('has exactly one record for each change, although replicas are killed during their writes', async () => {
+    const { open, database, unlockKey } = await replicasOn(postgres)
+    const witness = await open()
+    const env = { DATABASE_URL: database.pooledUrl, UNLOCK_KEY: unlockKey }
+    const acknowledged = await Promise.all([5, 22, 39, 56].map((count) => killDuringWrites(env, count)))
+    const late = await open()
+    const records = await readRecords(late)
+    const names = secretNames(late)
+    expect(names).toEqual(expect.arrayContaining(acknowledged.flat()))
+    expect(records.map(summarize).sort()).toEqual(
+      names.map((name) => `${name.split('.')[0]} secret/create ${name}`).sort(),
+    )
+    const { trustBundle } = late
+    const { hash } = await verifyAudit(await late.signedAudit(), { trustBundle })
+    expect(await verifyAudit(await witness.signedAudit(), { trustBundle })).toMatchObject({ hash, last: names.length })
+  }, 120_000)
+
+  it('names the database as the caller of a command with --postgres', async () => {
+    const { open, database, unlockKey } = await replicasOn(postgres)
+    const manager = await open()
+    const env = { LEASTWISE_POSTGRES_URL: database.pooledUrl, LEASTWISE_UNLOCK_KEY: unlockKey }
+    await run(['secret', 'create', 'db', '--postgres'], { env, input: 'heron' })
+    expect((await readRecords(manager)).map(summarize)).toEqual(['database secret/create db'])
+  })
+
+  it('begins when the last replica of an older release has stopped', async () => {
+    const { open, database, unlockKey } = await replicasOn(postgres)
+    await using older = await openOlderReplica({
+      log: olderPostgresLog({ connectionString: database.pooledUrl }),
+      unlockKey,
+      listen: '127.0.0.1:0',
+    })
+    const newer = await open()
+    const isPaused = async () => (await newer.status()).cluster?.warnings.some(({ kind }) => kind === 'audit-paused')
+    await newer.secrets.create({ name: 'early', value: 'heron' })
+    expect(await isPaused()).toBe(true)
+    await older.close()
+    await expect.poll(isPaused, { timeout: 60_000, interval: 500 }).toBe(false)
+    await newer.secrets.create({ name: 'late', value: 'heron' })
+    expect((await readRecords(newer)).map(summarize)).toEqual(['program secret/create late'])
+  }, 120_000)
+})

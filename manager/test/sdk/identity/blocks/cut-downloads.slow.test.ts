@@ -1,0 +1,115 @@
+// After a cut without an error, undici returns a partial body as complete, and throws in an event handler.
+import { once } from 'node:events'
+import { createSecureServer } from 'node:http2'
+import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
+import { systemClock } from '@leastwise/base/node'
+import { openManager, openNode } from '@leastwise/cluster'
+import { memoryStore, openIdentity } from '@leastwise/identity/node'
+import { createConnectionRegistry, hotConnector, hotTls, serverContextOptions } from '@leastwise/identity/node/parts'
+import * as undici from 'undici'
+import { describe, expect, it, vi } from 'vitest'
+import { endWithCertificate } from '../../../../../packages/identity/src/node/tls/end-with-certificate.ts'
+import { codeOf } from '../../../../../test/identity/blocks/grpc-support.ts'
+import { closedAtEnd, machineOptions, memoryCa, testMachine } from '../../../../../test/identity/blocks/support.ts'
+import { listenForTest } from '../../../../../test/support/forward-proxy.ts'
+import { tempDir } from '../../../../../test/support/temp-dir.ts'
+import { testCluster } from '../../../../../test/support/test-authority.ts'
+
+const CUT = 'UND_ERR_SOCKET'
+const H2 = { allowH2: true }
+
+const overHttp2 = (options: TlsOptions): Server =>
+  createSecureServer(options, (_request, response) => response.writeHead(200, { 'content-length': 9 }).write('part'))
+const withoutLength = (options: TlsOptions): Server =>
+  createServer({ ...options, ALPNProtocols: ['http/1.1'] }, (socket) => {
+    socket.on('error', () => undefined).once('data', () => socket.write('HTTP/1.1 200 OK\r\n\r\npart'))
+  })
+
+/** Begins a download. `result` is its body, or the code of its failure. */
+async function download(server: Server, dispatcher: undici.Agent): Promise<{ readonly result: Promise<string> }> {
+  const response = await undici.fetch(`https://${await listenForTest(server)}`, { dispatcher })
+  return { result: response.text().catch((error: unknown) => codeOf((error as Error).cause)) }
+}
+
+async function managerAndWorker() {
+  const ca = await memoryCa()
+  return { ca, me: closedAtEnd(await openIdentity({ store: memoryStore(), ca })), worker: await testMachine(ca) }
+}
+
+describe.each([
+  ['over HTTP/2', overHttp2],
+  ['without a length', withoutLength],
+])('a download of undici %s fails', (_name, serve) => {
+  it('when its server is evicted', async () => {
+    const { ca, me, worker } = await managerAndWorker()
+    const { result } = await download(serve(worker.serverOptions()), me.dispatcher(undici, { role: 'worker' }, H2))
+    await ca.evict(worker.nodeId)
+    expect(await result).toBe(CUT)
+  })
+
+  it('when its identity closes', async () => {
+    const { me, worker } = await managerAndWorker()
+    const { result } = await download(serve(worker.serverOptions()), me.dispatcher(undici, { role: 'worker' }, H2))
+    await me.close()
+    expect(await result).toBe(serve === overHttp2 ? CUT : 'ALREADY_CLOSED')
+  })
+
+  it('when the join that has begun it ends', async () => {
+    const { ca, me } = await managerAndWorker()
+    const [options, results] = [machineOptions(ca), [] as Promise<string>[]]
+    const join: typeof options.renew = async (csr, given) => {
+      results.push((await download(serve(me.serverOptions()), given.dispatcher(undici, undefined, H2))).result)
+      return await options.renew(csr, given)
+    }
+    closedAtEnd(await openIdentity({ ...options, join }))
+    expect(await Promise.all(results)).toEqual([CUT])
+  })
+
+  it.each(['drain', 'certificate'])('at the end of a %s', async (end) => {
+    const [node, sockets] = [await (await testCluster()).issue({ role: 'manager' }), [] as TLSSocket[]]
+    const hot = hotTls(node, { admit: (socket) => void sockets.push(socket) })
+    const dispatcher = new undici.Agent({ ...H2, connect: hotConnector(hot, { protocols: ['h2', 'http/1.1'] }) })
+    const { result } = await download(serve(serverContextOptions(node)), dispatcher)
+    if (end === 'drain') {
+      hot.update(node)
+      await hot.drain({ deadlineMs: 0, clock: systemClock, signal: new AbortController().signal })
+    } else endWithCertificate(sockets[0]!, Date.now(), Date.now)
+    expect(await result).toBe(CUT)
+  })
+
+  it('at an agent and at a manager, when the manager removes the node that serves it', async () => {
+    const manager = closedAtEnd(await openManager({ directory: tempDir(), listen: '127.0.0.1:0' }))
+    const open = async (zone: string) => {
+      const { token } = await manager.tokens.create({ role: 'worker', zone })
+      return closedAtEnd(await openNode({ directory: tempDir(), managers: [manager.address], token }))
+    }
+    const [api, web, results] = [await open('api'), await open('web'), [] as Promise<string>[]]
+    // This copy of the node's key goes on serving after the removal, so only the clients can cut.
+    const original = createServer(api.tls.serverOptions())
+    using shown = vi.spyOn(original, 'setSecureContext')
+    api.tls.serve(original, { admit: () => true })
+    for (const { tls } of [web, manager])
+      results.push((await download(serve(shown.mock.calls[0]![0]), tls.dispatcher(undici, { zone: 'api' }, H2))).result)
+    await manager.nodes.evict(api.id)
+    for (const result of results) expect(await result).toMatch(/^(UND_ERR_SOCKET|PEER_EVICTED)$/)
+  })
+})
+
+it('the eviction of a server closes an idle HTTP/2 connection of undici without an uncaught error', async () => {
+  const { ca, me, worker } = await managerAndWorker()
+  const server = createSecureServer(worker.serverOptions(), (_request, response) => response.end('hello'))
+  const dispatcher = me.dispatcher(undici, { role: 'worker' }, { ...H2, keepAliveTimeout: 600_000 })
+  expect(await (await download(server, dispatcher)).result).toBe('hello')
+  const disconnected = once(dispatcher, 'disconnect')
+  await ca.evict(worker.nodeId)
+  expect((await disconnected)[2]).toMatchObject({ code: CUT })
+})
+
+it('undici does not connect again to a server that a registry refuses in the handshake', async () => {
+  const node = await (await testCluster()).issue({ role: 'manager' })
+  const authorize = vi.fn().mockImplementationOnce(() => expect.unreachable())
+  const registry = createConnectionRegistry({ authorize })
+  const connect = hotConnector(hotTls(node, { admit: (socket) => registry.bind(socket, {}) }))
+  await expect(download(withoutLength(serverContextOptions(node)), new undici.Agent({ connect }))).rejects.toThrow()
+  expect(authorize).toHaveBeenCalledOnce()
+})

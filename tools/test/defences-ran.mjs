@@ -1,0 +1,28 @@
+// Fails a run in which a test file lacks a test that `test/docs/defences.json` lists for it. A test that a filter or a
+// condition skips is still there. `test/docs/defence-tests.ts` finds the tests that can never run.
+import { readFileSync } from 'node:fs'
+
+/** The placeholders of `it.each`, such as `%s` and `$name`. */
+const PLACEHOLDER = /%[a-z#$%]|\$[\w.]+/i
+
+const escape = (text) => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')
+const patternOf = (title) => new RegExp(title.split(PLACEHOLDER).map(escape).join('.*'), 's')
+
+export default class DefencesRan {
+  constructor({ list = new URL('../../test/docs/defences.json', import.meta.url) } = {}) {
+    this.defences = Object.values(JSON.parse(readFileSync(list, 'utf8'))).flat()
+  }
+
+  onTestRunEnd(modules, _errors, reason) {
+    // A run that has failed or was interrupted may not have collected its tests.
+    if (reason !== 'passed') return
+    for (const { relativeModuleId: file, children } of modules)
+      for (const { defence, tests } of this.defences)
+        for (const title of tests[file] ?? []) {
+          const pattern = patternOf(title)
+          if ([...children.allTests()].some(({ name }) => pattern.test(name))) continue
+          console.error(`defences: "${defence}" is not proven, because ${file} has run no test "${title}"`)
+          process.exitCode = 1
+        }
+  }
+}
