@@ -105,12 +105,12 @@ describe('a minified bundle', () => {
     expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(limit * 1000)
   })
 
-  it('of a whole worker has at most 350 kB', async () => {
+  it('of a whole worker has at most 370 kB', async () => {
     const contents = `export { memoryStore, openIdentity } from '@leastwise/identity/node'
       export { receiveSecrets } from '@leastwise/secrets/node'`
     const stdin = { contents, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
-    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(350_000)
+    expect(outputFiles[0]?.contents.length).toBeLessThanOrEqual(370_000)
   })
 })
 

@@ -5,7 +5,8 @@ import { requires } from '../../../support/probes.ts'
 import { failWith, mockFs } from '../mock-fs.ts'
 
 const APPARMOR = { '/proc/sys/kernel/apparmor_restrict_unprivileged_userns': '1\n' }
-const DOCKER = { '/.dockerenv': '', '/proc/self/status': 'Name:\tnode\nSeccomp:\t2\nSeccomp_filters:\t1\n' }
+const FILTERED = { '/proc/self/status': 'Name:\tnode\nSeccomp:\t2\nSeccomp_filters:\t1\n' }
+const DOCKER = { '/.dockerenv': '', ...FILTERED }
 const covering = (path: string) => ({ '/proc/self/mountinfo': `9 8 0:5 / ${path} ro - proc proc rw\n` })
 
 describe('the remedy for a machine that cannot isolate', requires('namespaces'), () => {
@@ -17,10 +18,9 @@ describe('the remedy for a machine that cannot isolate', requires('namespaces'),
     ['allow user namespaces, which AppArmor', false, {}],
     ['remove ProtectKernelTunables', false, covering('/proc/sys')],
     ['ProtectKernelLogs', false, covering('/proc/kmsg')],
-    ['ProtectHostname', false, covering('/proc/sys/kernel/hostname')],
-    ['ProcSubset', false, { '/proc/self/mountinfo': '9 8 0:5 / /proc rw - proc proc rw,subset=pid\n' }],
-    ['RestrictNamespaces=no and SystemCallFilter=@system-service @mount', false, {}],
-    ['RestrictNamespaces=no', false, covering('/proc/sys')],
+    ['remove RestrictNamespaces', false, FILTERED],
+    ['remove ProcSubset', false, { '/proc/self/mountinfo': '9 8 0:5 / /proc rw - proc proc rw,subset=pid\n' }],
+    ['ProtectHostname; otherwise system calls are filtered', false, { ...FILTERED, ...covering('/proc/sys') }],
     ['or run the worker as root', false, covering('/proc/sys')],
     ['AppArmor restricts user namespaces', false, { ...APPARMOR, ...covering('/proc/sys') }],
     ['in Docker: --cap-add', true, { ...DOCKER, '/proc/self/uid_map': '    0    0 4294967295\n' }],

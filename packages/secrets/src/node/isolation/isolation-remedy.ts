@@ -14,6 +14,8 @@ function readSetting(path: string): string | null {
 const isContainer = (): boolean =>
   ['/.dockerenv', '/run/.containerenv'].some(existsSync) || 'KUBERNETES_SERVICE_HOST' in process.env
 
+const hasSystemCallFilter = (): boolean => /^Seccomp:\s*2$/m.test(readSetting('self/status') ?? '')
+
 /** The programs of each user, with the newest option that they need. Level `uid` is enough for root. */
 const FOR_ROOT = { sh: [], setpriv: ['--pdeathsig', 'KILL'] }
 const FOR_OTHERS = { ...FOR_ROOT, unshare: ['--keep-caps'], mount: [], pivot_root: [], find: [] }
@@ -52,18 +54,24 @@ function remedyForRoot(): string {
 }
 
 function remedyWithoutSetting(): string {
-  const allowNamespaces =
-    'allow user namespaces, which AppArmor or Docker may forbid (systemd needs RestrictNamespaces=no and SystemCallFilter=@system-service @mount)'
+  const mounts = readSetting('self/mountinfo') ?? ''
   // The kernel refuses a new /proc while a part of the present one is covered. Each container covers such parts too.
-  const isProcCovered = / \/proc\/(?:sys|kmsg|\S+hostname) |subset=pid/.test(readSetting('self/mountinfo') ?? '')
-  if (!isProcCovered) return allowNamespaces
-  return `a part of /proc is covered, so under systemd remove ProtectKernelTunables, ProtectKernelLogs, ProtectHostname and ProcSubset; otherwise ${allowNamespaces}`
+  const isProcCovered = / \/proc\/(?:sys|kmsg|sys\/kernel\/hostname) /.test(mounts)
+  const remedies = [
+    isProcCovered &&
+      'a part of /proc is covered, so under systemd remove ProtectKernelTunables, ProtectKernelLogs and ProtectHostname',
+    mounts.includes('subset=pid') && 'a part of /proc is hidden, so under systemd remove ProcSubset',
+    hasSystemCallFilter() &&
+      'system calls are filtered, so under systemd remove RestrictNamespaces, and set SystemCallFilter only to "@system-service @mount"',
+    "allow user namespaces, which AppArmor or a container such as Docker's may forbid",
+  ]
+  return remedies.filter(Boolean).join('; otherwise ')
 }
 
 function remedyForOthers(): string {
   const setting = SETTINGS.find(([name, value]) => readSetting(`sys/${name}`) === value)?.[2]
   // A container shows the settings of its host. Changing them does not lift its own filter of system calls.
-  if (isContainer() && /^Seccomp:\s*2$/m.test(readSetting('self/status') ?? ''))
+  if (isContainer() && hasSystemCallFilter())
     return 'this container forbids user namespaces, so run the worker as root in it (in Docker: --user 0)'
   return `${setting ?? remedyWithoutSetting()}, or run the worker as root`
 }
