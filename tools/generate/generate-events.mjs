@@ -82,7 +82,7 @@ function rowsOf(union, tag = 'event') {
 
 const JOB_FAILURES = `## Background jobs
 
-The event \`background-failed\` names [a job](../../contributing/background-jobs.md) and a code. Look the code up in the [errors](errors.md). A code such as \`ENOSPC\` comes from the operating system.
+The event \`background-failed\` names [a job](../contributing/background-jobs.md) and a code. Look the code up in the [errors](errors.md). A code such as \`ENOSPC\` comes from the operating system.
 `
 
 function jobsPage() {
@@ -95,7 +95,7 @@ function jobsPage() {
 
 # Background jobs
 
-A manager runs these jobs. The [event](../manager/reference/events.md) \`background-failed\` names the job that failed, and the code of its error. It has no message, because the message of an error can contain a secret.
+A manager runs these jobs. The [event](../reference/events.md) \`background-failed\` names the job that failed, and the code of its error. It has no message, because the message of an error can contain a secret.
 
 ${table(['job', 'what it does'], rows)}
 `
@@ -105,5 +105,5 @@ const sections = Object.entries(SECTIONS).map(
   ([name, heading]) =>
     `## ${heading}\n\n${table(['event', 'what has happened', 'facts'], rowsOf(unionIn(SOURCE, name)))}\n`,
 )
-writePage('docs/contributing/background-jobs.md', jobsPage())
+writePage('docs/manager/contributing/background-jobs.md', jobsPage())
 writePage('docs/manager/reference/events.md', [INTRO, ...sections, JOB_FAILURES, METRICS].join('\n'))
