@@ -32,7 +32,7 @@ export const UNITS = {
   'join tokens': /^tokens\//,
   'secret delivery': /^secrets\//,
   'encrypted state, codecs': /^base\//,
-  'Raft log, journal': /^raftlog\/|^base\/src\/node\/app-state\//,
+  'Raft log, journal': /^raftlog\//,
   'optional: task isolation': /^secrets\/.*(processes\/|isolation)(?!process-watch|\/exposed-files)/,
   'optional: external CA': /^identity\/src\/(node\/)?external\//,
   'optional: database adapters': /^base\/src\/node\/stores\/(?!store\.ts|poll-interval)/,

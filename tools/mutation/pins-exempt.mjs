@@ -44,7 +44,7 @@ export const EXEMPT = {
   'identity/src/node/extras/operators': 'Optional security code, not pinned yet: the operator of a connection.',
   'identity/src/node/extras/phased-rotation': 'Optional security code, not pinned yet: the bridges between roots.',
   'identity/src/node/extras/spiffe': 'Optional security code, not pinned yet: the SVID of a connection.',
-  'identity/src/renewal/instant-heap.ts': 'Orders the renewals of many certificates.',
+  'identity/src/extras/renewal-batches/instant-heap.ts': 'Orders the renewals of many certificates.',
   'identity/src/web': 'Adapts WebCrypto.',
   'manager/src/api': 'Opens a manager, and adapts the calls of its host.',
   'manager/src/ca/issuing': "Security code, not pinned yet: the issuers and the manager's own certificate.",

@@ -1,5 +1,4 @@
-import { EVICTION_LIST_LIFETIME_MS } from './eviction/eviction-publisher.ts'
-import { MAX_EVICTION_LIST_LIFETIME_MS } from './eviction/list-codec.ts'
+import { EVICTION_LIST_LIFETIME_MS, MAX_EVICTION_LIST_LIFETIME_MS } from './eviction/list-codec.ts'
 import { MIN_RENEWAL_SPACING_MS } from './renewal/renewal.ts'
 import { createTrigger, type Trigger } from './renewal/trigger.ts'
 import { clusterAuthority } from './rotation/authority-state.ts'

@@ -2,7 +2,7 @@ import { createNodeKey, systemDigest, systemRandom, systemVerifier } from '@leas
 import { createRecoveryChallenges, type NodeRecord } from '@leastwise/identity/parts'
 import { describe, expect, it } from 'vitest'
 import { addKeyLink, isLinked } from '../../../packages/identity/src/recovery/key-links.ts'
-import { lastCertificateOf } from '../../../packages/identity/src/recovery/prove-recovery.ts'
+import { lastCertificateOf } from '../../../packages/identity/src/recovery/returning-node.ts'
 import { testCluster } from '../../support/test-authority.ts'
 import { heldOf, recoveryScene } from '../support/recovery-support.ts'
 

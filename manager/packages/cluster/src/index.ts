@@ -15,7 +15,7 @@ export {
   type TaskHandler,
   type TaskResult,
 } from '@leastwise/agent'
-export type { Store, Versioned } from '@leastwise/base/node'
+export type { Store } from '@leastwise/base/node'
 export {
   type Abortable,
   type Actor,
@@ -113,7 +113,13 @@ export type {
   ServiceTls,
 } from '@leastwise/peer'
 export type { NodeTrust } from '@leastwise/peer/node-trust'
-export type { DeciderJournal, Journal, JournalOptions, StoreJournalOptions } from '@leastwise/raftlog/node/internal'
+export type {
+  DeciderJournal,
+  Journal,
+  JournalOptions,
+  StoreJournalOptions,
+  Versioned,
+} from '@leastwise/raftlog/node/internal'
 export type { Node } from '@leastwise/runner/open-node'
 export { type RunWithSecretsOptions, runWithSecrets } from '@leastwise/runner/run-with-secrets'
 export type { TunnelOptions } from '@leastwise/swarm/node'

@@ -3,10 +3,14 @@ import { ClusterError } from '@leastwise/cluster'
 import { createTestbed } from '@leastwise/cluster/testing'
 import fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
-import { StateHistory } from '../../../../packages/base/src/node/app-state/history.ts'
-import { AppState } from '../../../../packages/base/src/node/app-state/own-state.ts'
-import { parseVersionedDeciders } from '../../../../packages/base/src/node/app-state/rules.ts'
-import { decodeState, encodeState, MAX_NESTING_DEPTH } from '../../../../packages/base/src/node/app-state/state-text.ts'
+import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
+import { AppState } from '../../../../packages/raftlog/src/node/app-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../../packages/raftlog/src/node/app-state/rules.ts'
+import {
+  decodeState,
+  encodeState,
+  MAX_NESTING_DEPTH,
+} from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
 import {
   applyEntry,
   decodeSnapshot,

@@ -57,6 +57,13 @@ export interface SignedParts {
 }
 
 /**
+ * The default lifetime of a signed eviction list, in milliseconds. It is one day, so that the managers can be down
+ * overnight.
+ */
+// Limit (Members): age of the list of evictions that a node has | $ | `EVICTIONS_STALE`
+export const EVICTION_LIST_LIFETIME_MS = 86_400_000
+
+/**
  * The maximum lifetime of an eviction list: seven days. It limits how long a disconnected peer can consider its
  * evictions current.
  */

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { encodePlainData, StateHistory, tryEncodeState } from '@leastwise/base/node'
+import { encodePlainData, StateHistory, tryEncodeState } from '@leastwise/raftlog/node/internal'
 import { expect, it } from 'vitest'
 import {
   applyEntry,

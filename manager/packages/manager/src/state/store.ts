@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import type { ResumableStore } from '@leastwise/base/node'
 import type { SealedLog, Snapshot } from '@leastwise/raftlog/internal'
+import type { ResumableStore } from '@leastwise/raftlog/node/internal'
 import { decideCluster, emptyCluster, evolveCluster, snapshotEventsOf } from './cluster-decider.ts'
 import type { ClusterCommand, ClusterEvent, ClusterState } from './cluster-state.ts'
 import { type LogStore, openLogStore } from './log/log-store.ts'

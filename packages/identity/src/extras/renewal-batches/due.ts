@@ -1,8 +1,8 @@
 import { copyArgument } from '@leastwise/base'
 import { describeNumber } from '../../helpers/describe-number.ts'
 import type { Clock } from '../../ports.ts'
-import type { Schedule } from '../../renewal/schedule.ts'
 import { sleepOrWake } from '../../renewal/sleep-or-wake.ts'
+import type { Schedule } from './schedule.ts'
 
 /**
  * The longest single sleep of {@link dueRenewals}. So due renewals are noticed within a minute after a machine was

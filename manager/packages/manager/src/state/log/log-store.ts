@@ -1,18 +1,18 @@
 import { createNotifier } from '@leastwise/base'
+import { ClusterError } from '@leastwise/contract'
+import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog/internal'
 import {
   type LogStore as BareStore,
   checkEntrySize,
   type LogStoreRules,
   openLogStore as openBareStore,
   type ResumableStore,
-} from '@leastwise/base/node'
-import { ClusterError } from '@leastwise/contract'
-import { MAX_ENTRY_BYTES, RaftLogError, type SealedLog } from '@leastwise/raftlog/internal'
+} from '@leastwise/raftlog/node/internal'
 import { createStateFollowFunction, type FollowState } from './follow.ts'
 import { encodePlainData } from './plain-data.ts'
 import { createBatchedNotify, createWatchFunction } from './state-changes.ts'
 
-export { LOG_ENTRIES_BETWEEN_SNAPSHOTS, type StateChange } from '@leastwise/base/node'
+export { LOG_ENTRIES_BETWEEN_SNAPSHOTS, type StateChange } from '@leastwise/raftlog/node/internal'
 
 /** A state in an encrypted log, whose changes can be watched. */
 export interface LogStore<State, Command, Event = unknown> extends BareStore<State, Command, Event> {

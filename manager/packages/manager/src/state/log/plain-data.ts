@@ -1,7 +1,10 @@
-import { decodePlainData as decode, decodePlainDataListItems as decodeListItems } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
+import {
+  decodePlainData as decode,
+  decodePlainDataListItems as decodeListItems,
+} from '@leastwise/raftlog/node/internal'
 
-export { createListWriter, encodePlainData } from '@leastwise/base/node'
+export { createListWriter, encodePlainData } from '@leastwise/raftlog/node/internal'
 
 /** @throws {@link ClusterError} `JOURNAL_UNREADABLE` for bytes that `encodePlainData` did not write. */
 export const decodePlainData = (bytes: Uint8Array): unknown => decode(bytes, ClusterError)

@@ -1,4 +1,4 @@
-import type { Versioned } from '@leastwise/base/node'
+import type { Versioned } from '@leastwise/raftlog/node/internal'
 
 /**
  * A decider (a state machine with `initial`, `decide` and `evolve`) with any commands, events and state.

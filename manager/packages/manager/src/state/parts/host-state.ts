@@ -1,5 +1,5 @@
-import { type AppStateRecord, StateHistory } from '@leastwise/base/node'
 import { ClusterError } from '@leastwise/contract'
+import { type AppStateRecord, StateHistory } from '@leastwise/raftlog/node/internal'
 import type { StatePart } from '../state-part.ts'
 
 export type AppStateEvent = AppStateRecord & { readonly name: string }

@@ -7,7 +7,7 @@
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
 import { IdentityError } from '../../../errors.ts'
-import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/eviction-publisher.ts'
+import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
 import { clusterAuthority } from '../../../rotation/authority-state.ts'

@@ -4,7 +4,7 @@
 import { equalBytes } from '@leastwise/base'
 import { findOpenTokens } from '@leastwise/base/node'
 import { nodeOf } from '../../../membership/membership-state.ts'
-import { superseded } from '../../../recovery/prove-recovery.ts'
+import { superseded } from '../../../recovery/returning-node.ts'
 import type { Csr } from '../../../request/csr.ts'
 import { parseCertificateChain } from '../../../verifying/chain.ts'
 import type { CaState } from './ca-events.ts'

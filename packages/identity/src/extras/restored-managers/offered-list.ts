@@ -1,10 +1,10 @@
 import { isVerified } from '@leastwise/base'
-import { canSign } from '../certificate/algorithms.ts'
-import { type Certificate, parseCertificate } from '../certificate/certificate.ts'
-import type { ClusterId } from '../certificate/node-identity.ts'
-import type { SignatureVerifier } from '../ports.ts'
-import type { NodeEviction } from './eviction.ts'
-import { readEntries, readSignedList } from './list-codec.ts'
+import { canSign } from '../../certificate/algorithms.ts'
+import { type Certificate, parseCertificate } from '../../certificate/certificate.ts'
+import type { ClusterId } from '../../certificate/node-identity.ts'
+import type { NodeEviction } from '../../eviction/eviction.ts'
+import { readEntries, readSignedList } from '../../eviction/list-codec.ts'
+import type { SignatureVerifier } from '../../ports.ts'
 
 /** The removals in a signed eviction list. Nothing is verified yet. */
 export interface ListedRemovals {

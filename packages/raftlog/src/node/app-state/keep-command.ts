@@ -1,8 +1,7 @@
 // A command may wait for its turn, and `decide` runs again after a lost race with another server. Each run must see the
 // command as it was at the call, and the host must see what the last run has written into the command.
 
-import { isArrayBuffer, isBytes, plainClassOf } from '../realms.ts'
-import { copyAll } from './copy-argument.ts'
+import { copyAll, isArrayBuffer, isBytes, plainClassOf } from '@leastwise/base'
 import { hasMembers, isAlike, membersOf, restoreMembers } from './members.ts'
 
 /** The members that an object has unless the host has changed it. */

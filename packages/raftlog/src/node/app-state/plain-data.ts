@@ -1,6 +1,6 @@
 import { isDate, isMap, isSet } from 'node:util/types'
-import type { ErrorClass } from '../../errors/coded-errors.ts'
-import { plainClassOf } from '../../realms.ts'
+import type { ErrorClass } from '@leastwise/base'
+import { plainClassOf } from '@leastwise/base'
 
 /**
  * The encoding of the events and states of a manager and of applications. It is JSON in which bytes, maps, sets,

@@ -1,5 +1,4 @@
-import { isOpaqueState, STORED_FORM } from '../../opaque-state.ts'
-import { plainClassOf, tagOf } from '../../realms.ts'
+import { isOpaqueState, plainClassOf, STORED_FORM, tagOf } from '@leastwise/base'
 
 /**
  * Encodes an application's value as a string from which an exact copy can be made.

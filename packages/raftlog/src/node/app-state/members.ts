@@ -1,8 +1,6 @@
 // Lists, compares and restores the direct members of an object, an array, a map or a set.
 
-import { equalBytes } from '../encoding/bytes.ts'
-import { isArrayBuffer, isBytes, plainClassOf } from '../realms.ts'
-import { layersOf } from './copy-argument.ts'
+import { equalBytes, isArrayBuffer, isBytes, layersOf, plainClassOf } from '@leastwise/base'
 
 const isSet = (value: object): value is Set<unknown> => plainClassOf(value) === 'Set'
 const isMap = (value: object): value is Map<unknown, unknown> => plainClassOf(value) === 'Map'

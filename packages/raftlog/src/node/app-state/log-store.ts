@@ -1,6 +1,5 @@
-import { handOver } from '../../copies/hand-over.ts'
-import { asError, type ErrorClass } from '../../errors/coded-errors.ts'
-import { isDiskFullError } from '../directory/data-directory.ts'
+import { asError, type ErrorClass, handOver } from '@leastwise/base'
+import { isDiskFullError } from '@leastwise/base/node'
 
 interface Snapshot {
   readonly index: bigint

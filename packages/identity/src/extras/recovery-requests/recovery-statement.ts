@@ -1,8 +1,8 @@
 import { checkBytes, checkString, concatBytes, copyBytes, copyData, isVerified } from '@leastwise/base'
-import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
-import { IdentityError } from '../errors.ts'
-import type { Digest, SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
-import { type Csr, toCsr } from '../request/csr.ts'
+import { signatureAlgorithmOf } from '../../certificate/algorithms.ts'
+import { IdentityError } from '../../errors.ts'
+import type { Digest, SignatureVerifier, Signer, VerificationKey } from '../../ports.ts'
+import { type Csr, toCsr } from '../../request/csr.ts'
 import { RECOVERY_CHALLENGE_BYTES } from './recovery-challenge.ts'
 
 /** The data that a node signs with the key of its expired certificate, to request a new certificate. */

@@ -1,6 +1,6 @@
-import { describeNumber } from '../helpers/describe-number.ts'
+import { describeNumber } from '../../helpers/describe-number.ts'
+import { createTrigger } from '../../renewal/trigger.ts'
 import { createInstantHeap } from './instant-heap.ts'
-import { createTrigger } from './trigger.ts'
 
 /**
  * The maximum number of ids in a {@link Schedule}. Ids must be below this number. Each possible id up to the highest

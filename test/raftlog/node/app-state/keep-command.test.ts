@@ -1,4 +1,4 @@
-import { keepCommand } from '@leastwise/base'
+import { keepCommand } from '@leastwise/raftlog/node/internal'
 import { describe, expect, it } from 'vitest'
 
 const MARK = Symbol('mark')

@@ -2,22 +2,15 @@
 // those are gone, or an empty heartbeat if it is up to date. Each list expires, so a peer notices when an attacker
 // blocks newer ones. Signed lists are cached, because thousands of peers need the same one.
 
-import type { ClusterId } from '../certificate/node-identity.ts'
-import type { Clock, Digest, RandomSource } from '../ports.ts'
-import type { Eviction } from './eviction.ts'
-import { type EvictionBook, evictionsSince, packedIn, RESTORED_LEAP } from './eviction-book.ts'
-import { encodeEviction, entriesOf } from './eviction-codec.ts'
+import type { ClusterId } from '../../certificate/node-identity.ts'
+import type { Eviction } from '../../eviction/eviction.ts'
+import { type EvictionBook, evictionsSince, packedIn, RESTORED_LEAP } from '../../eviction/eviction-book.ts'
+import { encodeEviction, entriesOf } from '../../eviction/eviction-codec.ts'
+import { EVICTION_LIST_LIFETIME_MS, type ListHead, MAX_EVICTION_LIST_LIFETIME_MS } from '../../eviction/list-codec.ts'
+import { cutIntoParts } from '../../eviction/list-parts.ts'
+import { type ListSigner, signList } from '../../eviction/signed-list.ts'
+import type { Clock, Digest, RandomSource } from '../../ports.ts'
 import { EvictionFollowers, type SignedPieces } from './eviction-followers.ts'
-import { type ListHead, MAX_EVICTION_LIST_LIFETIME_MS } from './list-codec.ts'
-import { cutIntoParts } from './list-parts.ts'
-import { type ListSigner, signList } from './signed-list.ts'
-
-/**
- * The default lifetime of a signed eviction list, in milliseconds. It is one day, so that the managers can be down
- * overnight.
- */
-// Limit (Members): age of the list of evictions that a node has | $ | `EVICTIONS_STALE`
-export const EVICTION_LIST_LIFETIME_MS = 86_400_000
 
 /**
  * The default interval between heartbeats, in milliseconds. If nothing has changed for this long, a peer gets an empty

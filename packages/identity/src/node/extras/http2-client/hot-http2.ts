@@ -8,9 +8,9 @@ import {
 } from 'node:http2'
 import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { readableAfterClose, resetsApart } from '@leastwise/base/node'
-import { onDrainNotice } from './drain-session.ts'
-import type { HotTls } from './hot-tls-types.ts'
-import type { ManagerServerName } from './tls-options.ts'
+import { onDrainNotice } from '../../tls/drain-session.ts'
+import type { HotTls } from '../../tls/hot-tls-types.ts'
+import type { ManagerServerName } from '../../tls/tls-options.ts'
 
 /** Options of {@link hotHttp2}. */
 export interface HotHttp2Options {

@@ -5,11 +5,14 @@ import {
   openLogStore,
   parseVersionedDeciders,
   StateHistory,
-} from '@leastwise/base/node'
+} from '@leastwise/raftlog/node/internal'
 import { memoryLog, RaftLogError } from '@leastwise/raftlog/parts'
 import { describe, expect, it, vi } from 'vitest'
-import { MAX_CHECK_BUDGET_BYTES, MutationGuard } from '../../../../packages/base/src/node/app-state/mutation-guard.ts'
-import { parseTagged } from '../../../../packages/base/src/node/app-state/plain-data.ts'
+import {
+  MAX_CHECK_BUDGET_BYTES,
+  MutationGuard,
+} from '../../../../packages/raftlog/src/node/app-state/mutation-guard.ts'
+import { parseTagged } from '../../../../packages/raftlog/src/node/app-state/plain-data.ts'
 
 describe('plain data', () => {
   it('keeps an object whose key looks like a type tag', () =>

@@ -1,5 +1,5 @@
 import { LRUCache } from 'lru-cache'
-import type { Clock } from '../../ports.ts'
+import type { Clock } from '../../../ports.ts'
 
 /** Options of {@link createDecisionCache}. */
 export interface DecisionCacheOptions<Decision> {

@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache'
-import type { Clock, SecretReader } from '../ports.ts'
-import type { Secret } from '../secret.ts'
+import type { Clock, SecretReader } from '../../../ports.ts'
+import type { Secret } from '../../../secret.ts'
 
 /** Options of {@link cachedReader}. */
 export interface CachedReaderOptions {

@@ -1,10 +1,11 @@
-import { IdentityError } from '../errors.ts'
-import type { EvictionBook } from '../eviction/eviction-book.ts'
-import type { MembershipCommand } from '../membership/membership-events.ts'
-import type { Membership } from '../membership/membership-state.ts'
-import type { LiveCertificate, NodeRecord } from '../membership/node-record.ts'
-import { isRepeated, lastCertificateOf, type ProvenRecovery, recoverableNode } from './prove-recovery.ts'
-import { type Recoveries, type RecoveryCommand, recoveryClaimOf } from './recoveries.ts'
+import { IdentityError } from '../../errors.ts'
+import type { EvictionBook } from '../../eviction/eviction-book.ts'
+import type { MembershipCommand } from '../../membership/membership-events.ts'
+import type { Membership } from '../../membership/membership-state.ts'
+import type { LiveCertificate, NodeRecord } from '../../membership/node-record.ts'
+import { type Recoveries, type RecoveryCommand, recoveryClaimOf } from '../../recovery/recoveries.ts'
+import { lastCertificateOf, recoverableNode, withinGrace } from '../../recovery/returning-node.ts'
+import { isRepeated, type ProvenRecovery } from './prove-recovery.ts'
 
 /**
  * The commands that carry out the recovery of a node with an expired certificate. Commit all of them in one log entry.
@@ -26,13 +27,6 @@ export interface PlanRecoveryOptions {
   readonly publicKeyHash: string
   readonly now: number
 }
-
-/** Whether the node may return without an approval. */
-export const withinGrace = (
-  { role, notAfter }: NodeRecord,
-  { graceMs }: Pick<Recoveries, 'graceMs'>,
-  now: number,
-): boolean => role === 'worker' && notAfter !== null && now <= notAfter + graceMs
 
 function isApproved(node: NodeRecord, state: Recoveries, now: number): boolean {
   const claim = recoveryClaimOf(state, node.nodeId)

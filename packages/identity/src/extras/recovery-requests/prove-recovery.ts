@@ -2,16 +2,15 @@
 // signature instead. The proof starts at the key in the cluster's own record, and never at one that the request brings.
 
 import { copyArgument } from '@leastwise/base'
-import type { Certificate } from '../certificate/certificate.ts'
-import type { ClusterId, NodeId } from '../certificate/node-identity.ts'
-import { IdentityError } from '../errors.ts'
-import { type EvictionBook, findEviction } from '../eviction/eviction-book.ts'
-import { isEvicted, type Membership, nodeOf } from '../membership/membership-state.ts'
-import type { NodeRecord } from '../membership/node-record.ts'
-import type { Digest, SignatureVerifier } from '../ports.ts'
-import { parseCsr, verifyCsr } from '../request/csr.ts'
-import { parseCertificateChain } from '../verifying/chain.ts'
-import { isLinked } from './key-links.ts'
+import type { Certificate } from '../../certificate/certificate.ts'
+import type { ClusterId, NodeId } from '../../certificate/node-identity.ts'
+import type { EvictionBook } from '../../eviction/eviction-book.ts'
+import type { Membership } from '../../membership/membership-state.ts'
+import type { NodeRecord } from '../../membership/node-record.ts'
+import type { Digest, SignatureVerifier } from '../../ports.ts'
+import { isLinked } from '../../recovery/key-links.ts'
+import { lastCertificateOf, recoverableNode, superseded } from '../../recovery/returning-node.ts'
+import { parseCsr, verifyCsr } from '../../request/csr.ts'
 import type { RecoveryChallenges } from './recovery-challenge.ts'
 import { verifyRecovery } from './recovery-statement.ts'
 
@@ -64,51 +63,9 @@ export interface ProveRecoveryOptions {
   readonly evictions?: EvictionBook
 }
 
-export const superseded = (): IdentityError =>
-  new IdentityError(
-    'RECOVERY_KEY_SUPERSEDED',
-    'the request is signed with the key of a superseded certificate of this node; join again as a new node, with a token',
-  )
-
-/**
- * Whether the certificate is evicted. An eviction for a change of role does not count, because it only forces a
- * renewal.
- */
-function isRefused(evictions: EvictionBook, serial: string): boolean {
-  const target = { kind: 'certificate', serial, issuerKeyId: null, reason: 'unspecified', at: 0, until: 0 } as const
-  return (findEviction(evictions, target)?.reason ?? 'affiliation-changed') !== 'affiliation-changed'
-}
-
 /** Whether this CSR was already accepted for the node, and its certificate is pending or still valid. */
 export const isRepeated = (node: NodeRecord, csr: string, now: number): boolean =>
   node.csr === csr && (node.certificate === null || now <= (node.notAfter ?? 0))
-
-/**
- * Returns the record of a node that requests a recovery. Throws `NODE_EVICTED` or `NODE_UNKNOWN` if the node is not a
- * member.
- */
-export function recoverableNode(membership: Membership, nodeId: string): NodeRecord {
-  const node = nodeOf(membership, nodeId)
-  if (node !== null) return node
-  if (isEvicted(membership, nodeId))
-    throw new IdentityError('NODE_EVICTED', 'this node was removed from the cluster; join again as a new node')
-  throw new IdentityError('NODE_UNKNOWN', 'no node of this cluster has that id; join with a token')
-}
-
-/**
- * Returns the node's last certificate from the cluster's own record. Its key must sign a recovery request. Throws
- * `RECOVERY_KEY_SUPERSEDED` if it has another serial number or a newer CSR is pending, and `NODE_EVICTED` if it is
- * evicted.
- */
-export function lastCertificateOf(node: NodeRecord, serial: string, evictions: EvictionBook | undefined): Certificate {
-  // The record of a CA of release 0.4 has an empty text.
-  const chain = node.certificate ?? ''
-  const leaf = chain === '' ? undefined : parseCertificateChain(chain)[0]
-  if (leaf === undefined || node.serial !== serial || leaf.serial !== serial) throw superseded()
-  if (evictions !== undefined && isRefused(evictions, serial))
-    throw new IdentityError('NODE_EVICTED', 'the last certificate of this node was evicted; join again as a new node')
-  return leaf
-}
 
 /**
  * Verifies the recovery request of a node whose certificate has expired. The key of the node's last certificate must
