@@ -4,11 +4,13 @@ import ts from 'typescript'
 import { expect, it } from 'vitest'
 
 const ROOT = resolve(import.meta.dirname, '../..')
-const PACKAGES = ['identity', 'raftlog', 'secrets', 'tokens']
+const PACKAGES = ['identity', 'raftlog', 'secrets', 'tokens', 'trust']
 
 /** These entry points also export each name of the main ones. */
-const entryPointsOf = (name: string): string[] =>
-  ['parts.ts', 'node/parts.ts'].map((file) => join(ROOT, 'packages', name, 'src', file))
+function entryPointsOf(name: string): string[] {
+  const file = name === 'trust' ? 'index.ts' : 'parts.ts'
+  return [file, `node/${file}`].map((path) => join(ROOT, 'packages', name, 'src', path))
+}
 
 const program = ts.createProgram(PACKAGES.flatMap(entryPointsOf), {
   module: ts.ModuleKind.NodeNext,
@@ -47,3 +49,11 @@ it.each(PACKAGES)(
     expect(members.filter((member) => !pages.some((page) => page.includes(lettersOf(member))))).toEqual([])
   },
 )
+
+it('shows only the first signature of a call', () => {
+  const page = readFileSync(join(ROOT, 'docs/api/identity-node.md'), 'utf8')
+  expect(page.match(/^open(Ca|Identity)\b.*/gm)).toEqual([
+    'openCa(options: OpenCaOptions): Promise<OpenCa>',
+    'openIdentity(options: AnyIdentityOptions): Promise<OpenIdentity>',
+  ])
+})

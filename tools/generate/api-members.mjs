@@ -1,4 +1,4 @@
-// Describes the types of a small package, with each member as its source declares it.
+// Describes the types of a package of the SDK, with each member as its source declares it.
 import ts from 'typescript'
 import { oneLine, readComment } from './api-comments.mjs'
 
@@ -45,8 +45,9 @@ function headOf(node) {
 }
 
 /** A list item for each member. The members of an inline type are printed with it, so they need one only for a comment. */
-export function listMembers(parent, indent = '') {
+export function listMembers(parent, indent = '', leftOut = []) {
   return childrenOf(parent).flatMap((node) => {
+    if (leftOut.includes(node)) return []
     if (!ts.isTypeElement(node) && !ts.isClassElement(node)) return listMembers(node, indent)
     const { description, notes } = readComment({ declarations: [node] })
     const text = [oneLine(description), ...notes].join(' ').trim()
@@ -56,6 +57,13 @@ export function listMembers(parent, indent = '') {
   })
 }
 
+/** A call shows only its first signature. Most later ones exist for programs that were written for an earlier release. */
+export function shownDeclarations({ declarations }) {
+  const visible = declarations.filter((node) => !isHidden(node))
+  const firstSignature = visible.find(ts.isFunctionDeclaration)
+  return visible.filter((node) => !ts.isFunctionDeclaration(node) || node === firstSignature)
+}
+
 /** Our own types that the declarations of a symbol name. */
 export function typesUsedBy(symbol, checker) {
   const namesIn = (node) => [
@@ -63,8 +71,7 @@ export function typesUsedBy(symbol, checker) {
     ...(ts.isExpressionWithTypeArguments(node) ? [node.expression] : []),
     ...childrenOf(node).flatMap(namesIn),
   ]
-  const used = symbol.declarations
-    .filter((node) => !isHidden(node))
+  const used = shownDeclarations(symbol)
     .flatMap(namesIn)
     .flatMap((name) => checker.getSymbolAtLocation(name) ?? [])
     .map((each) => resolveAlias(each, checker))
@@ -74,18 +81,48 @@ export function typesUsedBy(symbol, checker) {
 /** The heading begins with "Type", because `OpenCa` and `openCa` would have the same anchor. */
 export const anchorOfType = (name) => `#type-${name.toLowerCase()}`
 
-/** Returns the paragraphs of a type's section. `links` leads to the types that it uses. */
-export function describeType(name, symbol, links) {
+/** The functions in these types are callbacks, which the reader writes and does not call. */
+const TYPES_OF_OPTIONS = /(Options|Parts|Rules)$|^(ImageSearch|TagSigning|Versioned)$/
+
+function methodsOf(declaration, checker) {
+  if (TYPES_OF_OPTIONS.test(declaration.name.text)) return []
+  const isCallable = (node) =>
+    checker.getNonNullableType(checker.getTypeAtLocation(node)).getCallSignatures().length > 0
+  const members = childrenOf(declaration).filter((node) => ts.isTypeElement(node) || ts.isClassElement(node))
+  return members.filter((node) => node.name !== undefined && ts.isIdentifier(node.name) && isCallable(node))
+}
+
+function describeMethod(node, receivers) {
+  const { description, examples, notes } = readComment({ declarations: [node] })
+  const names = receivers.map((receiver) => `\`${receiver}.${node.name.text}\``)
+  return [
+    `#### ${names.join(', ')}`,
+    `\`\`\`ts\n${headOf(node)}\n\`\`\``,
+    description,
+    ...examples,
+    [...notes.map((note) => `- ${note}`), ...listMembers(node)].join('\n'),
+  ]
+}
+
+/**
+ * Returns the paragraphs of a type's section. Each method gets a heading, and each other member a list item.
+ *
+ * @param links - Leads to the types that it uses.
+ * @param receivers - The names before the dot in the heading of a method.
+ */
+export function describeType(name, symbol, checker, { links, receivers }) {
   const declarations = symbol.declarations.filter((node) => !ts.isVariableDeclaration(node))
   const { description, examples, notes } = readComment({ declarations })
   const head = headOf(declarations[0])
+  const methods = declarations.flatMap((node) => methodsOf(node, checker))
   return [
     `### Type \`${name}\``,
     description,
     ...notes,
     !/^interface \w+$/.test(head) && asCode(head),
     ...examples,
-    declarations.flatMap((node) => listMembers(node)).join('\n'),
+    declarations.flatMap((node) => listMembers(node, '', methods)).join('\n'),
     links,
+    ...methods.flatMap((node) => describeMethod(node, receivers)),
   ]
 }

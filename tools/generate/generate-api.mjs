@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { ReflectionKind } from 'typedoc'
-import { SMALL } from '../packages.mjs'
+import { SDK } from '../packages.mjs'
 import { MAIN_CALLS } from './api-calls.mjs'
 import { entryPointFile, readLowerEntryPoints } from './api-exports.mjs'
 import { findHomes } from './api-homes.mjs'
@@ -46,7 +46,7 @@ const lowerEntryPoints = await readLowerEntryPoints()
 
 const stores = entryPoints.find(({ specifier }) => specifier === 'leastwise/stores')
 const storePages = stores.exports.map((each) => pages.get(each))
-const sdkEntryPoints = [stores, ...lowerEntryPoints.filter(({ specifier }) => SMALL.includes(specifier.split('/')[1]))]
+const sdkEntryPoints = [stores, ...lowerEntryPoints.filter(({ specifier }) => SDK.includes(specifier.split('/')[1]))]
 const managerEntryPoints = [...entryPoints, ...lowerEntryPoints].filter((each) => !sdkEntryPoints.includes(each))
 
 /** Returns the path in the repository of a page such as `calls/openManager.md`. */
@@ -91,9 +91,10 @@ for (const { specifier, exports } of entryPoints) {
 }
 for (const { specifier, text } of lowerEntryPoints) add(entryPointFile(specifier), () => `# ${specifier}\n\n${text}`)
 
-const fronts = lowerEntryPoints.filter(({ calls }) => calls.length > 0)
+const ofTrust = lowerEntryPoints.filter(({ specifier }) => specifier.split('/')[1] === 'trust')
+const fronts = lowerEntryPoints.filter((each) => each.calls.length > 0 && !ofTrust.includes(each))
 const parts = lowerEntryPoints.filter(({ specifier }) => specifier.endsWith('/parts'))
-const others = sdkEntryPoints.filter((each) => !fronts.includes(each) && !parts.includes(each))
+const others = sdkEntryPoints.filter((each) => ![...fronts, ...parts, ...ofTrust].includes(each))
 
 const listEntryPoints = (all) =>
   all
@@ -120,6 +121,12 @@ ${listEntryPoints(fronts)}
 These go beyond [the pure APIs](../../examples/pure/README.md). The entry points above export the same names, and mark them as deprecated there.
 
 ${listEntryPoints(parts)}
+
+## Signed work
+
+With \`trust\`, a worker runs only what its operators have signed, and opens secrets that its server cannot read.
+
+${listEntryPoints(ofTrust)}
 
 ## Other entry points
 

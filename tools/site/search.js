@@ -32,13 +32,14 @@ function scoreWord({ url, page, heading, text }, word) {
   return score
 }
 
-/** `tokens.create` finds the member `JoinTokens.create`. A query without a dot must be the whole name. */
+/** `tokens.create` also finds `manager.tokens.create`. A query without a dot must be the whole name. */
 function defines({ names }, query) {
   const lowerNames = names.map((name) => name.toLowerCase())
   return query.includes('.') ? lowerNames.some((name) => name.endsWith(query)) : lowerNames.includes(query)
 }
 
 function scoreSection(section, query) {
+  if (section.heading.toLowerCase() === query && defines(section, query)) return 60 * section.weight
   if (defines(section, query)) return 50 * section.weight
   const wordScores = query.split(' ').map((word) => scoreWord(section, word))
   if (wordScores.includes(0)) return 0

@@ -86,6 +86,16 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
     expect(results.filter((path) => path.startsWith('docs/manager/'))).toEqual([])
   })
 
+  it.each(['ca.evict', 'identity.serveHttps', 'identity.close', 'task.start', 'journal.append', 'publisher.sign'])(
+    'finds the heading of the method %s first',
+    async (method) => {
+      await search('docs/README.html', method)
+      await page.locator('#tsd-search-results a').first().click()
+      await page.waitForURL('**/docs/api/*')
+      expect(await page.locator('h4:target').textContent()).toContain(method)
+    },
+  )
+
   it('gives the manager its own search and navigation', async () => {
     const results = await search('docs/manager/README.html', 'tokens.create')
     expect(results.filter((path) => !path.startsWith('docs/manager/'))).toEqual([])
@@ -125,6 +135,20 @@ describePeer('the site of the manual in Chromium', needs('chromium'), () => {
         .map((box) => file + ': ' + box.textContent.slice(0, 60))
     })`)
     expect(clipped).toEqual([])
+  })
+
+  it.each([1280, 375])('breaks no import path inside a word at a width of %i pixels', async (width) => {
+    await page.setViewportSize({ width, height: 800 })
+    await page.goto(urlOf('index.html'))
+    // For each word of each path, the number of lines that it takes.
+    const lineCounts = await page.evaluate<number[]>(`[...document.querySelectorAll('code.path')]
+      .flatMap((path) => [...path.childNodes].filter((node) => node.nodeType === Node.TEXT_NODE))
+      .map((word) => {
+        const range = new Range()
+        range.selectNode(word)
+        return range.getClientRects().length
+      })`)
+    expect(new Set(lineCounts)).toEqual(new Set([1]))
   })
 
   it('has had no error in a script, and no request to a host', () => {
