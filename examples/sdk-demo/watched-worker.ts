@@ -6,7 +6,8 @@ import { createInterface } from 'node:readline'
 import { openIdentity } from 'leastwise/identity/node'
 import { receiveSecrets, type StartingTask } from 'leastwise/secrets/node'
 import { createClient } from '../job-runner/http.ts'
-import { runJob, startHeartbeats } from '../job-runner/run-job.ts'
+import { type Program, runJob } from '../job-runner/run-job.ts'
+import { startHeartbeats } from '../job-runner/run-worker.ts'
 
 /** Each message to the demo has some of these fields. */
 export interface WorkerNews {
@@ -24,8 +25,6 @@ export interface WorkerNews {
 
 export type WorkerOrder = 'renew' | 'request'
 
-type Program = Awaited<ReturnType<StartingTask['start']>>
-
 function tell(news: WorkerNews): void {
   if (process.connected) process.send?.(news)
 }
@@ -34,7 +33,7 @@ function tell(news: WorkerNews): void {
 function startWithoutIsolation(task: StartingTask, command: string, args: readonly string[]): Program {
   tell({ lacksIsolation: true })
   const env = { PATH: process.env['PATH'], HOME: '/', LEASTWISE_SECRETS_DIR: task.directory }
-  const child = spawn(command, args, { env })
+  const child = spawn(command, args, { env, stdio: ['ignore', 'pipe', 'ignore', 'pipe'] })
   task.signal.addEventListener('abort', () => child.kill('SIGKILL'))
   const exited = once(child, 'exit').then(() => ({ code: child.exitCode, signal: child.signalCode }))
   return { child, exited, signal: (name) => child.kill(name) }
