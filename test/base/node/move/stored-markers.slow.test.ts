@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { collectWarnings } from '../../../../test/support/warnings.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 import { move, NEW, openServer, reopen, type Storage } from './support.ts'
 
 /** The text of each file, or the records of each block in base64. */
@@ -14,7 +14,7 @@ interface Sample {
 }
 
 const SAMPLES = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../../../test/vectors/identity/unfinished-moves.json'), 'utf8'),
+  readFileSync(join(import.meta.dirname, '../../../vectors/identity/unfinished-moves.json'), 'utf8'),
 ) as readonly Sample[]
 
 async function load(stored: Stored): Promise<Storage> {

@@ -1,14 +1,14 @@
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { moveBlocks } from '@leastwise/cluster/stores'
 import { IdentityError } from '@leastwise/identity'
 import { openCa } from '@leastwise/identity/node'
+import { moveBlocks } from '@leastwise/identity/node/stores/internal'
 import { openSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { describe, expect, it } from 'vitest'
-import { newKey } from '../../../../test/base/node/block-state/support.ts'
-import { wrong } from '../../../../test/identity/blocks/support.ts'
-import { collectWarnings } from '../../../../test/support/warnings.ts'
+import { wrong } from '../../../identity/blocks/support.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+import { newKey } from '../block-state/support.ts'
 import {
   bytesAt,
   contentAt,

@@ -1,8 +1,8 @@
-import { moveBlocks } from '@leastwise/cluster/stores'
 import { openCa, type Store } from '@leastwise/identity/node'
+import { moveBlocks } from '@leastwise/identity/node/stores/internal'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { newGrant } from '../../../../test/identity/blocks/support.ts'
-import { collectWarnings } from '../../../../test/support/warnings.ts'
+import { newGrant } from '../../../identity/blocks/support.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 import {
   beforeAppend,
   contentAt,

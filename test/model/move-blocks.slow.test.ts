@@ -5,7 +5,6 @@ import { syncBuiltinESMExports } from 'node:module'
 import type { Store } from '@leastwise/identity/node'
 import fc from 'fast-check'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
-import { collectWarnings } from '../../../test/support/warnings.ts'
 import {
   bytesAt,
   contentOf,
@@ -18,7 +17,8 @@ import {
   reopen,
   type Storage,
   work,
-} from '../cluster/move/support.ts'
+} from '../base/node/move/support.ts'
+import { collectWarnings } from '../support/warnings.ts'
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 15)

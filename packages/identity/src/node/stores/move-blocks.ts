@@ -28,7 +28,7 @@ export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
   const [own, wipe] = copyWithKeys(options)
   try {
     const { runMove } = await import('@leastwise/base/node/move')
-    const { IdentityError } = await import('@leastwise/identity/internal')
+    const { IdentityError } = await import('../../internal.ts')
     await runMove(own, IdentityError)
   } finally {
     wipe()

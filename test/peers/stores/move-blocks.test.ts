@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { memoryStore, openIdentity, type Store } from '@leastwise/identity/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -11,21 +12,20 @@ import {
   type RedisHandle,
   redisStore,
   sqliteStore,
-} from '@leastwise/cluster/stores'
-import { memoryStore, openIdentity, type Store } from '@leastwise/identity/node'
+} from '@leastwise/identity/node/stores/internal'
 import { receiveSecrets } from '@leastwise/secrets/node'
 import { createPool } from 'mysql2/promise'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { closedAtEnd } from '../../../../test/identity/blocks/support.ts'
-import { startMariadb } from '../../../../test/peers/support/mariadb.ts'
-import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
-import { startPostgres } from '../../../../test/peers/support/postgres.ts'
-import { useProject } from '../../../../test/peers/support/store-project.ts'
-import { startServer } from '../../../../test/peers/support/store-servers.ts'
-import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { until } from '../../../../test/support/until.ts'
-import { contentAt, move, NEW, openServer, populate, type Storage, unlockKey } from '../../cluster/move/support.ts'
+import { contentAt, move, NEW, openServer, populate, type Storage, unlockKey } from '../../base/node/move/support.ts'
+import { closedAtEnd } from '../../identity/blocks/support.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+import { startMariadb } from '../support/mariadb.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { startPostgres } from '../support/postgres.ts'
+import { useProject } from '../support/store-project.ts'
+import { startServer } from '../support/store-servers.ts'
 
 async function serve(storage: Storage, own: Storage, port = 0) {
   const blocks = await openServer(storage)

@@ -1,17 +1,17 @@
 import { randomUUID } from 'node:crypto'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { moveBlocks } from '@leastwise/cluster/stores'
 import { IdentityError } from '@leastwise/identity'
 import { openCa, type Store } from '@leastwise/identity/node'
+import { moveBlocks } from '@leastwise/identity/node/stores/internal'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { moveAll, reopenAll } from '../../../../packages/base/src/node/move/move-steps.ts'
 import type { Side } from '../../../../packages/base/src/node/move/side.ts'
-import { newGrant } from '../../../../test/identity/blocks/support.ts'
-import { requires } from '../../../../test/support/probes.ts'
-import { recordFlushes } from '../../../../test/support/recorded-flushes.ts'
-import { collectWarnings } from '../../../../test/support/warnings.ts'
+import { newGrant } from '../../../identity/blocks/support.ts'
+import { requires } from '../../../support/probes.ts'
+import { recordFlushes } from '../../../support/recorded-flushes.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
 import {
   beforeAppend,
   bytesAt,

@@ -1,0 +1,19 @@
+// The exports of `leastwise/stores`.
+export {
+  type MongoHandle,
+  type MoveBlocksOptions,
+  memoryStore,
+  mongoStore,
+  mysqlStore,
+  postgresStore,
+  type ReadyStore,
+  type RedisHandle,
+  redisStore,
+  type SqlHandle,
+  type SqliteHandle,
+  type SqlStoreOptions,
+  type StoreOptions,
+  sqliteStore,
+  storeTables,
+} from '@leastwise/base/node'
+export { moveBlocks } from './move-blocks.ts'
