@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import { type ConnectionOptions, connect, TLSSocket } from 'node:tls'
 import { clientContextOptions } from '@leastwise/identity/node/parts'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { brokenConversation, brokenRequests } from '../../../../test/support/broken-frames.ts'
 import { type SeededRandom, seededRandom } from '../../../../test/support/seeded-random.ts'
 import type { OperatorIdentityAnswer } from '../../../packages/contract/src/answers/operators.ts'
 import { operatorSocketPath } from '../../../packages/contract/src/system/socket-paths.ts'
 import { createIdentityFile, readIdentityFile } from '../../../packages/operator/src/identity-file.ts'
 import { type Manager, Sandbox, type WorkerProcess } from '../../cluster/support/cluster-processes.ts'
 import { contentOfKeyFile } from '../../cluster/support/key-file-of-a-process.ts'
-import { brokenConversation, brokenRequests } from '../../support/broken-frames.ts'
 
 const CONVERSATIONS = 100
 /** What a server has not ended by then is ended from here. */

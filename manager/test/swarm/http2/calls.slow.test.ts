@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { frame, PREFACE } from '../../../../test/support/broken-frames.ts'
 import { type SeededRandom, seededRandom } from '../../../../test/support/seeded-random.ts'
 import { until } from '../../../../test/support/until.ts'
-import { frame, PREFACE } from '../../support/broken-frames.ts'
 import { field, rawCall, rawHttp2 } from '../../support/swarm-raw.ts'
 import { close, FORMS, HELLO, open } from './forms.ts'
 import { BUNDLE, CALLERS, type Caller, FETCH, openManager, PUBLISH } from './open-manager.ts'

@@ -1,6 +1,7 @@
 import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
+import { block, frame, PREFACE } from '../../../../test/support/broken-frames.ts'
 import type { CallStream } from '../../../packages/swarm/src/node/http2/call-stream.ts'
 import { Http2ServerConnection } from '../../../packages/swarm/src/node/http2/connection.ts'
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
@@ -8,7 +9,6 @@ import { ServerCallStream } from '../../../packages/swarm/src/node/http2/stream.
 import { DEFAULT_SERVER_LIMITS } from '../../../packages/swarm/src/node/limits.ts'
 import { createConnectedPeers } from '../../../packages/swarm/src/node/server/connected-peers.ts'
 import { createPeerQuotas } from '../../../packages/swarm/src/node/server/peer-quotas.ts'
-import { block, frame, PREFACE } from '../../support/broken-frames.ts'
 import { close, open } from './forms.ts'
 import {
   ACK,

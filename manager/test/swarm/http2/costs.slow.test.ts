@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { block, frame } from '../../../../test/support/broken-frames.ts'
 import { isCollected } from '../../../../test/support/garbage.ts'
 import { until } from '../../../../test/support/until.ts'
-import { block, frame } from '../../support/broken-frames.ts'
 import { open } from './forms.ts'
 import { BUNDLE, CALLERS, FETCH, openManager } from './open-manager.ts'
 import {

@@ -1,4 +1,4 @@
-import { block, frame } from '../../support/broken-frames.ts'
+import { block, frame } from '../../../../test/support/broken-frames.ts'
 import { field } from '../../support/swarm-raw.ts'
 import { FETCH } from './open-manager.ts'
 import {

@@ -1,7 +1,7 @@
 import { constants } from 'node:http2'
 import type { ConnectionOptions } from 'node:tls'
+import { block, frame, PREFACE } from '../../../../test/support/broken-frames.ts'
 import { HpackDecoder } from '../../../packages/swarm/src/node/http2/hpack-decoder.ts'
-import { block, frame, PREFACE } from '../../support/broken-frames.ts'
 import { rawTls } from '../../support/swarm-raw.ts'
 
 /** Kinds of frames (RFC 9113 section 6). */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { frame } from '../../../../test/support/broken-frames.ts'
 import { until } from '../../../../test/support/until.ts'
-import { frame } from '../../support/broken-frames.ts'
 import { field } from '../../support/swarm-raw.ts'
 import { open } from './forms.ts'
 import { BUNDLE, openManager, PUBLISH } from './open-manager.ts'

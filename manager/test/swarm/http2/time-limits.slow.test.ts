@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { block, frame } from '../../support/broken-frames.ts'
+import { block, frame } from '../../../../test/support/broken-frames.ts'
 import { clientHello } from '../../support/client-hello.ts'
 import { field } from '../../support/swarm-raw.ts'
 import { HELLO, open } from './forms.ts'

@@ -1,5 +1,5 @@
+import { frame, PREFACE } from '../../../../../test/support/broken-frames.ts'
 import { Dice } from '../../../../../test/support/dice.ts'
-import { frame, PREFACE } from '../../../support/broken-frames.ts'
 import {
   ACK,
   CONTINUATION,

@@ -1,5 +1,5 @@
+import { PREFACE } from '../../../../../test/support/broken-frames.ts'
 import { HpackDecoder } from '../../../../packages/swarm/src/node/http2/hpack-decoder.ts'
-import { PREFACE } from '../../../support/broken-frames.ts'
 import {
   ACK,
   DATA,

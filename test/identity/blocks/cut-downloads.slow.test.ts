@@ -1,35 +1,18 @@
 // After a cut without an error, undici returns a partial body as complete, and throws in an event handler.
 import { once } from 'node:events'
 import { createSecureServer } from 'node:http2'
-import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
+import { type TLSSocket } from 'node:tls'
 import { systemClock } from '@leastwise/base/node'
-import { openManager, openNode } from '@leastwise/cluster'
 import { memoryStore, openIdentity } from '@leastwise/identity/node'
 import { createConnectionRegistry, hotConnector, hotTls, serverContextOptions } from '@leastwise/identity/node/parts'
 import * as undici from 'undici'
 import { describe, expect, it, vi } from 'vitest'
-import { endWithCertificate } from '../../../../../packages/identity/src/node/tls/end-with-certificate.ts'
-import { codeOf } from '../../../../../test/identity/blocks/grpc-support.ts'
-import { closedAtEnd, machineOptions, memoryCa, testMachine } from '../../../../../test/identity/blocks/support.ts'
-import { listenForTest } from '../../../../../test/support/forward-proxy.ts'
-import { tempDir } from '../../../../../test/support/temp-dir.ts'
-import { testCluster } from '../../../../../test/support/test-authority.ts'
+import { endWithCertificate } from '../../../packages/identity/src/node/tls/end-with-certificate.ts'
+import { testCluster } from '../../support/test-authority.ts'
+import { download, H2, overHttp2, withoutLength } from './download-support.ts'
+import { closedAtEnd, machineOptions, memoryCa, testMachine } from './support.ts'
 
 const CUT = 'UND_ERR_SOCKET'
-const H2 = { allowH2: true }
-
-const overHttp2 = (options: TlsOptions): Server =>
-  createSecureServer(options, (_request, response) => response.writeHead(200, { 'content-length': 9 }).write('part'))
-const withoutLength = (options: TlsOptions): Server =>
-  createServer({ ...options, ALPNProtocols: ['http/1.1'] }, (socket) => {
-    socket.on('error', () => undefined).once('data', () => socket.write('HTTP/1.1 200 OK\r\n\r\npart'))
-  })
-
-/** Begins a download. `result` is its body, or the code of its failure. */
-async function download(server: Server, dispatcher: undici.Agent): Promise<{ readonly result: Promise<string> }> {
-  const response = await undici.fetch(`https://${await listenForTest(server)}`, { dispatcher })
-  return { result: response.text().catch((error: unknown) => codeOf((error as Error).cause)) }
-}
 
 async function managerAndWorker() {
   const ca = await memoryCa()
@@ -75,23 +58,6 @@ describe.each([
       await hot.drain({ deadlineMs: 0, clock: systemClock, signal: new AbortController().signal })
     } else endWithCertificate(sockets[0]!, Date.now(), Date.now)
     expect(await result).toBe(CUT)
-  })
-
-  it('at an agent and at a manager, when the manager removes the node that serves it', async () => {
-    const manager = closedAtEnd(await openManager({ directory: tempDir(), listen: '127.0.0.1:0' }))
-    const open = async (zone: string) => {
-      const { token } = await manager.tokens.create({ role: 'worker', zone })
-      return closedAtEnd(await openNode({ directory: tempDir(), managers: [manager.address], token }))
-    }
-    const [api, web, results] = [await open('api'), await open('web'), [] as Promise<string>[]]
-    // This copy of the node's key goes on serving after the removal, so only the clients can cut.
-    const original = createServer(api.tls.serverOptions())
-    using shown = vi.spyOn(original, 'setSecureContext')
-    api.tls.serve(original, { admit: () => true })
-    for (const { tls } of [web, manager])
-      results.push((await download(serve(shown.mock.calls[0]![0]), tls.dispatcher(undici, { zone: 'api' }, H2))).result)
-    await manager.nodes.evict(api.id)
-    for (const result of results) expect(await result).toMatch(/^(UND_ERR_SOCKET|PEER_EVICTED)$/)
   })
 })
 

@@ -5,12 +5,12 @@ import { PassThrough } from 'node:stream'
 import { connect as connectTls, createServer, TLSSocket } from 'node:tls'
 import { type DrainReport, hotAgent, hotTls } from '@leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { endWithCertificate } from '../../../../../../packages/identity/src/node/tls/end-with-certificate.ts'
-import { gate, listening, type Pair, pair } from '../../../../../../test/identity/support/hot-tls-support.ts'
-import { identityOf } from '../../../../../../test/identity/support/tls-support.ts'
-import { manualClock } from '../../../../../../test/support/manual-clock.ts'
-import { until } from '../../../../../../test/support/until.ts'
+import { endWithCertificate } from '../../../../packages/identity/src/node/tls/end-with-certificate.ts'
+import { manualClock } from '../../../support/manual-clock.ts'
+import { until } from '../../../support/until.ts'
 import { STACKS } from '../../support/hot-tls-stacks.ts'
+import { gate, listening, type Pair, pair } from '../../support/hot-tls-support.ts'
+import { identityOf } from '../../support/tls-support.ts'
 
 const never = new AbortController().signal
 const DEADLINE_MS = 10_000

@@ -3,12 +3,12 @@ import { connect, createSecureServer, type IncomingHttpHeaders } from 'node:http
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 import { clientContextOptions, hotHttp2, hotTls } from '@leastwise/identity/node/parts'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { gate, pair } from '../../../../../../test/identity/support/hot-tls-support.ts'
-import { identityOf } from '../../../../../../test/identity/support/tls-support.ts'
-import { seededRandom } from '../../../../../../test/support/seeded-random.ts'
-import { testCluster } from '../../../../../../test/support/test-authority.ts'
-import { brokenConversation, brokenRequests } from '../../../../support/broken-frames.ts'
+import { brokenConversation, brokenRequests } from '../../../support/broken-frames.ts'
+import { seededRandom } from '../../../support/seeded-random.ts'
+import { testCluster } from '../../../support/test-authority.ts'
 import { STACKS } from '../../support/hot-tls-stacks.ts'
+import { gate, pair } from '../../support/hot-tls-support.ts'
+import { identityOf } from '../../support/tls-support.ts'
 
 const CLIENTS = 40
 const PATIENCE_MS = 30

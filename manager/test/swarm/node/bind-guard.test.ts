@@ -10,8 +10,8 @@ import {
 } from '@leastwise/identity/node/parts'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { identityOf } from '../../../../../test/identity/support/tls-support.ts'
-import { testCluster } from '../../../../../test/support/test-authority.ts'
+import { identityOf } from '../../../../test/identity/support/tls-support.ts'
+import { testCluster } from '../../../../test/support/test-authority.ts'
 
 /** Returns whether a connection completes its handshake if the server sees `localAddress` as its local address. */
 async function isServed(localAddress: string, expose: boolean): Promise<boolean> {

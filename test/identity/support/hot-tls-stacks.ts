@@ -3,6 +3,13 @@ import type { IncomingMessage } from 'node:http'
 import { createSecureServer } from 'node:http2'
 import { createServer as createHttpsServer, request as httpsRequest } from 'node:https'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
+import { create, createFileRegistry } from '@bufbuild/protobuf'
+import type { GenService } from '@bufbuild/protobuf/codegenv2'
+import {
+  FileDescriptorProtoSchema,
+  file_google_protobuf_wrappers,
+  type StringValueSchema,
+} from '@bufbuild/protobuf/wkt'
 import { Code, ConnectError, createClient } from '@connectrpc/connect'
 import { connectNodeAdapter, createGrpcTransport } from '@connectrpc/connect-node'
 import * as grpc from '@grpc/grpc-js'
@@ -15,8 +22,7 @@ import {
   serveGrpc,
 } from '@leastwise/identity/node/parts'
 import { Agent, request as undiciRequest } from 'undici'
-import { type Gate, listening, type Stack } from '../../../../../test/identity/support/hot-tls-support.ts'
-import { Dispatcher } from '../../../../packages/swarm/src/gen/docker/swarmkit/v1/dispatcher_pb.ts'
+import { type Gate, listening, type Stack } from './hot-tls-support.ts'
 
 /**
  * A network library under test. Its server answers `ok`, unless the client asks it to wait. Then it sends `hello` at
@@ -153,21 +159,39 @@ const http2: StackKind = {
   },
 }
 
+const STRING_VALUE = '.google.protobuf.StringValue'
+const watchFile = create(FileDescriptorProtoSchema, {
+  name: 'watch.proto',
+  syntax: 'proto3',
+  dependency: ['google/protobuf/wrappers.proto'],
+  service: [
+    {
+      name: 'Watch',
+      method: [{ name: 'Watch', inputType: STRING_VALUE, outputType: STRING_VALUE, serverStreaming: true }],
+    },
+  ],
+})
+const WatchService = createFileRegistry(watchFile, () => file_google_protobuf_wrappers).getService(
+  'Watch',
+) as GenService<{
+  watch: { methodKind: 'server_streaming'; input: typeof StringValueSchema; output: typeof StringValueSchema }
+}>
+
 const connectNode: StackKind = {
   name: 'connect-node',
   serve: async (hot, gate) => {
     const handler = connectNodeAdapter({
       routes: (router) => {
-        router.rpc(Dispatcher.method.session, async function* ({ sessionId }) {
-          if (sessionId !== 'wait') {
-            yield { sessionId: 'ok' }
+        router.rpc(WatchService.method.watch, async function* ({ value }) {
+          if (value !== 'wait') {
+            yield { value: 'ok' }
             return
           }
-          yield { sessionId: 'hello' }
+          yield { value: 'hello' }
           await new Promise<void>((resolve) => {
             gate.hold(resolve)
           })
-          yield { sessionId: ' bye' }
+          yield { value: ' bye' }
         })
       },
     })
@@ -179,10 +203,10 @@ const connectNode: StackKind = {
   connect: (hot, port) => {
     const baseUrl = `https://${LOOPBACK}:${port}`
     const sessionManager = hotHttp2(hot, baseUrl)
-    const client = createClient(Dispatcher, createGrpcTransport({ baseUrl, sessionManager }))
-    const call = async function* (sessionId: string) {
+    const client = createClient(WatchService, createGrpcTransport({ baseUrl, sessionManager }))
+    const call = async function* (value: string) {
       try {
-        for await (const message of client.session({ sessionId })) yield message.sessionId
+        for await (const message of client.watch({ value })) yield message.value
       } catch (error) {
         throw ConnectError.from(error, Code.Unavailable)
       }

@@ -4,38 +4,14 @@ import { createNodeKey, exportPrivateKey, systemPorts } from '@leastwise/identit
 import type { TlsIdentity } from '@leastwise/identity/node/parts'
 import { createCsr, issueHostCertificate, parseNodeSubject } from '@leastwise/identity/parts'
 import { openManagerLink } from '@leastwise/swarm/node'
-import { describe, expect, it } from 'vitest'
-import { ANONYMOUS, openServer, send, V1 } from '../../../../../test/identity/blocks/protocol/support.ts'
-import { ask, listen, newCsr } from '../../../../../test/identity/blocks/support.ts'
-import { hosts, leafIn, pemOfKey, servePair, visit, watchPairs } from '../../../../../test/identity/hosts/support.ts'
-import { tempDir } from '../../../../../test/support/temp-dir.ts'
-import { testCluster } from '../../../../../test/support/test-authority.ts'
-import { credentialsIn, serviceLetsIn } from '../../../cluster/support/issuer-support.ts'
-import { openManagerCluster } from '../../../recovery/support/manager-cluster.ts'
-
-describe('the host certificate of a manager of the blocks', () => {
-  it('reaches no route of a member, and not the listener of serveHttps', async () => {
-    const { me, url, reached } = await openServer({ hosts })
-    const [[pair], message] = [await watchPairs(me), { csr: await newCsr(), after: '' }]
-    for (const path of ['/', ...['host', 'renew', 'evictions', 'secrets'].map((route) => V1 + route)])
-      expect(await send(url + path, { ...ANONYMOUS, ...pair }, message)).toEqual([
-        403,
-        expect.stringContaining('PEER_'),
-      ])
-    expect(reached).toEqual([])
-  })
-
-  it('is refused as a server by each node', async () => {
-    const { ca, me, join } = await openServer({ hosts })
-    const [worker, url] = [await join(), await servePair((await watchPairs(me))[0]!)]
-    expect(await visit(url, ca.trustBundle)).toBe('served')
-    for (const wanted of [{ role: 'manager' }, { role: 'worker' }, { nodeId: me.nodeId }, { zone: 'api' }] as const)
-      await expect(ask(url, worker.clientOptions(wanted))).rejects.toHaveProperty(
-        'code',
-        expect.stringMatching(/^(ERR_TLS_CERT_ALTNAME|PEER_PROFILE)_INVALID$/),
-      )
-  })
-})
+import { expect, it } from 'vitest'
+import { ANONYMOUS, send } from '../../../../test/identity/blocks/protocol/support.ts'
+import { listen, newCsr } from '../../../../test/identity/blocks/support.ts'
+import { hosts, leafIn, pemOfKey } from '../../../../test/identity/hosts/support.ts'
+import { tempDir } from '../../../../test/support/temp-dir.ts'
+import { testCluster } from '../../../../test/support/test-authority.ts'
+import { credentialsIn, serviceLetsIn } from '../../cluster/support/issuer-support.ts'
+import { openManagerCluster } from '../../recovery/support/manager-cluster.ts'
 
 it('the ready-made manager and its agent refuse a host certificate of their root as a node and as an operator', async () => {
   const { root, rootKey, authority } = await testCluster()

@@ -1,4 +1,4 @@
-import type { SeededRandom } from '../../../test/support/seeded-random.ts'
+import type { SeededRandom } from './seeded-random.ts'
 
 /** With what a client of HTTP/2 begins. */
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1')

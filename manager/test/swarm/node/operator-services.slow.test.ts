@@ -16,8 +16,8 @@ import { createCsr, issueOperatorCertificate } from '@leastwise/identity/parts'
 import { ACCESS_TABLE } from '@leastwise/swarm'
 import { createSwarmServer } from '@leastwise/swarm/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { identityOf } from '../../../../../test/identity/support/tls-support.ts'
-import { testCluster, testNodeId } from '../../../../../test/support/test-authority.ts'
+import { identityOf } from '../../../../test/identity/support/tls-support.ts'
+import { testCluster, testNodeId } from '../../../../test/support/test-authority.ts'
 
 it('no service for nodes accepts an operator, not even an anonymous service', async () => {
   const cluster = await testCluster()

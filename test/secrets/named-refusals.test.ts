@@ -1,9 +1,8 @@
 import { Secret } from '@leastwise/secrets'
 import { placeSecrets } from '@leastwise/secrets/node'
 import { describe, expect, it } from 'vitest'
-import { openLinkedPair } from '../../../../test/secrets/node/support.ts'
-import { requires } from '../../../../test/support/probes.ts'
-import { runWithSecrets } from '../../../packages/runner/src/run-with-secrets.ts'
+import { requires } from '../support/probes.ts'
+import { openLinkedPair } from './node/support.ts'
 
 const wiped = Secret.copyOf(Uint8Array.of(1))
 wiped[Symbol.dispose]()
@@ -41,10 +40,5 @@ describe('the refusal of one file among many names that file, and no value', () 
       await expect(secrets.grant({ taskId: 't', nodeId: 'n', files: { a: 'db', [name]: 'db' } })).rejects.toThrow(
         `the file "${name}": `,
       )
-  })
-
-  it('in runWithSecrets', requires('tmpfs'), async () => {
-    await expect(runWithSecrets({ a: 'otter', SMTP_LOGIN: '' }, ['true'])).rejects.toThrow('the file "SMTP_LOGIN": ')
-    await expect(runWithSecrets({ a: 'otter', 'tls/key': 'x' }, ['true'])).rejects.toThrow('the file "tls/key": ')
   })
 })
