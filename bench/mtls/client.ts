@@ -6,6 +6,7 @@ import { createNodeKey, exportPrivateKey } from '@leastwise/identity/node'
 
 /** As for a real worker. */
 const REQUEST_TIMEOUT_MS = 30_000
+const HEARTBEAT = 'HTTP/1.1 102 Processing\r\n\r\n'
 
 export interface Target {
   readonly port: number
@@ -32,9 +33,14 @@ export class Client {
   readonly target: Target
   #socket: TLSSocket | undefined
   #settle: ((isOk: boolean, body: string) => void) | undefined
+  #timeLimit: NodeJS.Timeout | undefined
 
   constructor(target: Target) {
     this.target = target
+  }
+
+  get isConnected(): boolean {
+    return this.#socket !== undefined
   }
 
   #open(): TLSSocket {
@@ -45,7 +51,12 @@ export class Client {
     socket.on('error', () => undefined)
     socket.on('close', () => this.#socket === socket && this.close())
     socket.on('data', (more: string) => {
-      const response = parseResponse((text += more))
+      text += more
+      while (text.startsWith(HEARTBEAT)) {
+        text = text.slice(HEARTBEAT.length)
+        this.#timeLimit?.refresh()
+      }
+      const response = parseResponse(text)
       if (response === null) return
       text = ''
       this.#settle?.(response.isOk, response.body)
@@ -57,13 +68,13 @@ export class Client {
   /** @param request - The method and the path. */
   async send(request: string, message?: object, vaultToken?: string): Promise<unknown> {
     const body = message === undefined ? '' : JSON.stringify(message)
-    const late = setTimeout(() => this.close(), REQUEST_TIMEOUT_MS)
+    this.#timeLimit = setTimeout(() => this.close(), REQUEST_TIMEOUT_MS)
     const header = vaultToken === undefined ? '' : `x-vault-token: ${vaultToken}\r\n`
     this.#socket ??= this.#open()
     this.#socket.write(`${request} HTTP/1.1\r\nhost: server\r\n${header}content-length: ${body.length}\r\n\r\n${body}`)
     return await new Promise((resolve, reject) => {
       this.#settle = (isOk, text) => {
-        clearTimeout(late)
+        clearTimeout(this.#timeLimit)
         this.#settle = undefined
         if (isOk) resolve(JSON.parse(text || '{}'))
         else reject(new Error(`${request} has failed: ${text}`))

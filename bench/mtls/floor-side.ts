@@ -10,7 +10,7 @@ import { Client, createKeys, type Key } from './client.ts'
 import { kill, POLL_MS, type ReadingSide, VALUE, type Worker } from './side.ts'
 
 /** Starts the least that any server on Node must do for a new connection, with the same kind of certificates. */
-export async function startFloorSide(keys: readonly Key[]): Promise<ReadingSide> {
+export async function startFloorSide(directory: string, keys: readonly Key[]): Promise<ReadingSide> {
   const [signer, clusterId, port] = [createNodeKey(), createId(systemPorts.random), await freePort()]
   const root = await selfSignedRoot(signer, systemPorts)
   const ca = await openAuthority({ certificate: root, signer }, systemPorts)
@@ -24,7 +24,13 @@ export async function startFloorSide(keys: readonly Key[]): Promise<ReadingSide>
       )
     ).pem
   const own = (await createKeys(1))[0]!
-  const options = { port, key: own.key, cert: await issue(own, 'manager'), ca: root.pem }
+  const options = {
+    port,
+    key: own.key,
+    cert: await issue(own, 'manager'),
+    ca: root.pem,
+    log: join(directory, 'floor.log'),
+  }
   const workers: Worker[] = []
   for (const [at, key] of keys.entries())
     workers.push({
@@ -36,6 +42,10 @@ export async function startFloorSide(keys: readonly Key[]): Promise<ReadingSide>
     Object.assign(workers[at]!, await workers[at]!.client.send('GET /db'))
   const side: ReadingSide = {
     ...{ name: 'the floor', workers, pauseMs: POLL_MS, read, watch: read },
+    renew: async (at, { csr }) => {
+      await workers[at]!.client.sendLast('POST /renew', { csr })
+      await workers[at]!.client.sendLast('GET /db')
+    },
     cpu: () => cpuMs(child.pid!) ?? 0,
     start: async () => {
       child = fork(join(import.meta.dirname, 'floor-server.js'), [JSON.stringify(options)], { execArgv: [] })

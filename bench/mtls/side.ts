@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { diskDirectory } from '../disk-directory.ts'
-import type { Client } from './client.ts'
+import type { Client, Key } from './client.ts'
 
 export const VALUE = 'v'.repeat(100)
 export const CALLERS = 16
@@ -34,7 +34,8 @@ export interface FleetSide extends AsyncDisposable {
   readonly join: WorkerCall
   /** Adds a worker more cheaply than `join`. */
   readonly enrol: WorkerCall
-  readonly renew: (at: number, csr: string) => Promise<unknown>
+  /** Certifies another key of a worker, with each connection that this takes. */
+  readonly renew: (at: number, key: Key) => Promise<unknown>
   readonly read: WorkerCall
   /** Opens the connection that a waiting worker has. */
   readonly connect: WorkerCall
@@ -48,9 +49,9 @@ export interface FleetSide extends AsyncDisposable {
   readonly watch: WorkerCall
 }
 
-/** A side whose workers only read. */
+/** A side whose workers only read and renew. */
 export type ReadingSide = AsyncDisposable &
-  Pick<FleetSide, 'cpu' | 'name' | 'pauseMs' | 'put' | 'read' | 'start' | 'watch' | 'workers'>
+  Pick<FleetSide, 'cpu' | 'name' | 'pauseMs' | 'put' | 'read' | 'renew' | 'start' | 'watch' | 'workers'>
 
 export async function kill(child: ChildProcess): Promise<void> {
   if (child.kill('SIGKILL')) await once(child, 'exit')

@@ -73,7 +73,7 @@ async function startVault(cwd: string) {
 /**
  * A worker has the root already, gets its certificate for a token that counts its uses, and logs in with it. A task
  * gets a token of its own, reads with it, and revokes it, all on open connections. Vault cannot push, so an idle worker
- * reads its secret as often as ours repeats its long poll.
+ * reads its secret as often as ours gets a heartbeat.
  */
 export async function startVaultSide(directory: string, keys: readonly Key[]): Promise<FleetSide> {
   const { ca, anonymous, admin, ...server } = await startVault(directory)
@@ -106,7 +106,7 @@ export async function startVaultSide(directory: string, keys: readonly Key[]): P
       const { auth } = (await client.sendLast('POST /v1/auth/cert/login', { name: 'node' })) as VaultResponse
       workers[at] = { client, token: auth.client_token }
     },
-    renew: async (at, csr) => await workers[at]!.client.sendLast(SIGN, request(at, csr), workers[at]!.token),
+    renew: async (at, { csr }) => await workers[at]!.client.sendLast(SIGN, request(at, csr), workers[at]!.token),
     job: async (name, value) => {
       await admin(`kv/${name}`, { value })
       await admin('auth/token/revoke', { token: await createToken() })
