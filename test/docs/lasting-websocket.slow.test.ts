@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { resolve } from 'node:path'
-import { runInThisContext } from 'node:vm'
+import { compileFunction } from 'node:vm'
 import { memoryStore, openCa, openIdentity } from '@leastwise/identity/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 import { expect, it } from 'vitest'
@@ -12,12 +12,12 @@ import { blocks } from './blocks.ts'
 const GUIDE = readFileSync(resolve(import.meta.dirname, '../../docs/blocks/websockets.md'), 'utf8')
 const PATIENT = { timeout: 60_000 }
 
-/** Runs the guide's code with these variables, and returns a function that ends its WebSocket. */
-async function followGuide(variables: object): Promise<() => void> {
-  const { text } = blocks(GUIDE).find((block) => block.text.includes('function reconnect'))!
-  const end = 'return () => { clearInterval(timer); current.close() }'
-  const source = `async ({ ${Object.keys(variables).join()} }) => {\n${text}\n${end} }`
-  return await (runInThisContext(source) as (given: object) => Promise<() => void>)(variables)
+/** Calls the guide's `keepConnected`, which returns a function that ends its WebSocket. */
+async function followGuide(options: object): Promise<() => void> {
+  const { text } = blocks(GUIDE).find(({ flags }) => flags[0] === 'keep-connected.mjs')!
+  const body = text.replaceAll(/^import .*/gm, '').replace('export', 'return')
+  const load = compileFunction(body, [], { contextExtensions: [{ once, WebSocket }] })
+  return await (load() as (given: object) => Promise<() => void>)(options)
 }
 
 it("the guide's WebSocket loses no message while the first certificates expire, and a plain one is cut", async () => {
@@ -42,7 +42,7 @@ it("the guide's WebSocket loses no message while the first certificates expire, 
   await once(plain, 'open')
   const received = new Set<string>()
   const onMessage = (message: Buffer): unknown => received.add(String(message))
-  const end = await followGuide({ url, identity, lifetimeMs, onMessage, once, WebSocket })
+  const end = await followGuide({ url, identity, lifetimeMs, onMessage })
 
   let sent = 0
   const sending = setInterval(() => sockets.at(-1)!.send(String((sent += 1))), 20)
