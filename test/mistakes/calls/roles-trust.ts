@@ -9,6 +9,7 @@ import { expect } from 'vitest'
 import { systemKeys } from '../../../packages/trust/src/node/system-keys.ts'
 import { tempDir } from '../../support/temp-dir.ts'
 import { repositoryWithRules } from '../../trust/forge.ts'
+import { createSealingZone } from '../../trust/sealing-support.ts'
 import { entry } from '../support/catalogue.ts'
 import { root as certificate, worker } from '../support/cluster.ts'
 import { SECRET } from '../support/entry.ts'
@@ -51,6 +52,35 @@ entry(
     expect(Buffer.from(await reader.verify(repository, 'card', file, Date.now())()).toString()).toBe(SECRET)
   },
   { reused: { 'openTrust.refresh result': 'state' }, logged: { 'openReaderKey.verify() result': 'asked' } },
+)
+
+entry(
+  'a worker that checks signed work',
+  async ({ watch, fails }) => {
+    const { publisher, published, readerKey, seal } = await createSealingZone()
+    const bill = { command: ['/bin/bill'], env: { MODE: 'full' }, sealed: { card: 'card' }, timeoutMs: 1000 }
+    const file = await seal('card', SECRET)
+    await publisher.sign({ bill: { ...bill, zone: 'pay' } })
+    const source = port(nodeTrust.directorySource(published))
+    const workCheck = await watch(TRUST).openWorkCheck({
+      readerKey: Buffer.from(readerKey),
+      directory: tempDir(),
+      source,
+    })
+    try {
+      const { files, recheck } = await workCheck.check(bill, new Map([['card', file]]))
+      const nextFiles = await recheck(new Map([['card', file]]))
+      expect([files, nextFiles].map((each) => Buffer.from(each.get('card')!).toString())).toEqual([SECRET, SECRET])
+      await fails(() => workCheck.check({ command: ['/bin/sh'], env: { CARD: SECRET } }))
+    } finally {
+      await workCheck.close()
+    }
+  },
+  {
+    logged: {
+      'openWorkCheck.check result, openWorkCheck.check.files result, openWorkCheck.check.recheck result': 'asked',
+    },
+  },
 )
 
 entry(
