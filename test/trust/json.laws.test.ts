@@ -67,6 +67,7 @@ describe('strict JSON', () => {
     ['a comma at the end', '{"a":1,}'],
     ['a comma at the end of a list', '{"a":[1,]}'],
     ['something behind the object', '{}{}'],
+    ['one character behind the object', '{}}'],
     ['a list', '[]'],
     ['a mark of the byte order', '\ufeff{}'],
     ['an unknown word', '{"a":nul}'],

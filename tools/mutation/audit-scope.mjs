@@ -7,7 +7,7 @@ import { rolldown } from 'rolldown'
 
 const PACKAGES = join(import.meta.dirname, '../..', 'packages')
 
-/** The blocks and the pure calls of the five jobs, by the folder of their entry point. */
+/** The blocks and the pure calls of the five jobs, and the check of signed work, by the folder of their entry point. */
 const CALLS = {
   'base/src/node/move': 'runMove',
   'identity/src': `selfSignedRoot, openAuthority, issueCertificate, createCsr, parseCsr, verifyCsr, renewalDelay,
@@ -21,6 +21,7 @@ const CALLS = {
   'secrets/src/node': 'openSecrets, receiveSecrets, placeSecrets',
   'tokens/src': 'tokenRegistry, mintJoinToken, redeemJoinToken, parseJoinToken, verifyTrustBundle, createId',
   'tokens/src/node': 'openJoinTokens, generateUnlockKey',
+  'trust/src/node': 'openWorkCheck',
 }
 
 /** The units, with patterns for paths below `packages`. The last match counts. */
@@ -36,6 +37,7 @@ export const UNITS = {
   'optional: task isolation': /^secrets\/.*(processes\/|isolation)(?!process-watch|\/exposed-files)/,
   'optional: external CA': /^identity\/src\/(node\/)?external\//,
   'optional: database adapters': /^base\/src\/node\/stores\/(?!store\.ts|poll-interval)/,
+  'optional: signed work': /^trust\/|^base\/src\/encoding\/strict-json\.ts/,
 }
 
 function unitOf(file) {

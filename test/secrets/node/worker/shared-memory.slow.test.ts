@@ -189,9 +189,11 @@ describe('the note of a user', requires('root'), () => {
     leave(0, ...Array.from({ length: 1000 }, (_, at) => `file-${at}`))
     beginTask().end()
     const task = beginTask()
+    time.now += 9999
+    expect(task.dropIfUnused()).toBe(false)
     task.end()
     expect(entries()).toContain(task.noteName)
-    time.now += 10_000
+    time.now += 1
     beginTask().end()
     expect(entries()).toHaveLength(1000)
   })
