@@ -3,36 +3,52 @@
 
 import { decodeState, encodeState, LONG_STRING, MAX_NESTING_DEPTH } from './state-text.ts'
 
-/** A state in the form of `encodeState`, but with its long strings aside. */
-export interface StateOutline {
-  readonly text: string
+interface MeasuredStrings {
   readonly longStrings: readonly string[]
-  /** What the long strings would add to `text`. */
+  /** What the long strings would add to the text of an outline. */
   readonly longBytes: number
+}
+
+/** A state in the form of `encodeState`, but with its long strings aside. */
+export interface StateOutline extends MeasuredStrings {
+  readonly text: string
   /** The `bytes` of `encodeState`. It is lower if the state has a long string in an object that is in two places. */
   readonly bytes: number
 }
 
-const NO_OUTLINE = { longStrings: [], longBytes: 0 }
+const NO_STRINGS: MeasuredStrings = { longStrings: [], longBytes: 0 }
 
-const measure = (strings: readonly string[]): number =>
-  strings.reduce((sum, each) => sum + Buffer.byteLength(JSON.stringify(each)) - LONG_STRING.length, 0)
+function measure(strings: readonly string[]): number {
+  let bytes = 0
+  for (const string of strings) bytes += Buffer.byteLength(JSON.stringify(string)) - LONG_STRING.length
+  return bytes
+}
 
-/** @throws TypeError for a value that cannot be copied. */
-export function outlineOf(
-  value: unknown,
-  earlier: Pick<StateOutline, 'longBytes' | 'longStrings'> = NO_OUTLINE,
-): StateOutline {
+/** Measures only what lies between the common start and the common end of both lists. */
+function measureAgain(strings: readonly string[], earlier: MeasuredStrings): number {
+  const maxCommon = Math.min(strings.length, earlier.longStrings.length)
+  let sameAtStart = 0
+  while (sameAtStart < maxCommon && strings[sameAtStart] === earlier.longStrings[sameAtStart]) sameAtStart += 1
+  let sameAtEnd = 0
+  while (sameAtStart + sameAtEnd < maxCommon && strings.at(-1 - sameAtEnd) === earlier.longStrings.at(-1 - sameAtEnd))
+    sameAtEnd += 1
+
+  const removed = earlier.longStrings.slice(sameAtStart, earlier.longStrings.length - sameAtEnd)
+  const added = strings.slice(sameAtStart, strings.length - sameAtEnd)
+  return earlier.longBytes - measure(removed) + measure(added)
+}
+
+/**
+ * @param earlier - The outline of a similar state. It only saves time.
+ * @throws TypeError for a value that cannot be copied.
+ */
+export function outlineOf(value: unknown, earlier: MeasuredStrings = NO_STRINGS): StateOutline {
   const longStrings: string[] = []
   const { text, bytes, isPlain } = encodeState(value, MAX_NESTING_DEPTH, longStrings)
-  const commonCount = Math.min(longStrings.length, earlier.longStrings.length)
-  let head = 0
-  while (head < commonCount && longStrings[head] === earlier.longStrings[head]) head += 1
-  let tail = 0
-  while (head + tail < commonCount && longStrings.at(-1 - tail) === earlier.longStrings.at(-1 - tail)) tail += 1
-  const middleOf = (strings: readonly string[]): readonly string[] => strings.slice(head, strings.length - tail)
-  const longBytes = earlier.longBytes - measure(middleOf(earlier.longStrings)) + measure(middleOf(longStrings))
-  return { text, longStrings, longBytes, bytes: bytes + longBytes * (isPlain ? 1 : 2) }
+  const longBytes = measureAgain(longStrings, earlier)
+  // A snapshot holds a state that is not plain in both encodings.
+  const encodings = isPlain ? 1 : 2
+  return { text, longStrings, longBytes, bytes: bytes + longBytes * encodings }
 }
 
 /** Returns a new copy of the state. */

@@ -188,6 +188,14 @@ interface Seen {
   readonly longStrings: Iterator<string>
 }
 
+const notEncoded = (): TypeError => new TypeError('the string is not a result of encodeState')
+
+function takeLongString({ longStrings }: Seen): string {
+  const next = longStrings.next()
+  if (next.done === true) throw notEncoded()
+  return next.value
+}
+
 function decodeJsonValue(json: unknown, seen: Seen): unknown {
   if (!Array.isArray(json)) return json
   const parts: readonly unknown[] = json
@@ -241,7 +249,7 @@ function decodeJsonValue(json: unknown, seen: Seen): unknown {
     case 'same':
       return seen.objects[Number(first)]
     case 'long':
-      return seen.longStrings.next().value
+      return takeLongString(seen)
     case 'bigint':
       return BigInt(String(first))
     case 'number':
@@ -249,7 +257,7 @@ function decodeJsonValue(json: unknown, seen: Seen): unknown {
     case 'undefined':
       return undefined
     default:
-      throw new TypeError('the string is not a result of encodeState')
+      throw notEncoded()
   }
 }
 

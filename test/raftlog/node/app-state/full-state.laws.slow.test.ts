@@ -1,0 +1,140 @@
+import { RaftLogError } from '@leastwise/raftlog/parts'
+import fc from 'fast-check'
+import { describe, expect, it, vi } from 'vitest'
+import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
+import { AppState } from '../../../../packages/raftlog/src/node/app-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../../packages/raftlog/src/node/app-state/rules.ts'
+import { copyOfOutline, outlineOf } from '../../../../packages/raftlog/src/node/app-state/state-outline.ts'
+import { decodeState, encodeState } from '../../../../packages/raftlog/src/node/app-state/state-text.ts'
+import '../../../support/seeded-laws.ts'
+import { collectWarnings } from '../../../support/warnings.ts'
+
+vi.mock(import('../../../../packages/raftlog/src/node/app-state/state-outline.ts'), { spy: true })
+
+/** They take one to six bytes in JSON. */
+const character = fc.constantFrom('a', '\n', '"', 'é', '€', '😀', '\u0000', '\ud800')
+
+describe('an outline', () => {
+  const text = fc.tuple(character, fc.constantFrom(0, 64, 65, 200)).map(([each, count]) => each.repeat(count))
+  const values = [text, fc.constantFrom('["long"]', 'long', null, 1, -0, undefined)]
+  const state = fc.anything({ values, key: text, maxDepth: 3, withMap: true, withSet: true, withNullPrototype: true })
+
+  it('has the exact size and gives an exact copy, whichever outline came before', () => {
+    fc.assert(
+      fc.property(fc.array(state), fc.array(state), fc.array(state), (common, removed, added) => {
+        const earlier = outlineOf([common, removed, structuredClone(common)])
+        const value = [common, added, structuredClone(common)]
+        const outline = outlineOf(value, earlier)
+        const { bytes, text: encoded } = encodeState(value)
+        expect(outline.bytes).toBe(bytes)
+        expect(encodeState(copyOfOutline(outline)).text).toBe(encoded)
+      }),
+    )
+  })
+
+  it('is never larger than a state with shared objects, and keeps them shared', () => {
+    fc.assert(
+      fc.property(fc.array(state), (shared) => {
+        const outline = outlineOf([shared, shared])
+        expect(outline.bytes).toBeLessThanOrEqual(encodeState([shared, shared]).bytes)
+        const [first, second] = copyOfOutline(outline) as readonly unknown[]
+        expect(first).toBe(second)
+      }),
+    )
+  })
+
+  it('cannot pass for a stored state', () => {
+    expect(() => decodeState(outlineOf('a'.repeat(65)).text)).toThrow('not a result of encodeState')
+  })
+})
+
+describe('a state near its limit', () => {
+  const BALLAST_BYTES = 1_050_000
+  const ROOM = BALLAST_BYTES + 6000
+
+  type Notes = Map<string, { readonly text: string }>
+  interface Change {
+    readonly type: 'fail' | 'put' | 'remove' | 'share'
+    readonly key: string
+    readonly character: string
+    readonly count: number
+    /** It makes the event large, whatever the event does. */
+    readonly padding: string
+  }
+
+  /** It changes the state in place, also before it fails. */
+  function evolve(notes: Notes, { type, key, character, count }: Change): Notes {
+    if (type === 'remove') notes.delete(key)
+    else if (type === 'share') notes.set(key, notes.get('a') ?? { text: '' })
+    else notes.set(key, { text: character.repeat(count) })
+    if (type === 'fail') throw new Error('evolve has failed')
+    return notes
+  }
+
+  const put = (key: string, count: number, padding = ''): Change => ({
+    type: 'put',
+    key,
+    character: 'a',
+    count,
+    padding,
+  })
+
+  function openNearlyFull() {
+    collectWarnings()
+    const spiedEvolve = vi.fn(evolve)
+    const rules = parseVersionedDeciders('open', { initial: new Map(), evolve: spiedEvolve })
+    const state = new AppState({ name: 'the state', Refusal: RaftLogError, isJournal: true, rules })
+    let history = state.accept('append', StateHistory.EMPTY, [put('ballast', BALLAST_BYTES)], ROOM).after
+    function append(events: readonly Change[]): string {
+      try {
+        history = state.accept('append', history, events, ROOM).after
+        return 'accepted'
+      } catch (error) {
+        return error instanceof RaftLogError ? error.code : String(error)
+      }
+    }
+    return { append, spiedEvolve, read: () => state.liveAt('read', history) as Notes }
+  }
+
+  /** Returns the result of each append, and the state after it. */
+  function run(appends: readonly (readonly Change[])[]): readonly unknown[] {
+    const { append, read } = openNearlyFull()
+    return appends.flatMap((events) => [append(events), encodeState([...read()].slice(1)).text])
+  }
+
+  it('accepts and refuses the same events as without an outline', () => {
+    const change = fc.record<Change>({
+      type: fc.constantFrom('put', 'put', 'put', 'put', 'remove', 'remove', 'share', 'fail'),
+      key: fc.constantFrom('a', 'b', 'c'),
+      character,
+      count: fc.constantFrom(0, 65, 500, 1000, 2900, 5700, 7000),
+      padding: fc.constantFrom('', 'p'.repeat(7000)),
+    })
+    const appends = fc.array(fc.array(change, { minLength: 1, maxLength: 2 }), { minLength: 10, maxLength: 10 })
+    const results = new Set<unknown>()
+    fc.assert(
+      fc.property(appends, (events) => {
+        const withOutline = run(events)
+        vi.mocked(outlineOf).mockImplementation(() => expect.unreachable())
+        const withoutOutline = run(events)
+        vi.mocked(outlineOf).mockReset()
+        expect(withOutline).toEqual(withoutOutline)
+        for (const result of withOutline) results.add(result)
+      }),
+      { numRuns: 15 },
+    )
+    expect([...results]).toEqual(expect.arrayContaining(['accepted', 'STATE_TOO_LARGE', 'Error: evolve has failed']))
+  })
+
+  it('refuses an event without touching or rebuilding the live state, and then takes one that fits', () => {
+    const { append, read, spiedEvolve } = openNearlyFull()
+    const live = read()
+    spiedEvolve.mockClear()
+    const tooLarge = put('a', 7000, 'p'.repeat(7000))
+    expect([append([tooLarge]), append([tooLarge])]).toEqual(['STATE_TOO_LARGE', 'STATE_TOO_LARGE'])
+    expect(spiedEvolve.mock.calls.map(([notes]) => notes === live)).toEqual([false, false])
+    expect(read()).toBe(live)
+    expect([...live.keys()]).toEqual(['ballast'])
+    expect(append([{ ...tooLarge, count: 1 }])).toBe('accepted')
+  })
+})
