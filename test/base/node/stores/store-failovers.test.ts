@@ -109,3 +109,61 @@ it.each([
     expect(await store.read('a', 0).catch(String)).toEqual(expected)
   },
 )
+
+describe('redisStore on a cluster of `redis` that has failed over', () => {
+  const READONLY = "READONLY You can't write against a read only replica."
+
+  /** Its scripts fail with `reason` until a plain write has redirected it. */
+  function mockCluster(reason: string) {
+    collectWarnings()
+    let knowsPrimary = false
+    const cluster = {
+      masters: [],
+      sendCommand: () => expect.unreachable(),
+      eval: vi.fn((_script: string, _options: object): number => {
+        if (!knowsPrimary) throw new Error(reason)
+        return 1
+      }),
+      zRemRangeByScore: vi.fn(() => {
+        knowsPrimary = true
+      }),
+    }
+    return cluster
+  }
+
+  it.each([READONLY, 'ERR Script attempted to access a non local key in a cluster node'])(
+    'finds the primary with a write that removes nothing, and repeats the same append after: %s',
+    async (reason) => {
+      const cluster = mockCluster(reason)
+      expect(await redisStore(cluster, { prefix: 'shop_' }).append('ca', 0, record)).toBe(true)
+      expect(cluster.zRemRangeByScore.mock.calls).toEqual([['shop_block_records:ca', '-inf', '(0']])
+      const [first] = cluster.eval.mock.calls
+      expect(cluster.eval.mock.calls).toEqual([first, first])
+    },
+  )
+
+  it('repeats a trim too', async () => {
+    const cluster = mockCluster(READONLY)
+    await redisStore(cluster).trim('ca', 3)
+    expect(cluster.eval).toHaveBeenCalledTimes(2)
+  })
+
+  it('repeats a script only once', async () => {
+    const cluster = mockCluster(READONLY)
+    cluster.zRemRangeByScore.mockImplementation(() => undefined)
+    await expect(redisStore(cluster).append('ca', 0, record)).rejects.toThrow('READONLY')
+    expect(cluster.eval).toHaveBeenCalledTimes(2)
+  })
+
+  it('does not repeat a script that may have written', async () => {
+    const cluster = mockCluster('Socket closed unexpectedly')
+    await expect(redisStore(cluster).append('ca', 0, record)).rejects.toThrow('Socket closed')
+    expect(cluster.eval).toHaveBeenCalledOnce()
+  })
+
+  it('sends no plain write to a server outside a cluster', async () => {
+    const { masters: _masters, ...client } = mockCluster(READONLY)
+    await expect(redisStore(client).append('ca', 0, record)).rejects.toThrow('READONLY')
+    expect(client.zRemRangeByScore).not.toHaveBeenCalled()
+  })
+})
