@@ -1,6 +1,6 @@
 import { withCallerStack } from '@leastwise/base/node'
 import { openCa } from '@leastwise/identity/node'
-import { openJournal } from '@leastwise/raftlog/node'
+import { openJournal, openRaftStorage } from '@leastwise/raftlog/node'
 import { SecretsError } from '@leastwise/secrets'
 import { generateUnlockKey, memoryStore } from '@leastwise/tokens/node'
 import { beforeEach, expect, it, vi } from 'vitest'
@@ -32,6 +32,27 @@ it('the stack of an everyday refusal of the blocks names the function of the hos
   for (const open of [calls.openCaWithNewKey, calls.openJournalWithNewKey]) await (await open()).close()
   for (const [name, call] of Object.entries(calls))
     await expect(call()).rejects.toHaveProperty('stack', expect.stringContaining(name))
+})
+
+it('the stack of a refused write of a Raft storage names the function of the host', async () => {
+  const storage = await openRaftStorage({ directory: tempDir() })
+  const entryAt = (index: number) => ({ index, term: 1, data: Uint8Array.of(index) })
+  await storage.save({ entries: [1, 2, 3].map(entryAt), hardState: { term: 1, vote: null, commit: 3 } })
+  await storage.saveSnapshot(entryAt(2))
+  const calls = {
+    compactBeyondSnapshot: async () => await storage.compact(3),
+    truncateSnapshot: async () => await storage.truncate(1),
+    saveOlderSnapshot: async () => await storage.saveSnapshot(entryAt(1)),
+    saveUnknownSnapshot: async () => await storage.saveSnapshot(entryAt(9)),
+    saveAfterGap: async () => await storage.save({ entries: [entryAt(9)] }),
+  }
+  async function expectCallers(): Promise<void> {
+    for (const [name, call] of Object.entries(calls))
+      await expect(call()).rejects.toHaveProperty('stack', expect.stringContaining(name))
+  }
+  await expectCallers()
+  await storage.close()
+  await expectCallers()
 })
 
 it('a bug, an error of the host and a frozen refusal keep the stack of their origin', () => {
