@@ -75,3 +75,14 @@ it('the errors of a half-locked directory name the block that is locked, and the
   await expect(openTable({ directory, unlockKey: NEXT })).rejects.toThrow(`"tokens" in ${directory} is not locked`)
   await expect(openCa({ directory })).rejects.toThrow(`"ca" in ${directory} is locked`)
 })
+
+it.each(['directory', 'store'])(
+  "a CA that began without a key in a %s says that the root's key was readable",
+  async (kind) => {
+    const place = kind === 'store' ? { store: memoryStore() } : { directory: tempDir() }
+    await (await openCa(place)).close()
+    const opening = openCa({ ...place, unlockKey: NEXT })
+    await expect(opening).rejects.toThrowCode('NOT_LOCKED')
+    await expect(opening).rejects.toThrow("the root's key was stored unencrypted")
+  },
+)

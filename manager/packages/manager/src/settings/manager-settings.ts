@@ -84,7 +84,10 @@ function checkUnlockKeyOption(isLocked: boolean, unlockKey: AnyManagerOptions['u
   if (isLocked && unlockKey === undefined)
     throw new RaftLogError('KEYS_LOCKED', 'the manager is locked; give its unlock key')
   if (!isLocked && unlockKey !== undefined)
-    throw new ClusterError('NOT_LOCKED', 'the manager is not locked; open it without an unlock key, then lock it')
+    throw new ClusterError(
+      'NOT_LOCKED',
+      "the manager is not locked, so the root's key was stored unencrypted, unless you keep it elsewhere; open it without an unlock key, then lock it, and rotate the root if others could read its disk",
+    )
   const [key] = [unlockKey].flat()
   return key === undefined ? null : toBytes(extractCredential('unlock key', key))
 }

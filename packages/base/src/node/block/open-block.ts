@@ -206,16 +206,23 @@ function reportKeyChange({ name, emit, store }: Pick<Block, 'emit' | 'name' | 's
     )
 }
 
+function describeMissingLock(name: BlockName, label: string): string {
+  const remedy = 'open it without an unlock key, then call lock'
+  if (name !== 'ca') return `${label} is not locked; ${remedy}`
+  return `${label} is not locked, so the root's key was stored unencrypted, unless you keep it elsewhere; ${remedy}, and rotate the root if others could read that state`
+}
+
 function throwUnlessKeyFitsLock(
-  label: string,
+  name: BlockName,
+  directory: string,
   isFileLocked: boolean,
   wrapper: KeyWrapper | null,
   Refusal: BlockErrorClass,
 ): void {
+  const label = `the block "${name}" in ${directory}`
   if (isFileLocked && wrapper === null) throw new Refusal('KEY_FILE_LOCKED', `${label} is locked; give unlockKey`)
   // Accepting the file would let an attacker with write access replace a locked state with an own state.
-  if (!isFileLocked && wrapper !== null)
-    throw new Refusal('NOT_LOCKED', `${label} is not locked; open it without an unlock key, then call lock`)
+  if (!isFileLocked && wrapper !== null) throw new Refusal('NOT_LOCKED', describeMissingLock(name, label))
 }
 
 /** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
@@ -283,7 +290,7 @@ export async function openBlock<Opened>(
     return { lock, close, [Symbol.asyncDispose]: close }
   }
   const checkLocked = (isFileLocked: boolean): void =>
-    throwUnlessKeyFitsLock(`the block "${name}" in ${directory}`, isFileLocked, wrapper, Refusal)
+    throwUnlessKeyFitsLock(name, directory, isFileLocked, wrapper, Refusal)
   try {
     const opened = await open({
       name,
