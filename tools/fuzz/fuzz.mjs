@@ -1,10 +1,11 @@
-// Fuzzes our own parsers, with the targets of `test/fuzz`. See docs/contributing/fuzzing.md.
+// Fuzzes our own parsers, with the targets of `test/fuzz` and `manager/test/fuzz`. See docs/contributing/fuzzing.md.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { rolldown } from 'rolldown'
+import { HAS_MANAGER } from '../packages.mjs'
 import { countBranches } from './fuzz-branches.mjs'
 
 const USAGE = 'usage: npm run fuzz -- [TARGET...] [--seed NUMBER] [--seconds NUMBER] [--input FILE]'
@@ -32,7 +33,7 @@ function readArguments() {
 async function bundle(file) {
   const branches = { files: [], words: {} }
   const bundler = await rolldown({
-    input: join(ROOT, 'manager/test/fuzz/main.ts'),
+    input: join(ROOT, HAS_MANAGER ? 'manager/test/fuzz/main.ts' : 'test/fuzz/main.ts'),
     platform: 'node',
     tsconfig: false,
     logLevel: 'silent',

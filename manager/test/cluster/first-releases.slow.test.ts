@@ -1,16 +1,15 @@
-// Opens the stored data of the first two releases. test/vectors/README.md lists the samples of all formats.
-import { chmodSync, cpSync, readdirSync, readFileSync } from 'node:fs'
+// Opens the stored data of the first two releases. manager/test/vectors/README.md lists the samples.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { openManager } from '@leastwise/cluster'
 import { callManager } from '@leastwise/cluster/operator'
-import { openJournal, systemClock } from '@leastwise/raftlog/node/parts'
+import { systemClock } from '@leastwise/raftlog/node/parts'
 import { memoryEtcd, openMemberKey } from '@leastwise/raftlog-etcd'
 import { openEtcdLog } from '@leastwise/raftlog-etcd/node'
-import { admit, openTrust } from '@leastwise/trust'
-import { directorySource, systemTrust } from '@leastwise/trust/node'
 import { expect, it, onTestFinished } from 'vitest'
-import { tempDir } from '../../../test/support/temp-dir.ts'
+import { ledger } from '../../../test/raftlog/support/ledger.ts'
+import { copySample } from '../../../test/support/copy-sample.ts'
 import { openTaskHistory } from '../../packages/agent/src/tasks/task-history.ts'
 import { runCommandLine } from '../../packages/cli/src/command-line.ts'
 
@@ -25,22 +24,7 @@ const managers = readJson('managers.json') as Record<
   { unlockKey: string; clusterId: string } & Record<'nodes' | 'secrets' | 'tasks' | 'evicted', string[]>
 >
 
-/** Git does not keep the private modes of the files. */
-function copyOf(name: string): string {
-  const copy = tempDir()
-  cpSync(join(SAMPLES, name), copy, { recursive: true })
-  for (const entry of readdirSync(copy, { recursive: true, withFileTypes: true }))
-    chmodSync(join(entry.parentPath, entry.name), entry.isDirectory() ? 0o700 : 0o600)
-  return copy
-}
-
-/** The host's own state in the samples of release 0.2. */
-const ledger = {
-  initial: { values: [] as unknown[], fillers: 0 },
-  decide: () => [],
-  evolve: (state: { values: unknown[]; fillers: number }, event: { filler?: true; value?: unknown }) =>
-    event.filler ? { ...state, fillers: state.fillers + 1 } : { ...state, values: [...state.values, event.value] },
-}
+const copyOf = (name: string): string => copySample(join(SAMPLES, name))
 
 it.each(Object.keys(managers))('the key file, the events and the snapshot of %s open', async (name) => {
   const { unlockKey, clusterId, nodes, secrets, tasks, evicted } = managers[name]!
@@ -89,30 +73,10 @@ it('the etcd records of release 0.1 open', async () => {
   expect(stored.map((data) => Buffer.from(data).toString())).toEqual(['state after two', 'one', 'two', 'three'])
 })
 
-it('a journal of release 0.2 opens', async () => {
-  const { unlockKey } = managers['0.2/locked-manager']!
-  await using journal = await openJournal({ directory: copyOf('0.2/journal'), unlockKey, ...ledger })
-  expect(journal.state.fillers).toBe(974)
-})
-
 it('the task history of release 0.2 opens', async () => {
   const history = await openTaskHistory(copyOf('0.2'))
   onTestFinished(history.close)
   expect(history.endOf('o0ekkgwwivi0tlqtr7g9k5ktd')).toEqual({ state: 'failed', exitCode: 7, error: 'from the node' })
-})
-
-it('the trust state of release 0.2 admits signed work, and refuses withdrawn work', async () => {
-  const trust = await openTrust(
-    systemTrust({ file: join(copyOf('0.2'), 'trust.json'), source: directorySource(tempDir()) }),
-  )
-  const verdictOn = (word: string) =>
-    admit(
-      trust.repository(),
-      { image: null, command: ['/bin/echo', word], wants: {} },
-      { zone: null },
-      Date.UTC(2027, 0),
-    )
-  expect(['hello', 'withdrawn'].map(verdictOn)).toMatchObject([{ allowed: true }, { allowed: false }])
 })
 
 it('the receipts of release 0.2 pass the verification', async () => {

@@ -1,18 +1,17 @@
 // As `live-objects.slow.test.ts`, for the manager's packages.
 import { appendFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { join } from 'node:path'
-import { openManager } from '@leastwise/cluster'
+import { createUnlockKey, openManager } from '@leastwise/cluster'
 import { connectManager } from '@leastwise/cluster/operator'
 import { externalRoot } from '@leastwise/cluster/root'
-import { clearWrapper, systemClock as clock } from '@leastwise/identity/node/parts'
+import { systemClock as clock, memoryStore } from '@leastwise/identity/node/parts'
 import { allowRoles, issueCertificate } from '@leastwise/identity/parts'
 import { createSessionRegistry, createSwarmRoutes } from '@leastwise/swarm'
 import { createLocalSwarmServer } from '@leastwise/swarm/node'
-import { createPublisher, openPublisher } from '@leastwise/trust/node'
 import { expect, it, vi } from 'vitest'
 import { URL_1 } from '../../../test/identity/support/external-support.ts'
 import { ca, manager, ports, random, root, worker } from '../../../test/mistakes/support/cluster.ts'
+import { describeKeptCommands } from '../../../test/mistakes/support/kept-commands.ts'
 import { pass, refuse } from '../../../test/mistakes/support/mistakes.ts'
 import { listen } from '../../../test/mistakes/support/network.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
@@ -53,18 +52,10 @@ it('externalRoot follows a renewal in place', async () => {
   expect(place).toHaveProperty('settings.client.certificateChain', client.certificateChain)
 })
 
-it('a publisher follows a new password', async () => {
-  const logins = new Set<string | undefined>()
-  const registry = createServer(({ headers }, response) => {
-    logins.add(headers.authorization)
-    response.writeHead(401, { 'www-authenticate': 'Basic' }).end()
-  })
-  const login = { host: `127.0.0.1:${await listen(registry)}`, username: 'ada', password: 'first' }
-  const options = { directory: tempDir(), wrapper: clearWrapper, credentials: [login] }
-  const publishers = [await createPublisher(options), await openPublisher(options)]
-  login.password = 'second'
-  for (const { sign } of publishers) await expect(sign({ app: { image: `${login.host}/app:1` } })).rejects.toThrow()
-  expect([...logins]).toEqual([undefined, `Basic ${btoa('ada:second')}`])
+describeKeptCommands('manager', async (rules) => {
+  const options = { store: memoryStore(), listen: '127.0.0.1:0', unlockKey: createUnlockKey() }
+  const opened = await openManager({ ...options, state: { rules } })
+  return { commit: (command) => opened.commit('rules', command), [Symbol.asyncDispose]: opened.close }
 })
 
 it('a server of the node protocol sees a replaced authorizer, and a demoted peer', async () => {

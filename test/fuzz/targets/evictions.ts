@@ -1,4 +1,4 @@
-// What a node keeps of eviction lists, and the parts of large lists. The signed list itself is in `wire.ts`.
+// What a node keeps of eviction lists, and the parts of large lists. The signed list itself is in `signed-lists.ts`.
 import { ok } from 'node:assert'
 import { type Eviction, placeOf, targetOf } from '../../../packages/identity/src/eviction/eviction.ts'
 import { encodeEviction, entriesOf, readEviction } from '../../../packages/identity/src/eviction/eviction-codec.ts'

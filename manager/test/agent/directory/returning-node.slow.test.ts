@@ -1,14 +1,8 @@
-import { appendFileSync, chmodSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, copyFileSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { loadCredentials } from '@leastwise/contract'
-import {
-  addKeyLink,
-  hasKeyLink,
-  noEvictions,
-  parseCertificateChain,
-  readListedRemovals,
-} from '@leastwise/identity/internal'
-import { createNodeKey, openKeyFile, systemVerifier } from '@leastwise/identity/node/parts'
+import { noEvictions, parseCertificateChain, readListedRemovals } from '@leastwise/identity/internal'
+import { openKeyFile, systemVerifier } from '@leastwise/identity/node/parts'
 import { describe, expect, it } from 'vitest'
 import { isLinked } from '../../../../packages/identity/src/recovery/key-links.ts'
 import { copyData } from '../../../../test/support/copy-data.ts'
@@ -19,42 +13,23 @@ import { deleteSignedLists, openSignedLists } from '../../../packages/agent/src/
 import { readOfferedLists } from '../../../packages/swarm/src/node/client/session/eviction-offers.ts'
 import facts from '../../vectors/cluster/returning-node/facts.json' with { type: 'json' }
 
+const KEY_SAMPLE = join(import.meta.dirname, '../../../../test/vectors/identity/key-with-links')
+
 function copySample(): string {
   const directory = tempDir()
   copyData(join(import.meta.dirname, '../../vectors/cluster/returning-node'), directory)
   chmodSync(directory, 0o700)
-  chmodSync(join(directory, 'node.key'), 0o600)
   return directory
 }
 
-async function loadSample() {
-  const held = (await loadCredentials(await openKeyFile(join(copySample(), 'node.key'))))!
-  const [from, to] = [facts.firstCertificate, held.certificateChain].map((pem) => parseCertificateChain(pem)[0]!)
-  return { links: held.keyLinks!, path: { clusterId: held.clusterId, nodeId: held.nodeId, from: from!, to: to! } }
-}
-
-describe('the key links of a node', () => {
-  it('lead from the first key to the last one in a key file of release 0.6', async () => {
-    const { links, path } = await loadSample()
-    expect(await isLinked(links, path, systemVerifier)).toBe(true)
-  })
-
-  it('lead nowhere for another node or cluster, backwards, cut off, or with a changed byte', async () => {
-    const { links, path } = await loadSample()
-    for (const change of [{ nodeId: path.clusterId }, { clusterId: path.nodeId }, { from: path.to, to: path.from }])
-      expect(await isLinked(links, { ...path, ...change }, systemVerifier)).toBe(false)
-    for (let at = 0; at < links.length; at += 1)
-      for (const wrong of [links.subarray(0, at), links.map((byte, index) => (index === at ? byte ^ 1 : byte))])
-        expect(await isLinked(wrong, path, systemVerifier), `at ${at}`).toBe(false)
-  })
-
-  it('keep the last 16 keys, and begin anew after damage', async () => {
-    const keys = Array.from({ length: 18 }, () => createNodeKey())
-    let links = Uint8Array.of(9, 9, 9)
-    for (const [at, former] of keys.slice(0, -1).entries())
-      links = await addKeyLink(links, { clusterId: 'c', nodeId: 'n', former, nextKey: keys[at + 1]!.publicKey })
-    expect(keys.map(({ publicKey }) => hasKeyLink(links, publicKey))).toEqual(keys.map((_, at) => at > 0 && at < 17))
-  })
+it('a node loads the key links from a key file of release 0.6', async () => {
+  const copy = join(tempDir(), 'node.key')
+  copyFileSync(join(KEY_SAMPLE, 'node.key'), copy)
+  chmodSync(copy, 0o600)
+  const { keyLinks, clusterId, nodeId, certificateChain } = (await loadCredentials(await openKeyFile(copy)))!
+  const from = parseCertificateChain(readFileSync(join(KEY_SAMPLE, 'first-certificate.pem'), 'utf8'))[0]!
+  const to = parseCertificateChain(certificateChain)[0]!
+  expect(await isLinked(keyLinks!, { clusterId, nodeId, from, to }, systemVerifier)).toBe(true)
 })
 
 describe('the signed lists of evictions in the directory of a node', () => {

@@ -1,90 +1,11 @@
-// The records of a journal, and those of a manager in a store of the host.
+// The records of a manager in a store of the host.
 import { ok } from 'node:assert'
 import { hash } from 'node:crypto'
-import { createBlockWrapper } from '../../../../packages/base/src/node/block/aes-box.ts'
-import type { Block } from '../../../../packages/base/src/node/block/open-block.ts'
-import type { BlockStore } from '../../../../packages/base/src/node/block-state/call-store.ts'
-import { storeInParts } from '../../../../packages/base/src/node/block-state/record-parts.ts'
-import { type OpenRecord, openRecord } from '../../../../packages/base/src/node/block-state/store-records.ts'
-import { RaftLogError } from '../../../../packages/raftlog/src/errors.ts'
-import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
-import * as journal from '../../../../packages/raftlog/src/node/journal/journal-records.ts'
-import { anyFormat, type Format, getsChecksum, isSame, readVector, type Targets } from '../../../../test/fuzz/target.ts'
+import { joinRecords, NEXT, splitRecords } from '../../../../test/fuzz/records.ts'
+import { getsChecksum, isSame, type Targets } from '../../../../test/fuzz/target.ts'
 import { RecordFollower } from '../../../packages/manager/src/stores/host/record-follower.ts'
 import { decodeRecord, encodeRecord, type Step } from '../../../packages/manager/src/stores/host/record-format.ts'
 import type { StoreCalls } from '../../../packages/manager/src/stores/host/store-calls.ts'
-
-/** Separates the records of one input. */
-const NEXT = '<next>'
-const joinRecords = (records: readonly Uint8Array[]): Buffer =>
-  Buffer.from(records.map((record) => Buffer.from(record).toString('latin1')).join(NEXT), 'latin1')
-const splitRecords = (input: Buffer) =>
-  input
-    .toString('latin1')
-    .split(NEXT)
-    .map((text, index) => ({ index, record: Buffer.from(text, 'latin1') }))
-
-const EVENT = { list: [1.5, 'a"', null], map: new Map([[1n, new Set([Uint8Array.of(1)])]]), at: new Date(0), $map: 1 }
-const EXACT_STATE = { one: EVENT, same: EVENT, none: undefined, buffer: Buffer.of(1), words: Uint32Array.of(1) }
-
-/** A journal without a lock has its key beside it, so whoever can write to it can choose the content. */
-const JOURNAL_CONTENT: readonly Format[] = [
-  {
-    seeds: [{}, { version: 2 }].map((more) =>
-      journal.encodeEntry([EVENT, 'x'].map((event) => ({ type: 'host-recorded', event, ...more }))),
-    ),
-    run: (input) => {
-      const records = [...journal.applyEntry(StateHistory.EMPTY, input).records()]
-      ok(input[0] === 0x23 || isSame(journal.encodeEntry(records), input), 'an entry has two forms')
-      return true
-    },
-  },
-  {
-    seeds: [EVENT, EXACT_STATE].map((state) =>
-      journal.encodeSnapshot(StateHistory.EMPTY.after({ type: 'host-kept', state })),
-    ),
-    run: (input) => {
-      const history = journal.decodeSnapshot(input)
-      ok(Number.isSafeInteger(history.version), 'a version is no number')
-      ok(input[0] === 0x23 || isSame(journal.encodeSnapshot(history), input), 'a snapshot has two forms')
-      return [...history.records()].length > 0
-    },
-  },
-]
-
-async function journalInStore(): Promise<Format> {
-  const sample = JSON.parse(readVector('raftlog/journal-in-store.json').toString()) as [number, string][]
-  const [snapshot, entry] = sample.map(([, text]) => Buffer.from(text, 'base64')) as [Buffer, Buffer]
-  const body = entry.subarray(entry.indexOf('\n') + 1)
-  const part = (id: string, number: number): Buffer =>
-    Buffer.concat([Buffer.from(`3 ${id.repeat(16)} ${number} 2\n`), body.subarray(number * 99, number * 99 + 99)])
-  const wrapper = createBlockWrapper(new Uint8Array(32), 'journal')
-  const locks = { wrapper: () => wrapper, formerWrapper: () => null, checkLocked: () => undefined }
-  const block = { name: 'journal', store: {}, Refusal: RaftLogError, ...locks } as unknown as Block
-  const read = async (input: Buffer): Promise<unknown[]> => {
-    const store = storeInParts(
-      {
-        read: async (from: number) => splitRecords(input).slice(from),
-      } as unknown as BlockStore,
-      () => new RaftLogError('LOG_GAP', 'the parts are damaged'),
-    )
-    const opened: OpenRecord[] = []
-    for (const stored of await store.read(0))
-      opened.push(await openRecord(block, opened.at(-1)?.position ?? null, stored))
-    return opened.map(({ index, events }) => JSON.stringify([index, events]))
-  }
-  const seeds = [joinRecords([snapshot, entry]), joinRecords([snapshot, part('a', 0), part('b', 0), part('b', 1)])]
-  const written = await read(seeds[1]!)
-  ok(written.length === 2)
-  return {
-    seeds,
-    run: async (input) => {
-      // Only a process that has seen the later records notices that they are lost.
-      for (const found of await read(input)) ok(written.includes(found), 'a changed record opens')
-      return true
-    },
-  }
-}
 
 const PUT = { kind: 'put', key: 'a', created: 2, modified: 2, version: 1, lease: 7, upload: -1 } as const
 const STEPS: readonly (readonly Step[])[] = [
@@ -104,14 +25,6 @@ const STEPS: readonly (readonly Step[])[] = [
 ]
 
 export const recordTargets: Targets = {
-  journal: async () => ({
-    files:
-      /journal\/journal-records|app-state\/(plain-data|state-text|history)|block-state\/(record-parts|store-records|state-file-codec)/,
-    words: [NEXT],
-    inputs: 8000,
-    ...anyFormat(...JOURNAL_CONTENT, await journalInStore()),
-  }),
-
   // The records are not authenticated. Their values are, and the targets `shared-log` and `rows` have those.
   'manager-records': () => {
     const written = STEPS.map((steps, index) => encodeRecord(index, { writer: 'w', count: index, steps }))

@@ -1,25 +1,10 @@
-import { deepStrictEqual, ok } from 'node:assert'
+import { ok } from 'node:assert'
 import { sign } from 'node:crypto'
 import { ConnectError } from '@connectrpc/connect'
-import type { Eviction } from '../../../../packages/identity/src/eviction/eviction.ts'
-import { encodeEviction } from '../../../../packages/identity/src/eviction/eviction-codec.ts'
-import { noEvictions } from '../../../../packages/identity/src/eviction/eviction-view.ts'
-import { readEntries, readSignedList } from '../../../../packages/identity/src/eviction/list-codec.ts'
-import { signEvictionList, verifyEvictionList } from '../../../../packages/identity/src/eviction/signed-list.ts'
-import { openSigner, systemVerifier } from '../../../../packages/identity/src/node/keys/signer.ts'
-import {
-  CLUSTER_ID,
-  certifyManager,
-  fixedSigner,
-  NOW,
-  P256_KEY,
-  P256_PRIVATE_KEY,
-  ROOT,
-  signP256,
-} from '../../../../test/fuzz/pki.ts'
+import { openSigner } from '../../../../packages/identity/src/node/keys/signer.ts'
+import { certifyManager, NOW, P256_KEY, P256_PRIVATE_KEY, signP256 } from '../../../../test/fuzz/pki.ts'
 import { isSame, type Targets } from '../../../../test/fuzz/target.ts'
 import { PREFACE } from '../../../../test/support/broken-frames.ts'
-import { testNodeId } from '../../../../test/support/test-authority.ts'
 import * as proofs from '../../../packages/peer/src/proofs/proof-format.ts'
 import { MemoryReservation, streamRequestMessages } from '../../../packages/swarm/src/node/grpc/request-body.ts'
 import type { CallStream } from '../../../packages/swarm/src/node/http2/call-stream.ts'
@@ -133,42 +118,6 @@ export const wireTargets: Targets = {
         proofs.readProofJwtHeader(given)
         proofs.createProofVerifier(proofs.parseProofChain(given)[0])(given)
         ok(kind === 2 || given === proof, 'a changed proof verifies')
-        return true
-      },
-    }
-  },
-
-  evictions: async () => {
-    const manager = await certifyManager(fixedSigner(3))
-    const terms = { reason: 'key-compromise', at: NOW, until: NOW + 1_000_000 } as const
-    const head = { clusterId: CLUSTER_ID, sequence: 5, base: 0, issuedAt: NOW, validUntil: NOW + 600_000 }
-    const evictions: readonly Eviction[] = [
-      { kind: 'node', nodeId: testNodeId(7), ...terms },
-      { kind: 'certificate', serial: '4a0b', issuerKeyId: null, ...terms },
-      { kind: 'certificate', serial: '11'.repeat(20), issuerKeyId: 'ab'.repeat(20), ...terms },
-    ]
-    const byRoot = { signer: ROOT.signer, chain: [] }
-    const lists = [
-      await signEvictionList({ ...head, evictions }, byRoot),
-      await signEvictionList({ ...head, evictions }, { signer: manager.signer, chain: [manager.certificate] }),
-    ]
-    const options = {
-      roots: [ROOT.certificate],
-      clusterId: CLUSTER_ID,
-      now: NOW,
-      verifier: systemVerifier,
-      view: noEvictions,
-    }
-    return {
-      files: /^identity\/src\/eviction\/(list-codec|list-parts|eviction-codec|signed-list)/,
-      seeds: lists,
-      inputs: 3000,
-      run: async (input) => {
-        // The entries are read only behind a valid signature, which a malicious manager can make.
-        const { content } = readSignedList(input)
-        if (content instanceof Uint8Array)
-          ok(isSame(Buffer.concat(readEntries(content).map(encodeEviction)), content), 'the entries have two forms')
-        deepStrictEqual(await verifyEvictionList(input, options), { ...head, evictions }, 'a changed list verifies')
         return true
       },
     }

@@ -4,15 +4,16 @@ import { createServer } from 'node:https'
 import { PassThrough } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { runInNewContext } from 'node:vm'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
 import * as node from '@leastwise/identity/node/parts'
 import * as identity from '@leastwise/identity/parts'
 import { memoryStore, openJournal } from '@leastwise/raftlog/node'
-import { httpSource } from '@leastwise/trust/node'
+import { createPublisher, httpSource, openPublisher } from '@leastwise/trust/node'
 import { describe, expect, it, vi } from 'vitest'
-import { goodAnswer, URL_1 } from '../../../test/identity/support/external-support.ts'
-import * as cluster from '../../../test/mistakes/support/cluster.ts'
-import { listen } from '../../../test/mistakes/support/network.ts'
+import { goodAnswer, URL_1 } from '../identity/support/external-support.ts'
+import { tempDir } from '../support/temp-dir.ts'
+import * as cluster from './support/cluster.ts'
+import { describeKeptCommands } from './support/kept-commands.ts'
+import { listen } from './support/network.ts'
 
 const { ca, manager, now, otherRoot, ports, root, signal, trustDomain, verifier, worker } = cluster
 
@@ -122,66 +123,21 @@ it.each([
   expect(Buffer.from((await source.fetch('root.json', 100))!).toString()).toBe(`Basic ${btoa(sent)}`)
 })
 
-describe.each(['journal', 'manager'])('the command of a %s in a store', (kind) => {
-  const link = new URL('https://shop.test')
-  const make = () => ({
-    link,
-    user: { id: 1 },
-    bytes: Buffer.of(1),
-    list: [1],
-    at: new Date(1),
-    map: new Map([[1, 1]]),
+it('a publisher follows a new password', async () => {
+  const logins = new Set<string | undefined>()
+  const registry = createHttpServer(({ headers }, response) => {
+    logins.add(headers.authorization)
+    response.writeHead(401, { 'www-authenticate': 'Basic' }).end()
   })
-
-  async function open() {
-    const decide = vi.fn((_state: number, _command: object) => [])
-    const [store, rules] = [memoryStore(), { initial: 0, evolve: () => 0, decide }]
-    const last = () => decide.mock.lastCall?.[1]
-    if (kind === 'journal') return { ...(await openJournal({ store, ...rules })), last }
-    const opened = await openManager({ store, listen: '127.0.0.1:0', unlockKey: createUnlockKey(), state: { rules } })
-    return { commit: (command: object) => opened.commit('rules', command), last, [Symbol.asyncDispose]: opened.close }
-  }
-
-  it('keeps its identity, so a set of banned users works', async () => {
-    await using state = await open()
-    const command = make()
-    await state.commit(command)
-    expect(state.last()).toBe(command)
-  })
-
-  it('keeps the identity or else the content of plain data', async () => {
-    await using state = await open()
-    const command = { user: { id: 1 }, zones: ['web'] }
-    await state.commit(command)
-    expect(state.last()).toBe(command)
-    for (const change of [
-      (): unknown => command.user.id++,
-      () => command.zones.push('pay'),
-      () => (command.zones = []),
-    ]) {
-      const before = structuredClone(command)
-      await Promise.all([state.commit(command), change()])
-      expect(state.last()).toEqual(before)
-    }
-  })
-
-  it('keeps its content if it is reused', async () => {
-    await using state = await open()
-    const changes: ((command: ReturnType<typeof make>) => unknown)[] = [
-      (command) => Object.assign(command, { zone: 'pay' }),
-      ({ user }) => user.id++,
-      ({ bytes }) => bytes.fill(0),
-      ({ list }) => list.pop(),
-      ({ at }) => at.setTime(2),
-      ({ map }) => map.set(1, 2),
-    ]
-    for (const change of changes) {
-      const command = make()
-      await Promise.all([state.commit(command), change(command)])
-      expect(state.last()).toEqual(make())
-    }
-  })
+  const login = { host: `127.0.0.1:${await listen(registry)}`, username: 'ada', password: 'first' }
+  const options = { directory: tempDir(), wrapper: node.clearWrapper, credentials: [login] }
+  const publishers = [await createPublisher(options), await openPublisher(options)]
+  login.password = 'second'
+  for (const { sign } of publishers) await expect(sign({ app: { image: `${login.host}/app:1` } })).rejects.toThrow()
+  expect([...logins]).toEqual([undefined, `Basic ${btoa('ada:second')}`])
 })
+
+describeKeptCommands('journal', async (rules) => await openJournal({ store: memoryStore(), ...rules }))
 
 describe('a proxy with members that it does not list', () => {
   const over = <Own extends object, Rest extends object>(own: Own, rest: Rest) =>
@@ -196,7 +152,7 @@ describe('a proxy with members that it does not list', () => {
 
   it('gives its default unlock key', async () => {
     const store = memoryStore()
-    await (await node.openCa(over({ store }, { unlockKey: createUnlockKey() }))).close()
+    await (await node.openCa(over({ store }, { unlockKey: node.generateUnlockKey() }))).close()
     await expect(node.openCa({ store })).rejects.toThrowCode('KEY_FILE_LOCKED')
   })
 

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
+import { checkStore, openCa } from '@leastwise/identity/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -13,44 +13,44 @@ import {
   type SqlStoreOptions,
   sqliteStore,
   storeTables,
-} from '@leastwise/cluster/stores'
-import { checkStore } from '@leastwise/cluster/testing'
-import { openCa } from '@leastwise/identity/node'
+} from '@leastwise/identity/node/stores/internal'
+import { openSecrets } from '@leastwise/secrets/node'
+import { generateUnlockKey } from '@leastwise/tokens/node'
 import { createPool, type PoolOptions } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd, newCsr, newGrant } from '../../../../test/identity/blocks/support.ts'
-import { startMariadb, type TestMariadb } from '../../../../test/peers/support/mariadb.ts'
-import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
-import { startPostgres, type TestPostgres } from '../../../../test/peers/support/postgres.ts'
-import { useProject } from '../../../../test/peers/support/store-project.ts'
-import { startServer, type TestServer } from '../../../../test/peers/support/store-servers.ts'
-import { storeContract } from '../../../../test/ports/store.ts'
-import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { until } from '../../../../test/support/until.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../identity/blocks/support.ts'
+import { storeContract } from '../../ports/store.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+import { startMariadb, type TestMariadb } from '../support/mariadb.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { startPostgres, type TestPostgres } from '../support/postgres.ts'
+import { useProject } from '../support/store-project.ts'
+import { startServer, type TestServer } from '../support/store-servers.ts'
 
 const SAMPLE = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../vectors/cluster/ready-stores.json'), 'utf8'),
+  readFileSync(join(import.meta.dirname, '../../vectors/stores/ready-stores.json'), 'utf8'),
 ) as {
   readonly mongo: readonly { readonly record: string }[]
   readonly redis: { readonly key: string; readonly members: readonly string[] }
 }
 
-/** Two managers start together, write at once, and trim. Another prefix has none of their records. */
-async function expectServesManagers(open: (options?: SqlStoreOptions) => ReadyStore): Promise<void> {
-  const options = { unlockKey: createUnlockKey(), listen: '127.0.0.1:0' }
-  const both = await Promise.all([0, 1].map(async () => await openManager({ ...options, store: open() })))
-  await Promise.all([0, 1, 2, 3].map(async (at) => await both[at % 2]!.secrets.create({ name: `s${at}`, value: 'a' })))
-  await both[0]!.secrets.remove('s1')
-  await Promise.all(both.map(async (manager) => await manager.close()))
-  await using again = await openManager({ ...options, store: open(), clusterId: both[1]!.clusterId })
-  expect(
-    again.secrets
-      .list()
-      .map(({ name }) => name)
-      .toSorted(),
-  ).toEqual(['s0', 's2', 's3'])
-  expect(await open({ prefix: 'other_' }).read('manager', 0)).toEqual([])
+/** Two servers start together, write at once, and trim. Another prefix has none of their records. */
+async function expectServesServers(open: (options?: SqlStoreOptions) => ReadyStore): Promise<void> {
+  const unlockKey = generateUnlockKey()
+  async function openServer() {
+    const ca = closedAtEnd(await openCa({ store: open(), unlockKey }))
+    return { ca, secrets: closedAtEnd(await openSecrets({ store: open(), unlockKey, ca })) }
+  }
+  const both = await Promise.all([openServer(), openServer()])
+  await Promise.all([0, 1, 2, 3].map(async (at) => await both[at % 2]!.secrets.put(`s${at}`, 'a')))
+  await both[0].secrets.remove('s1')
+  const again = await openServer()
+  expect(both.map(({ ca }) => ca.clusterId)).toEqual([again.ca.clusterId, again.ca.clusterId])
+  expect((await again.secrets.list()).map(({ name }) => name).toSorted()).toEqual(['s0', 's2', 's3'])
+  expect(await open().read('ca', 0)).not.toEqual([])
+  expect(await open({ prefix: 'other_' }).read('ca', 0)).toEqual([])
 }
 
 /** The store has the records `one` and `two` under the name `kept`, and a trimmed one before them. */
@@ -84,11 +84,11 @@ describePeer('postgresStore', needs('initdb', 'pgbouncer'), () => {
       return () => connect(database[way])
     })
 
-  it('serves two managers, also if each transaction is SERIALIZABLE', async () => {
+  it('serves two servers, also if each transaction is SERIALIZABLE', async () => {
     const { url, name, admin } = await postgres.createDatabase()
     await admin(`ALTER DATABASE ${name} SET default_transaction_isolation = serializable`)
     await checkStore(() => connect(url))
-    await expectServesManagers((options) => connect(url, options))
+    await expectServesServers((options) => connect(url, options))
   })
 
   it("passes checkStore with the host's own type parsers", async () => {
@@ -169,9 +169,9 @@ describePeer('sqliteStore', isBuiltin('node:sqlite') ? null : 'no node:sqlite', 
     return await Promise.resolve(() => sqliteStore(path))
   })
 
-  it('serves two managers from a file that only its owner can read', async () => {
+  it('serves two servers from a file that only its owner can read', async () => {
     const path = join(tempDir(), 'state.db')
-    await expectServesManagers((options) => sqliteStore(path, options))
+    await expectServesServers((options) => sqliteStore(path, options))
     expect(statSync(path).mode & 0o777).toBe(0o600)
   })
 
@@ -246,13 +246,13 @@ describePeer('mysqlStore', needs('mariadbd'), () => {
     expect(await store.append('a', 0, Buffer.from('kept'))).toBe(true)
   })
 
-  it('serves two managers, and continues the table that the manual of 0.6.0 has created', async () => {
+  it('serves two servers, and continues the table that the manual of 0.6.0 has created', async () => {
     const pool = connect(await mariadb.createDatabase())
     await pool.query(`CREATE TABLE block_records (
       name VARBINARY(100), at BIGINT, record LONGBLOB NOT NULL, PRIMARY KEY (name, at)) ENGINE = InnoDB`)
     await pool.query("INSERT INTO block_records VALUES ('kept', -1, ''), ('kept', 1, 'one'), ('kept', 2, 'two')")
     await expectContinues(mysqlStore(pool))
-    await expectServesManagers((options) => mysqlStore(pool, options))
+    await expectServesServers((options) => mysqlStore(pool, options))
   })
 })
 
@@ -285,9 +285,9 @@ describePeer('mongoStore', needs('mongod'), () => {
     return await Promise.resolve(() => mongoStore(db))
   })
 
-  it('serves two managers, also with the option promoteBuffers', async () => {
+  it('serves two servers, also with the option promoteBuffers', async () => {
     const db = createDatabase({ promoteBuffers: true })
-    await expectServesManagers((options) => mongoStore(db, options))
+    await expectServesServers((options) => mongoStore(db, options))
   })
 
   it.each([{ promoteValues: false }, { raw: true }])(
@@ -350,12 +350,12 @@ describePeer('redisStore', needs('redis-server'), () => {
     return () => redisStore(client)
   })
 
-  it('serves two managers through ioredis, below its keyPrefix', async () => {
+  it('serves two servers through ioredis, below its keyPrefix', async () => {
     const url = createDatabase()
     const client = openIoredis(url, { keyPrefix: 'shop:' })
     await checkStore(redisStore(client))
-    await expectServesManagers((options) => redisStore(client, options))
-    expect(await openIoredis(url).call('keys', '*manager')).toEqual(['shop:block_records:manager'])
+    await expectServesServers((options) => redisStore(client, options))
+    expect(await openIoredis(url).call('keys', '*:ca')).toEqual(['shop:block_records:ca'])
   })
 
   it("keeps its keys below the host's own keyPrefix of redis", async () => {

@@ -3,8 +3,7 @@ import { execFile } from 'node:child_process'
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { createUnlockKey, openManager } from '@leastwise/cluster'
-import { postgresLog } from '@leastwise/cluster/postgres'
+import { openCa } from '@leastwise/identity/node'
 import {
   type MongoHandle,
   mongoStore,
@@ -15,21 +14,21 @@ import {
   redisStore,
   sqliteStore,
   storeTables,
-} from '@leastwise/cluster/stores'
-import { openCa } from '@leastwise/identity/node'
+} from '@leastwise/identity/node/stores/internal'
 import { createConnection, createPool } from 'mysql2/promise'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { closedAtEnd, newCsr, newGrant } from '../../../../test/identity/blocks/support.ts'
-import { freePort } from '../../../../test/peers/support/free-port.ts'
-import { startMariadb, type TestMariadb } from '../../../../test/peers/support/mariadb.ts'
-import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
-import { startPostgres, type TestPostgres } from '../../../../test/peers/support/postgres.ts'
-import { useProject } from '../../../../test/peers/support/store-project.ts'
-import { startServer, type TestServer } from '../../../../test/peers/support/store-servers.ts'
-import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { until } from '../../../../test/support/until.ts'
-import { collectWarnings } from '../../../../test/support/warnings.ts'
+import { closedAtEnd, newCsr, newGrant } from '../../identity/blocks/support.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { until } from '../../support/until.ts'
+import { collectWarnings } from '../../support/warnings.ts'
+import { freePort } from '../support/free-port.ts'
+import { startMariadb, type TestMariadb } from '../support/mariadb.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { startPostgres, type TestPostgres } from '../support/postgres.ts'
+import { useProject } from '../support/store-project.ts'
+import { startServer, type TestServer } from '../support/store-servers.ts'
+import { expectWarning } from '../support/store-warnings.ts'
 
 const RECORD = Buffer.from('heron')
 const KEEPS_EVICTION = 'keeps an eviction if the server is killed right after it'
@@ -43,14 +42,6 @@ async function expectEvictionSurvives(open: Open, crash: () => Promise<void>): P
   await Promise.all([crash(), ca.close()])
   await using again = await openCa({ store: await open(), clusterId: ca.clusterId })
   await expect(again.sign(csr, grant)).rejects.toThrowCode('NODE_EVICTED')
-}
-
-/** Expects a warning with this text from the first call of a store, and returns the warnings. */
-async function expectWarning(store: ReadyStore, text: string | RegExp): Promise<string> {
-  const warnings = collectWarnings()
-  await store.read('a', 0)
-  await expect.poll(() => warnings().join('\n'), { timeout: 60_000 }).toMatch(text)
-  return warnings().join('\n')
 }
 
 /** Expects that a new store has the one record, and writes a further one without a warning. */
@@ -179,24 +170,16 @@ describePeer('postgresStore with synchronous_commit off', needs('initdb', 'pgbou
     await until('both records on the standby', async () => (await copy.query('TABLE block_records')).rowCount === 2)
   })
 
-  it('warns of fsync and of an unlogged table, as postgresLog does', async () => {
+  it('warns of fsync and of an unlogged table', async () => {
     const { url, query } = await postgres.createDatabase()
-    const [pool, options] = [connect(url), { unlockKey: createUnlockKey(), listen: '127.0.0.1:0' }]
+    const pool = connect(url)
     await expectWarning(postgresStore(pool), /^postgresStore: .*set fsync to on$/m)
-    await (await openManager({ ...options, log: postgresLog({ pool }) })).close()
-    await query('ALTER TABLE block_records SET UNLOGGED; ALTER TABLE leastwise_keys SET UNLOGGED')
-    closedAtEnd(await openManager({ ...options, log: postgresLog({ pool }) }))
-    await expectWarning(postgresStore(pool), /postgresLog: .*fsync.*UNLOGGED[^]*postgresStore: .*UNLOGGED/)
+    await query('ALTER TABLE block_records SET UNLOGGED')
+    await expectWarning(postgresStore(pool), /postgresStore: .*UNLOGGED/)
     await postgresStore(pool).append('a', 0, RECORD)
     await query('ALTER TABLE block_records SET LOGGED; ALTER TABLE block_names SET LOGGED')
     expect(await query("SELECT FROM pg_class WHERE relname LIKE 'block%' AND relpersistence = 'u'")).toEqual([])
     expect(await postgresStore(pool).read('a', 0)).toHaveLength(1)
-  })
-
-  it('warns if postgresLog gets a single connection', () => {
-    const warnings = collectWarnings()
-    for (const pool of [new pg.Pool(), new pg.Client()]) postgresLog({ pool })
-    expect(warnings()).toEqual([expect.stringContaining('single connection')])
   })
 
   it('names the schema of the first cluster if it begins empty in another one', async () => {

@@ -1,0 +1,13 @@
+import { RaftLogError } from '@leastwise/raftlog/parts'
+import { StateHistory } from '../../../packages/raftlog/src/node/app-state/history.ts'
+import { AppState } from '../../../packages/raftlog/src/node/app-state/own-state.ts'
+import { parseVersionedDeciders } from '../../../packages/raftlog/src/node/app-state/rules.ts'
+
+export const ownState = (decider: object): AppState =>
+  new AppState({ name: 'the state', Refusal: RaftLogError, rules: parseVersionedDeciders('test', decider) })
+export const stateAfter = (history: StateHistory, decider: object): unknown =>
+  ownState(decider).liveAt('state', history)
+export const push = (list: unknown[], event: unknown): unknown[] => {
+  list.push(event)
+  return list
+}
