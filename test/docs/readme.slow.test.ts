@@ -1,12 +1,14 @@
-import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { freePort } from '../peers/support/free-port.ts'
 import { blocks } from './blocks.ts'
+import { openPageShell } from './page-shell.ts'
+import { runPage } from './run-page.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 const README = readFileSync(resolve(ROOT, 'README.md'), 'utf8')
-const FIRST_PROGRAM = blocks(README).find(({ language }) => language === 'js')!.text
+const FIRST_PROGRAM = README.split(/^## /m).find((section) => section.startsWith('A first program'))!
 
 /** Node then believes that it runs on macOS, where no file system is a tmpfs. */
 const AS_ON_A_MAC = `import fs from 'node:fs'
@@ -16,11 +18,12 @@ const AS_ON_A_MAC = `import fs from 'node:fs'
   syncBuiltinESMExports()
   Object.defineProperty(process, 'platform', { value: 'darwin' })`
 
-function runAsOnAMac(text: string): SpawnSyncReturns<string> {
-  const program = text.replaceAll("'leastwise/", "'@leastwise/")
-  const preload = `--import=data:text/javascript,${encodeURIComponent(AS_ON_A_MAC)}`
-  const options = { cwd: import.meta.dirname, input: program, encoding: 'utf8', timeout: 60_000 } as const
-  return spawnSync(process.execPath, [preload, '--input-type=module'], options)
+/** Runs the section's files and commands on a free port, and returns their output. */
+async function runAsOnAMac(section: string): Promise<string> {
+  await using shell = openPageShell()
+  await shell.run('enter_project "$SCRATCH"; export NODE_OPTIONS=--import=./mac.mjs')
+  const preload = ['```js mac.mjs', AS_ON_A_MAC, '```'].join('\n')
+  return await runPage(shell, `${preload}\n${section.replaceAll('8443', String(await freePort()))}`)
 }
 
 describe('the README', () => {
@@ -39,21 +42,26 @@ describe('the README', () => {
     }
   })
 
-  it('has a first program of at most 30 lines', () => {
-    expect(FIRST_PROGRAM.split('\n').length).toBeLessThanOrEqual(30)
+  it('has a first program whose two files have at most 30 lines each', () => {
+    const files = blocks(FIRST_PROGRAM).filter(({ flags }) => flags[0]?.endsWith('.mjs') === true)
+    expect(files.map(({ text }) => text.split('\n').length <= 30)).toEqual([true, true])
   })
 
-  it('has a first program that fails outside Linux, and then names secrets.read', () => {
-    const { status, stdout, stderr } = runAsOnAMac(FIRST_PROGRAM)
-    expect([status, stdout]).toEqual([1, ''])
-    expect(stderr).toMatch(/^SecretsError.*secrets\.read/m)
+  it('has a first program that fails outside Linux, and then names secrets.read', async () => {
+    const failing = FIRST_PROGRAM.replace(
+      'worker.mjs\nbill has read 4242\nevicted',
+      'worker.mjs; echo exit $?\n…\nexit 1',
+    )
+    const output = await runAsOnAMac(failing)
+    expect(output).toMatch(/^SecretsError.*secrets\.read/m)
+    expect(output).not.toContain('has read 4242')
   })
 
-  it('has one line with which its first program runs on a Mac', () => {
+  it('has one line with which its first program runs on a Mac', async () => {
     const line = blocks(README).find(({ text }) => text.includes('[dangerouslyWriteSecretsToDisk]'))!.text
-    const withImport = FIRST_PROGRAM.replace('{ openSecrets,', '{ dangerouslyWriteSecretsToDisk, openSecrets,')
-    const { status, stdout, stderr } = runAsOnAMac(withImport.replace(/^.*receiveSecrets\(.*$/m, line))
-    expect([status, stdout], stderr).toEqual([0, 'bill has read 4242\nevicted\n'])
-    expect(stderr).toContain('LEASTWISE_SECRETS_ON_DISK')
+    const changed = FIRST_PROGRAM.replace('{ receiveSecrets }', '{ dangerouslyWriteSecretsToDisk, receiveSecrets }')
+      .replace(/^.*receiveSecrets\(.*$/m, line)
+      .replace('bill has read 4242\n', '…\n$&')
+    expect(await runAsOnAMac(changed)).toContain('LEASTWISE_SECRETS_ON_DISK')
   })
 })

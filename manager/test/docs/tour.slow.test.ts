@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { blocks } from '../../../test/docs/blocks.ts'
 import { EXECUTED } from '../../../test/docs/executed.ts'
 import { openPageShell } from '../../../test/docs/page-shell.ts'
 import { runPage } from '../../../test/docs/run-page.ts'
@@ -38,18 +37,5 @@ describe('the commands of', () => {
       (name) => name.startsWith('leastwise-') && output.includes(name.slice(-25)),
     )
     expect(left).toEqual([])
-  })
-})
-
-describe('a program in', () => {
-  const programs = EXECUTED['js']!.flatMap((page) =>
-    blocks(read(page))
-      .filter(({ language, flags }) => language === 'js' && flags[0] !== 'no-run')
-      .map(({ text }) => ({ page, text })),
-  )
-
-  it.each(programs)('$page runs in an empty directory, and prints what the page says', async ({ text }) => {
-    const page = ['```js hello.mjs', text, '```', '```sh', 'node hello.mjs', '```'].join('\n')
-    expect(await runHere(page)).toBe('bill has read 4242\nevicted\n')
   })
 })

@@ -28,7 +28,7 @@ export const MAX_ENTRY_BYTES: number = 16 * 1024 * 1024
  * The maximum number of entries in one append, and in one frame (one write to disk). It limits how long a write can
  * delay other appends.
  */
-// Limit (A log of your own): entries of one append | $ | `RangeError`
+// Limit (A log of your own, lower parts): entries of one append | $ | `RangeError`
 export const MAX_FRAME_ENTRIES = 1024
 
 /**

@@ -47,7 +47,7 @@ export type EvictionEvent =
  * The maximum number of entries in the eviction book. Each takes 12 bytes on every peer, and about 50 bytes on a
  * manager. The limit is several hundred times the evictions of a busy cluster in three months.
  */
-// Limit (Members): evictions that are remembered | $; on a node twice as many | `EVICTIONS_FULL`
+// Limit (Members): evictions in the eviction list | $; on a node twice as many | `EVICTIONS_FULL`
 export const MAX_EVICTIONS: number = 2 ** 20
 
 /**

@@ -3,7 +3,7 @@ import type { Validity } from '../certificate/validity.ts'
 const HOUR_MS = 60 * 60 * 1000
 
 /** The default lifetime of a node's certificate: 90 days, as in Docker Swarm. */
-// Limit (Certificates): lifetime of a node's certificate | 1 hour to the end of its issuer; $ unless set | `LIFETIME_TOO_SHORT`, `LIFETIME_EXCEEDS_ISSUER`
+// Limit (Certificates, pure calls): lifetime of a node's certificate | 1 hour to the end of its issuer; $ unless set | `LIFETIME_TOO_SHORT`, `LIFETIME_EXCEEDS_ISSUER`
 export const DEFAULT_LIFETIME_MS: number = 90 * 24 * HOUR_MS
 
 /**
