@@ -22,6 +22,7 @@ const me = await openIdentity({ directory: 'server', unlockKey: UNLOCK_KEY, ca }
 const backoff = { type: 'exponential', delay: 1000 }
 const defaultJobOptions = { attempts: 12, backoff, removeOnComplete: true, removeOnFail: 1000 }
 const queue = new Queue('jobs', { connection: { url: REDIS_URL }, defaultJobOptions })
+queue.on('error', (error) => console.error(error.message))
 
 // Only members reach this listener. `secrets.read` also refuses a worker outside the secret's zone.
 const server = me.serveHttps({ tokens }, async (request, response) => {

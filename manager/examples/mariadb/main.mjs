@@ -63,7 +63,9 @@ await manager.services.apply({
 const connect = async () => {
   for (const end = Date.now() + 90_000; ; ) {
     try {
-      return await mysql.createConnection({ socketPath, user: 'root', password })
+      const connection = await mysql.createConnection({ socketPath, user: 'root', password })
+      connection.on('error', (error) => console.error(error.message))
+      return connection
     } catch (error) {
       const { reason } = manager.services.inspect('mariadb')
       if (!['ENOENT', 'ECONNREFUSED'].includes(error.code) || reason?.includes('failing') || Date.now() > end)

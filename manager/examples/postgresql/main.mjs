@@ -30,6 +30,7 @@ node.run(async (task) => {
     }
   }
   const pool = new pg.Pool({ host, database: 'postgres', max: 50, Client })
+  pool.on('error', (error) => console.error(error.message))
   // The server does not list a login that is still in flight. So its role may be closed meanwhile: take the new one.
   const connect = async (tried = login) =>
     await pool.connect().catch(async (error) => {
@@ -64,6 +65,7 @@ await manager.services.apply({
 const connect = async () => {
   for (const end = Date.now() + 90_000; ; ) {
     const client = new pg.Client({ host, user: 'postgres', password, database: 'postgres' })
+    client.on('error', (error) => console.error(error.message))
     try {
       await client.connect()
       return client
