@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { tempDir } from '../support/temp-dir.ts'
 import { ROOT } from './repository.ts'
@@ -19,18 +19,36 @@ const ALLOWED = [
   'for (const [key, value] of [[1, 2]]) use(key, value)',
 ]
 
-it('the linter refuses a list of names with a list of values, except in a swap', () => {
+/** Lints a file that has these lines with one rule, and returns the lines that it refuses. */
+function refusedLines(rule: string, file: string, lines: readonly string[]): (string | undefined)[] {
   const cwd = tempDir()
-  const lines = [...REFUSED, ...ALLOWED]
   const config = {
     jsPlugins: [join(ROOT, 'tools/lint/lint-rules.mjs')],
     categories: { correctness: 'off' },
-    rules: { 'leastwise/one-at-a-time': 'error' },
+    rules: { [`leastwise/${rule}`]: 'error' },
   }
   writeFileSync(join(cwd, '.oxlintrc.json'), JSON.stringify(config))
-  writeFileSync(join(cwd, 'sample.ts'), lines.join(';\n'))
-  const command = [join(ROOT, 'node_modules/oxlint/bin/oxlint'), '--format', 'unix', 'sample.ts']
+  mkdirSync(dirname(join(cwd, file)), { recursive: true })
+  writeFileSync(join(cwd, file), lines.join(';\n'))
+  const command = [join(ROOT, 'node_modules/oxlint/bin/oxlint'), '--format', 'unix', file]
   const { stdout } = spawnSync(process.execPath, command, { cwd, encoding: 'utf8' })
-  const reportedLines = Array.from(stdout.matchAll(/^sample\.ts:(\d+)/gm), ([, line]) => lines[Number(line) - 1])
-  expect(reportedLines).toEqual(REFUSED)
+  return Array.from(stdout.matchAll(/^\S+\.ts:(\d+)/gm), ([, line]) => lines[Number(line) - 1])
+}
+
+it('the linter refuses a list of names with a list of values, except in a swap', () => {
+  expect(refusedLines('one-at-a-time', 'sample.ts', [...REFUSED, ...ALLOWED])).toEqual(REFUSED)
+})
+
+const HIDDEN_MEMBER = 'Reflect.get(ca, key)'
+const LIST_WATCH = 'ca[LIST_WATCH]'
+const SECRETS_LINK = 'secrets[SECRETS_LINK]'
+const OWN_SYMBOL = "ca[Symbol.for('leastwise.ca.list-watch')]"
+
+it.each([
+  ['any file', 'release-orphans.ts', [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL]],
+  ['a reader', 'ca-memory.ts', [SECRETS_LINK, OWN_SYMBOL]],
+  ['a writer', 'open-secrets.ts', [HIDDEN_MEMBER, LIST_WATCH, OWN_SYMBOL]],
+])('the linter keeps the links of other files out of %s', (_, file, refused) => {
+  const lines = [HIDDEN_MEMBER, LIST_WATCH, SECRETS_LINK, OWN_SYMBOL, 'memory.isEvicted(nodeId)']
+  expect(refusedLines('links', `packages/secrets/src/node/server/${file}`, lines)).toEqual(refused)
 })

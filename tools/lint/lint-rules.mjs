@@ -71,8 +71,58 @@ const oneAtATime = {
   },
 }
 
-const MAX_FUNCTION_LINES = 100
 const ROOT = join(import.meta.dirname, '../..')
+const CA = 'identity/src/node/blocks/ca'
+const PROTOCOL = 'identity/src/node/blocks/protocol'
+/** The writer and the readers of each link between the blocks, as in docs/contributing/architecture.md. */
+const LINKS = {
+  CA_LINK: { writer: `${CA}/ca-link.ts`, readers: [`${CA}/read-ca-link.ts`] },
+  LIST_WATCH: {
+    writer: `${CA}/ca-link.ts`,
+    readers: [`${CA}/read-ca-link.ts`, 'secrets/src/node/server/ca-memory.ts'],
+  },
+  IDENTITY_LINK: {
+    writer: 'identity/src/node/blocks/opening/running-identity.ts',
+    readers: ['secrets/src/node/worker/read-identity-link.ts'],
+  },
+  SECRETS_LINK: { writer: 'secrets/src/node/server/open-secrets.ts', readers: [`${PROTOCOL}/read-secrets-link.ts`] },
+  TOKENS_LINK: { writer: 'tokens/src/node/open-join-tokens.ts', readers: [`${PROTOCOL}/read-tokens-link.ts`] },
+}
+/** These files define the symbols, or list them as exports. */
+const DEFINES_LINKS = /^base\/src\/node\/(index|block\/(block-links|list-watch))\.ts$/
+/** These files use `Reflect.get` for an argument of the host, which may have any type. */
+const READS_ARGUMENTS = [
+  `${CA}/ca-root.ts`,
+  `${CA}/read-request.ts`,
+  'identity/src/node/blocks/identity/identity-servers.ts',
+]
+
+/** Only the writer and the readers of a link name its symbol, and no other file of a block looks for hidden members. */
+const links = {
+  create: (context) => {
+    const file = context.filename.replaceAll('\\', '/').split('/packages/').at(-1)
+    if (DEFINES_LINKS.test(file)) return {}
+    const isReader = Object.values(LINKS).some(({ readers }) => readers.includes(file))
+    return {
+      Identifier(node) {
+        if (!Object.hasOwn(LINKS, node.name)) return
+        const { writer, readers } = LINKS[node.name]
+        if (file !== writer && !readers.includes(file))
+          context.report({ node, message: `read this link through ${readers.join(' or ')}` })
+      },
+      "MemberExpression[object.name='Reflect'][property.name='get']"(node) {
+        if (!isReader && !READS_ARGUMENTS.includes(file))
+          context.report({ node, message: 'only the reader of a link looks for hidden members; use a typed member' })
+      },
+      "MemberExpression[object.name='Symbol'][property.name='for']"(node) {
+        if (file !== LINKS.CA_LINK.writer)
+          context.report({ node, message: 'define the symbol of a link in base/src/node/block/block-links.ts' })
+      },
+    }
+  },
+}
+
+const MAX_FUNCTION_LINES = 100
 const LIST = 'tools/lint/long-functions.json'
 /** The maximum length of each function that may be longer, by `FILE NAME`. */
 const listed = new Map(Object.entries(JSON.parse(readFileSync(join(ROOT, LIST), 'utf8'))))
@@ -113,5 +163,12 @@ const shortFunctions = {
 
 export default {
   meta: { name: 'leastwise' },
-  rules: { tsdoc, pure, 'join-signals': joinSignals, 'one-at-a-time': oneAtATime, 'short-functions': shortFunctions },
+  rules: {
+    tsdoc,
+    pure,
+    links,
+    'join-signals': joinSignals,
+    'one-at-a-time': oneAtATime,
+    'short-functions': shortFunctions,
+  },
 }

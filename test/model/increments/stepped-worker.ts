@@ -35,7 +35,7 @@ export class SteppedWorker {
   #response: string | null = null
 
   async start(receive: typeof receiveSecrets): Promise<this> {
-    const link: IdentityLink = {
+    const link: Partial<IdentityLink> = {
       directory: undefined,
       askSecrets: async (message) => await this.#send({ ...message }),
       countEvictedServers: () => this.evictedServers,

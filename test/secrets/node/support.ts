@@ -104,7 +104,7 @@ export async function openLinkedPair(directory?: string) {
   const open = async () => closedAtEnd(await openSecrets({ store: table.store, unlockKey, ca }))
   const deliver: Send = async (message, signal) => await linkOf(net.secrets).answer('n', { ...message }, signal)
   const net = { secrets: await open(), send: deliver }
-  const link: IdentityLink = { directory, askSecrets: async (...given) => await net.send(...given) }
+  const link: Partial<IdentityLink> = { directory, askSecrets: async (...given) => await net.send(...given) }
   const identity = {
     ...{ nodeId: 'n', isEvicted: false, [IDENTITY_LINK]: link },
     clientOptions: () => ({ agent: globalAgent }),

@@ -70,7 +70,7 @@ type Server = Awaited<ReturnType<typeof openServer>>
 /** Starts a worker with one service, and waits until its poll asks for heartbeats. */
 async function startQuietWorker(server: Server, urls?: string[]) {
   const { identity, identityClock } = await server.join(urls)
-  const link = Reflect.get(identity, IDENTITY_LINK) as Required<IdentityLink>
+  const link = Reflect.get(identity, IDENTITY_LINK) as IdentityLink
   const confirmations = vi.spyOn(link, 'confirmList')
   const clock = manualClock(Date.now())
   // The pauses between polls end at once. Only the time limits wait for the manual clock.

@@ -2,6 +2,7 @@ import { OUTDATED } from '@leastwise/base/node'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createAnswerDeadline } from '../../../../packages/secrets/src/node/worker/answer-deadline.ts'
 import { beginQuietPoll } from '../../../../packages/secrets/src/node/worker/quiet-poll.ts'
+import { readIdentityLink } from '../../../../packages/secrets/src/node/worker/read-identity-link.ts'
 import type { WorkerTasks } from '../../../../packages/secrets/src/node/worker/worker-tasks.ts'
 import { manualClock } from '../../../support/manual-clock.ts'
 
@@ -11,7 +12,10 @@ function setUp({ isSettled = true } = {}) {
   const deadline = createAnswerDeadline(new AbortController().signal, manualClock(), () => state.isAnswerWanted)
   onTestFinished(deadline[Symbol.dispose])
   const reporter = { report: vi.fn(), endRound: vi.fn() }
-  const poll = beginQuietPoll({ ...reporter, link: undefined, tasks: tasks as unknown as WorkerTasks }, deadline)
+  const poll = beginQuietPoll(
+    { ...reporter, link: readIdentityLink({ updateEvictions: undefined }), tasks: tasks as unknown as WorkerTasks },
+    deadline,
+  )
   const beat = async (): Promise<void> => {
     poll?.onHeartbeat()
     await poll?.checked()

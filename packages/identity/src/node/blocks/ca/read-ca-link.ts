@@ -1,0 +1,28 @@
+// Reads the links of a CA for the identity of the same process. That CA may come from another copy of this package.
+// Only this file knows that the CA of release 0.12 lacks `beginJoin` and `evicted`.
+
+import { LIST_WATCH, type ListWatch } from '@leastwise/base/node'
+import { CA_LINK, type CaLink } from './ca-link.ts'
+import type { Ca } from './ca-types.ts'
+
+interface LinkedCa extends Omit<CaLink, 'evicted'> {
+  /** It is undefined if the CA cannot list its evicted nodes. */
+  readonly evicted: CaLink['evicted'] | undefined
+}
+
+type ExchangedLink = Omit<CaLink, 'beginJoin' | 'evicted'> & Partial<CaLink>
+
+const trackNoJoin: CaLink['beginJoin'] = async () => await Promise.resolve(null)
+
+/** @throws TypeError for any other object than a result of `openCa`, also for a copy or a wrapper of one. */
+export function linkOf(ca: Ca): LinkedCa {
+  const link = Object.getOwnPropertyDescriptor(ca, CA_LINK)?.value as ExchangedLink | undefined
+  if (link !== undefined) return { ...link, beginJoin: link.beginJoin ?? trackNoJoin, evicted: link.evicted }
+  const hint = Object.hasOwn(ca, LIST_WATCH)
+    ? ' of this release, and is from another copy of leastwise; install only one'
+    : '; await that call'
+  throw new TypeError(`openIdentity: ca must be a result of openCa${hint}`)
+}
+
+/** Each CA that {@link linkOf} accepts has this link too. */
+export const watchOf = (ca: Ca): ListWatch => Reflect.get(ca, LIST_WATCH) as ListWatch
