@@ -17,8 +17,10 @@ import type { JoiningIdentityOptions } from './identity-types.ts'
 import { withoutCertificate } from './request-clients.ts'
 import { digestIn, hasDigest, isBundleGiven, obtainTrustBundle } from './trust-bundle-source.ts'
 
-/** The options of `openIdentity` that reach the CA. */
-export type Joining = Pick<JoiningIdentityOptions, 'connect' | 'join' | 'renew' | 'token' | 'trustBundle'> & {
+/** What one attempt to join needs. */
+export interface Joining extends Pick<JoiningIdentityOptions, 'connect' | 'token'> {
+  readonly trustBundle?: JoiningIdentityOptions['trustBundle'] | undefined
+  readonly join?: JoiningIdentityOptions['join'] | undefined
   /** True if `join` is a function of this package, and not of the host. */
   readonly isOwn?: boolean
 }
@@ -91,7 +93,7 @@ function isTokenOfAnotherCa(token: string | Uint8Array, bundles: readonly string
  * reason for it to join again.
  */
 export function unknownRootsIn(
-  { token, trustBundle: source }: Joining,
+  { token, trustBundle: source }: Pick<Joining, 'token' | 'trustBundle'>,
   { trustBundle }: Credentials,
   formerRoots: readonly string[],
 ): 'all' | 'none' | 'some' {

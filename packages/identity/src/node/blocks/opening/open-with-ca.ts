@@ -1,0 +1,71 @@
+// Opens the identity of a server, whose process has the CA. That CA signs its certificates directly, so the server needs
+// no token and no network. Its first certificate has the role manager.
+
+import { encodeRandomId, ID_RANDOM_BYTES } from '@leastwise/base'
+import { type Block, systemDigest } from '@leastwise/base/node'
+import { IdentityError } from '../../../errors.ts'
+import { isNodeEvicted } from '../../../eviction/eviction-set.ts'
+import { createPendingKey } from '../../keys/next-key.ts'
+import type { Ca } from '../ca/ca-types.ts'
+import { linkOf } from '../ca/read-ca-link.ts'
+import { evictionsOfCa } from '../identity/identity-evictions.ts'
+import type { IdentityFile } from '../identity/identity-file.ts'
+import type { OpenIdentity } from '../identity/identity-types.ts'
+import { identityOfAnotherCa, joinAndSave } from '../identity/join.ts'
+import { openSeenEvictions } from '../identity/seen-evictions.ts'
+import { storedIdentityIn } from './open-by-join.ts'
+import { watchOwnStanding } from './own-standing.ts'
+import { type RenewalListeners, runIdentity } from './running-identity.ts'
+import { caInProcess } from './upstream.ts'
+
+/** The id follows from the stored key. So a start that is killed leaves no second node, which would delay a rotation. */
+async function firstNodeId(file: IdentityFile): Promise<string> {
+  const pendingKey = file.record().pendingKey ?? (await createPendingKey())
+  await file.update(() => ({ pendingKey }))
+  return encodeRandomId(systemDigest.sha256(pendingKey.publicKey).subarray(0, ID_RANDOM_BYTES))
+}
+
+export async function openWithCa(
+  block: Block,
+  file: IdentityFile,
+  ca: Ca,
+  listeners: RenewalListeners,
+): Promise<OpenIdentity> {
+  const { credentials: storedCredentials } = file.record()
+  const { isNew: isNewCa, notice: warnIfUnrecorded, checkOldStore } = linkOf(ca)
+  const evictions = evictionsOfCa(ca)
+  if (storedCredentials !== null && storedCredentials.clusterId !== ca.clusterId) {
+    if (isNewCa)
+      process.emitWarning(
+        `ca.state was missing, so openCa has made a new CA, and ${block.place} has an identity of the former one; restore ca.state from a backup`,
+      )
+    throw identityOfAnotherCa()
+  }
+  const nodeId = storedCredentials?.nodeId ?? (await firstNodeId(file))
+  if (isNodeEvicted(evictions.held.view.set, nodeId, block.clock.now()))
+    throw new IdentityError(
+      'NODE_EVICTED',
+      `the CA has evicted this identity; remove ${storedIdentityIn(block)} to get a new one`,
+    )
+  // The store may be a stale replica that lacks evictions, and the server must know that before it accepts a peer.
+  await checkOldStore()
+  // If the CA has no record of the server's own certificate, it was probably restored from a backup.
+  if (storedCredentials !== null) await warnIfUnrecorded(storedCredentials)
+
+  const sign = async (csr: string): Promise<string> =>
+    await ca.sign(csr, { nodeId, role: file.record().credentials?.role ?? 'manager' })
+  const joining = { trustBundle: ca.trustBundle, join: sign, isOwn: true }
+  const firstCredentials = storedCredentials ?? (await joinAndSave(joining, file, block.clock))
+  watchOwnStanding(block, ca, nodeId)
+  return await runIdentity(firstCredentials, {
+    listeners,
+    block,
+    file,
+    evictions,
+    ca,
+    upstream: caInProcess(ca),
+    renew: sign,
+    onPeer: (peer) => void warnIfUnrecorded(peer),
+    checkNotLost: await openSeenEvictions(block, ca),
+  })
+}

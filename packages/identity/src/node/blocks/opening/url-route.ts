@@ -1,0 +1,116 @@
+// How an identity with `url` joins and renews at the routes of `serveHttps`. Only the request for the root goes to an
+// unverified server, and the digest in the join token proves that root.
+
+import { type Clock, findCredential, joinSignals } from '@leastwise/base'
+import { IdentityError } from '../../../errors.ts'
+import type { FetchedTokenOptions, FetchToken } from '../identity/identity-types.ts'
+import type { Joining } from '../identity/join.ts'
+import { agentThrough } from '../identity/own-connection.ts'
+import { obtainTrustBundle } from '../identity/trust-bundle-source.ts'
+import { askFor } from '../protocol/ask-for.ts'
+import { fetchToken } from '../protocol/fetch-token.ts'
+import type { Message, RouteName } from '../protocol/messages.ts'
+import type { AskServers } from '../protocol/server-list.ts'
+import type { IdentityRequestOptions } from '../request-types.ts'
+import type { JoinRoute } from './join-route.ts'
+
+interface UrlClient extends Pick<Joining, 'connect'> {
+  readonly servers: AskServers
+  readonly clock: Clock
+  /** Returns the host's `signal` until the identity is open. It may end each request early. */
+  readonly openingSignal: () => AbortSignal | undefined
+}
+
+async function fetchCertificate(
+  { servers, openingSignal }: UrlClient,
+  route: RouteName,
+  message: Message,
+  requestOptions: IdentityRequestOptions,
+): Promise<string> {
+  using joinedSignals = joinSignals(requestOptions.signal, openingSignal())
+  const via = { agent: requestOptions.agent, signal: joinedSignals.signal }
+  const { text } = await servers(async (server) => await askFor('certificate', server, route, message, via), via.signal)
+  return text
+}
+
+/** Joins with a join token. The roots come from the server, and the token's digest proves them. */
+function joiningByJoinToken(client: UrlClient, token: Joining['token']): Joining {
+  const { servers, connect, openingSignal } = client
+  /** A retry does not fetch it again. So each attempt at an overloaded server needs only one connection. */
+  let verifiedBundle: string | undefined
+  return {
+    isOwn: true,
+    token,
+    connect,
+    trustBundle: async (requestOptions) => {
+      using joinedSignals = joinSignals(requestOptions.signal, openingSignal())
+      // A server with another root is skipped.
+      const via = { agent: agentThrough(connect, { rejectUnauthorized: false }), signal: joinedSignals.signal }
+      verifiedBundle ??= await servers(async (server) => {
+        const { text } = await askFor('trustBundle', server, 'trust', {}, via)
+        return await obtainTrustBundle(async () => await Promise.resolve(text), token, via.signal)
+      }, via.signal)
+      return verifiedBundle
+    },
+    join: async (csr, requestOptions) => {
+      // The text around the token, such as the rest of a file, stays on this machine.
+      const bareToken = findCredential(
+        'join token',
+        token ?? '',
+        (message) => new IdentityError('TOKEN_MALFORMED', message),
+      )
+      return await fetchCertificate(client, 'join', { csr, token: bareToken }, requestOptions)
+    },
+  }
+}
+
+/** Joins with roots that the host has given. So the token may be any credential, and is fetched for each request. */
+const joiningByGivenRoots = (
+  client: UrlClient,
+  getToken: FetchToken,
+  trustBundle: Joining['trustBundle'],
+): Joining => ({
+  isOwn: true,
+  trustBundle,
+  connect: client.connect,
+  join: async (csr, requestOptions) => {
+    using joinedSignals = joinSignals(requestOptions.signal, client.openingSignal())
+    const token = await fetchToken(getToken, joinedSignals.signal, client.clock)
+    return await fetchCertificate(client, 'join', { csr, token }, requestOptions)
+  },
+})
+
+const renewalsAt = (client: UrlClient): Pick<JoinRoute, 'connect' | 'renew' | 'transport'> => ({
+  transport: 'url',
+  connect: client.connect,
+  renew: async (csr, requestOptions) => await fetchCertificate(client, 'renew', { csr }, requestOptions),
+})
+
+/** A machine that has joined before needs no token. */
+export function routeWithFixedToken(client: UrlClient, token: Joining['token']): JoinRoute {
+  const joining = joiningByJoinToken(client, token)
+  return {
+    ...renewalsAt(client),
+    given: { token },
+    canJoinAgain: token !== undefined,
+    fetchesToken: false,
+    prepareJoin: async () => await Promise.resolve(joining),
+  }
+}
+
+export const routeWithFetchedToken = (
+  client: UrlClient,
+  getToken: FetchToken,
+  trustBundle: FetchedTokenOptions['trustBundle'],
+): JoinRoute => ({
+  ...renewalsAt(client),
+  given: { trustBundle },
+  canJoinAgain: true,
+  fetchesToken: true,
+  prepareJoin: async () => {
+    if (trustBundle !== undefined) return joiningByGivenRoots(client, getToken, trustBundle)
+    // Without `trustBundle`, only a join token can prove the server. So it is fetched before the first request.
+    const token = await fetchToken(getToken, client.openingSignal(), client.clock)
+    return joiningByJoinToken(client, token)
+  },
+})

@@ -1,0 +1,60 @@
+// What an identity with `url` asks of its servers once it has a certificate: evictions, secrets and host certificates.
+
+import { type Clock, saysEvicted } from '@leastwise/base'
+import { evictedNode } from '../../../membership/known-node.ts'
+import type { Identity } from '../identity/identity-types.ts'
+import { askFor } from '../protocol/ask-for.ts'
+import { followEvictions } from '../protocol/follow-evictions.ts'
+import type { Message } from '../protocol/messages.ts'
+import { type Server, sendMessage } from '../protocol/send-message.ts'
+import type { AskServers } from '../protocol/server-list.ts'
+import type { IdentityRequestOptions } from '../request-types.ts'
+import type { Upstream } from './upstream.ts'
+
+/** @param onList - Is called after each attempt to fetch the evictions. */
+export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void): Upstream {
+  let isEvicted = false
+  /** Makes a request with the identity's certificate, and notes a refusal of this node as evicted. */
+  const asMember = async <Result>(
+    identity: Identity,
+    signal: AbortSignal,
+    attempt: (server: Server, via: IdentityRequestOptions) => Promise<Result>,
+  ): Promise<Result> => {
+    const via = { ...identity.clientOptions(), signal }
+    return await servers(async (server) => await attempt(server, via), signal).catch((error: unknown) => {
+      isEvicted ||= saysEvicted(error)
+      throw error
+    })
+  }
+  return {
+    saysEvicted: () => isEvicted,
+    askSecrets: async (identity, message, signal, options) =>
+      await asMember(
+        identity,
+        signal,
+        async (server, via) => await sendMessage(server, 'secrets', { ...message }, { ...options, ...via }),
+      ),
+    hostRoute: (identity) => async (csr, signal) => {
+      // A node that knows of its eviction must not start with the stored certificate during an outage.
+      if (identity.isEvicted === true) throw evictedNode()
+      const { text } = await asMember(
+        identity,
+        signal,
+        async (server, via) => await askFor('certificate', server, 'host', { csr }, via),
+      )
+      return text
+    },
+    follow: async (identity, evictions, closed) => {
+      let lastOrigin = ''
+      const ask = async (message: Message, signal: AbortSignal): Promise<Message> => {
+        const { response } = await asMember(identity, signal, async (server, via) => {
+          lastOrigin = server.origin
+          return await askFor('held', server, 'evictions', message, via)
+        })
+        return response
+      }
+      const moveOn = (): void => servers.leave(lastOrigin)
+      await followEvictions({ identity, evictions, clock, ask, moveOn, onAttempt: onList }, closed).finally(onList)
+    },
+  }
+}
