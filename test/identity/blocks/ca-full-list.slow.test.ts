@@ -12,7 +12,7 @@ import { DAY, HOUR } from './running-clock.ts'
 import { memoryCa, newCsr, newGrant } from './support.ts'
 
 const [nodeId, now] = [testNodeId(1), Math.floor(Date.now() / 1000) * 1000]
-const times = { now, past: now }
+const times = { now, trustedTime: now }
 
 const issued = (number: number, at = now): CaEvent => {
   const serial = (0x1000 + number).toString(16)

@@ -108,7 +108,7 @@ describe('openCa', () => {
     const [store, grant] = [memoryStore(), newGrant()]
     await (await memoryCa({ store })).evict(grant.nodeId)
     const state = await stateIn(store)
-    expect(() => planCertificate(state, wrong(grant), { now: 0, past: 0 })).toThrowCode('NODE_EVICTED')
+    expect(() => planCertificate(state, wrong(grant), { now: 0, trustedTime: 0 })).toThrowCode('NODE_EVICTED')
   })
 
   it('signs nothing before its root is valid', async () => {
@@ -131,7 +131,8 @@ describe('openCa', () => {
     expect(await ca.node(grant.nodeId)).toMatchObject({ delaysRotation: false })
     await ca.rotateRoot()
     const state = await stateIn(store)
-    const delaysAt = (now: number) => delaysRotation(state, nodeOf(state.members, grant.nodeId)!, { now, past: now })
+    const delaysAt = (now: number) =>
+      delaysRotation(state, nodeOf(state.members, grant.nodeId)!, { now, trustedTime: now })
     expect([delaysAt(notAfter), delaysAt(notAfter + 1)]).toEqual([true, false])
   })
 
@@ -146,11 +147,15 @@ describe('a certificate that the CA has no record of', () => {
   const shown = { nodeId: newGrant().nodeId, serial: '01', notBefore: 0, notAfter: 1000 }
 
   it('shows a restore only while the CA would remember it', async () => {
-    for (const [past, count] of [
+    for (const [trustedTime, count] of [
       [shown.notAfter + EVICTION_MARGIN_MS + 1, 0],
       [shown.notAfter + EVICTION_MARGIN_MS, 1],
     ] as const) {
-      const log = { state: () => NO_CA, sync: () => Promise.resolve(NO_CA), times: () => ({ now: past, past }) }
+      const log = {
+        state: () => NO_CA,
+        sync: () => Promise.resolve(NO_CA),
+        times: () => ({ now: trustedTime, trustedTime }),
+      }
       await createRestoreWarning(wrong(log)).notice(wrong(shown))
       expect(warnings).toHaveLength(count)
     }

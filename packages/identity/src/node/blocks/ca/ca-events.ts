@@ -14,7 +14,6 @@ import {
   withoutEvictions,
 } from '../../../eviction/eviction-book.ts'
 import { evictionsFrom } from '../../../eviction/evictions-from.ts'
-import { DEFAULT_LIFETIME_MS } from '../../../issuing/lifetime.ts'
 import { EVICTION_MARGIN_MS, membership } from '../../../membership/membership.ts'
 import type { MembershipEvent } from '../../../membership/membership-events.ts'
 import { listNodes, type Membership, nodeOf } from '../../../membership/membership-state.ts'
@@ -22,6 +21,7 @@ import type { NodeRecord } from '../../../membership/node-record.ts'
 import { type AuthorityState, authorityEvents, clusterAuthority } from '../../../rotation/authority-state.ts'
 import type { FoundedAuthority } from '../../../rotation/founded.ts'
 import type { RotationEvent } from '../../../rotation/rotation-messages.ts'
+import { addBeyondLimit, lastRequestOf, withEvictedId, withFirstRoot, withRequest } from './stand-ins.ts'
 
 /** A root in PEM, with its key as PKCS #8 in base64. The key is null if it is not stored. */
 export interface StoredRoot {
@@ -38,14 +38,12 @@ export interface ListKey {
 
 /** The times and numbers of a CA. The numbers only rise. */
 interface Counters {
-  /** A time that has certainly passed: the last stored result of `trustedTime`. It is 0 in a state of release 0.4. */
-  readonly past: number
-  /** By how much the clock has been ahead of `past`, at least, since `past` was `since`. Release 0.7 ignores it. */
+  /** By how much the clock has been ahead of the trusted time, at least, and since when. Release 0.7 ignores it. */
   readonly lead: { readonly ms: number; readonly since: number } | null
   /** The sequence number of the eviction list, by which a machine recognizes an old list. */
   readonly listNumber: number
   readonly crlNumber: number
-  /** Until this `past`, a server that lags may accept a former root whose key has leaked. Release 0.9 ignores it. */
+  /** Until this trusted time, a server that lags may accept a leaked former root. Release 0.9 ignores it. */
   readonly exposedUntil?: number | undefined
 }
 
@@ -57,7 +55,7 @@ export interface CertificateIssued {
   readonly serial: string
   readonly notAfter: number
   readonly at: number
-  /** The hash of the public key, and the wanted lifetime. */
+  /** The summary of the request: the hash of the public key, and the wanted lifetime. */
   readonly request?: string
   readonly chain?: string
   /** These two count only in the first event of a node. Release 0.8 ignores them, and its snapshot drops them. */
@@ -69,6 +67,12 @@ export interface CertificateIssued {
 export const originOf = ({ tokenId, admittedAt }: NodeRecord): Pick<CertificateIssued, 'admittedAt' | 'tokenId'> =>
   tokenId === undefined ? {} : { tokenId, admittedAt }
 
+interface CountersRaised extends Partial<Counters> {
+  readonly type: 'counters-raised'
+  /** The trusted time, under its stored name. */
+  readonly past?: number
+}
+
 export type CaEvent =
   | (StoredRoot & {
       readonly type: 'ca-founded'
@@ -77,7 +81,7 @@ export type CaEvent =
     })
   | (StoredRoot & { readonly type: 'next-key-stored' })
   | (ListKey & { readonly type: 'list-key-stored' })
-  | (Partial<Counters> & { readonly type: 'counters-raised' })
+  | CountersRaised
   | { readonly type: 'node-evicted'; readonly nodeId: NodeId }
   | Extract<MembershipEvent, { readonly type: 'node-restored' | 'role-changed' }>
   | CertificateIssued
@@ -85,6 +89,8 @@ export type CaEvent =
   | RotationEvent
 
 export interface CaState extends Counters {
+  /** The last stored {@link CaTimes.trustedTime}. It is 0 in a state of release 0.4. */
+  readonly storedTime: number
   /** It holds no private key, because events are stored as JSON. */
   readonly authority: AuthorityState
   /** The current root, and during a rotation also the new root. */
@@ -101,8 +107,8 @@ export interface CaState extends Counters {
 export interface CaTimes {
   /** The time of the clock. */
   readonly now: number
-  /** A time that has certainly passed. Only this time lets the CA forget anything. */
-  readonly past: number
+  /** A time that has certainly passed, even if the clock is ahead. Only this time lets the CA forget anything. */
+  readonly trustedTime: number
 }
 
 /** The call lets a host's bundler leave the deciders out of a worker. */
@@ -113,7 +119,7 @@ export const NO_CA: CaState = /* @__PURE__ */ (() => ({
   listKey: null,
   members: membership.initial,
   book: evictionBook.initial,
-  past: 0,
+  storedTime: 0,
   lead: null,
   listNumber: 0,
   crlNumber: 0,
@@ -122,41 +128,26 @@ export const NO_CA: CaState = /* @__PURE__ */ (() => ({
 /** `openCa` refuses a state without a root, so the authority is founded. */
 export const authorityOf = ({ authority }: CaState): FoundedAuthority => authority as FoundedAuthority
 
-/** Returns the lifetime that the host has granted for a node's last certificate. */
-export const grantedLifetimeOf = ({ csr: request }: NodeRecord): number => Number(request.split(' ')[1])
-
 /** Whether a certificate had expired already when a renewal evicted it. Release 0.7 adds those after an outage. */
 export const isNeedless = ({ reason, at, until }: Eviction): boolean =>
   reason === 'superseded' && until - EVICTION_MARGIN_MS < at
 
-/** The event is durable already, so the size of the book must not refuse it. */
-function withEvictions(state: CaState, evictions: readonly Eviction[]): CaState {
-  const bookWithRoom = { ...state.book, size: 0 }
-  const events = evictionBook.decide(bookWithRoom, { type: 'add', evictions })
-  return events.reduce(evolveCa, state)
-}
-
 /** Applies an event of the membership, and evicts the certificates that the event withdraws. */
 function withMembership(state: CaState, event: MembershipEvent, at: number): CaState {
   const withdrawals = evictionsFrom(state.members, event, at).filter(
-    ({ until }) => until - EVICTION_MARGIN_MS >= state.past,
+    ({ until }) => until - EVICTION_MARGIN_MS >= state.storedTime,
   )
   const nextState = { ...state, members: membership.evolve(state.members, event) }
-  return withdrawals.length === 0 ? nextState : withEvictions(nextState, withdrawals)
+  if (withdrawals.length === 0) return nextState
+  return addBeyondLimit(nextState.book, withdrawals).reduce(evolveCa, nextState)
 }
 
 function withCertificate(state: CaState, event: CertificateIssued): CaState {
-  const { nodeId, role, serial, notAfter, at, request: csr = '', chain: certificate = '' } = event
-  // This CA stores no CSR. A node's field `csr` holds the event's `request`, by which a retry is recognized.
-  const request = { nodeId, csr, publicKeyHash: '' }
+  const { nodeId, role, serial, notAfter, at, request: summary = '', chain: certificate = '' } = event
   const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
-  // A node that was forgotten may return with another role.
-  const requestEvent: MembershipEvent =
-    nodeOf(state.members, nodeId)?.role === role
-      ? { type: 'renewal-received', ...request }
-      : { type: 'node-admitted', ...request, role, availability: 'active', ...origin }
-  const certificateEvent = { type: 'certificate-recorded', nodeId, csr, certificate, serial, notAfter, at } as const
-  return withMembership({ ...state, members: membership.evolve(state.members, requestEvent) }, certificateEvent, at)
+  const members = withRequest(state.members, { nodeId, role, summary, origin })
+  const recorded = { type: 'certificate-recorded', nodeId, csr: summary, certificate, serial, notAfter, at } as const
+  return withMembership({ ...state, members }, recorded, at)
 }
 
 function withRotationEvent(state: CaState, event: RotationEvent): CaState {
@@ -171,8 +162,7 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
   switch (event.type) {
     case 'ca-founded': {
       const { clusterId, certificate, privateKey, formerRoots = [] } = event
-      const founded = { clusterId, certificate, privateKey: null, lifetimeMs: DEFAULT_LIFETIME_MS, at: 0 }
-      const authority = clusterAuthority.evolve(state.authority, { type: 'authority-founded', ...founded })
+      const authority = withFirstRoot(state.authority, clusterId, certificate)
       return { ...state, authority, roots: [{ certificate, privateKey }], formerRoots }
     }
     case 'next-key-stored':
@@ -180,20 +170,20 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
     case 'list-key-stored':
       return { ...state, listKey: event }
     case 'counters-raised': {
-      const { past = state.past, lead = state.lead, listNumber = state.listNumber, crlNumber = state.crlNumber } = event
-      return { ...state, past, lead, listNumber, crlNumber, exposedUntil: event.exposedUntil ?? state.exposedUntil }
+      const { past: storedTime = state.storedTime, lead = state.lead } = event
+      const { listNumber = state.listNumber, crlNumber = state.crlNumber } = event
+      const exposedUntil = event.exposedUntil ?? state.exposedUntil
+      return { ...state, storedTime, lead, listNumber, crlNumber, exposedUntil }
     }
     case 'certificate-issued':
       return withCertificate(state, event)
-    case 'node-evicted': {
-      const evictionEvent = { type: 'node-evicted', nodeId: event.nodeId, reason: '', at: 0, until: 0 } as const
-      return { ...state, members: membership.evolve(state.members, evictionEvent) }
-    }
+    case 'node-evicted':
+      return { ...state, members: withEvictedId(state.members, event.nodeId) }
     case 'role-changed':
       // The snapshot before this event may have dropped the node as expired.
       return nodeOf(state.members, event.nodeId) === null ? state : withMembership(state, event, event.at)
     case 'node-restored':
-      return withMembership(state, event, 0)
+      return { ...state, members: membership.evolve(state.members, event) }
     case 'evictions-added':
     case 'ended-forgotten': {
       const keptBook = event.dropsNeedless === true ? withoutEvictions(state.book, isNeedless) : state.book
@@ -219,24 +209,24 @@ export const needsVersion2 = ({ type }: CaEvent): boolean =>
   type === 'role-changed' || type === 'node-restored' || type === 'next-key-stored' || type === 'list-key-stored'
 
 /** Returns the events that rebuild one node in a snapshot, or none if the CA may forget it. */
-function eventsOfNode(node: NodeRecord, past: number): readonly CaEvent[] {
+function eventsOfNode(node: NodeRecord, storedTime: number): readonly CaEvent[] {
   const { nodeId, role, admittedAt } = node
   // The last certificate holds the node's zone, so it stays even if an earlier one lasts longer.
   const certificates = node.certificates.filter(
-    ({ serial, notAfter }) => serial === node.serial || notAfter + EVICTION_MARGIN_MS >= past,
+    ({ serial, notAfter }) => serial === node.serial || notAfter + EVICTION_MARGIN_MS >= storedTime,
   )
-  if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < past) return []
+  if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < storedTime) return []
   if (node.roleEpoch > 0) return [{ type: 'node-restored', node }]
   return certificates.map(({ serial, notAfter, at = admittedAt }, index) => ({
     ...({ type: 'certificate-issued', nodeId, role, serial, notAfter, at } as const),
     ...(index === 0 ? originOf(node) : {}),
-    ...(serial === node.serial ? { request: node.csr, chain: node.certificate ?? '' } : {}),
+    ...(serial === node.serial ? { request: lastRequestOf(node).summary, chain: node.certificate ?? '' } : {}),
   }))
 }
 
 /** Yields the events that rebuild the state, without the certificates that expired long ago. */
 export function* snapshotOfCa(state: CaState): Generator<CaEvent, void, void> {
-  const { roots, formerRoots, listKey, members, past, listNumber, crlNumber } = state
+  const { roots, formerRoots, listKey, members, storedTime, lead, listNumber, crlNumber, exposedUntil } = state
   const { clusterId } = authorityOf(state)
   const [currentRoot, ...newRoots] = roots
   if (currentRoot !== undefined) yield { type: 'ca-founded', clusterId, ...currentRoot, formerRoots }
@@ -244,10 +234,10 @@ export function* snapshotOfCa(state: CaState): Generator<CaEvent, void, void> {
   // `ca-founded` stands for the first event of the authority.
   yield* authorityEvents(state.authority).slice(1) as readonly RotationEvent[]
   if (listKey !== null) yield { type: 'list-key-stored', ...listKey }
-  for (const node of valuesOf(members.nodes)) yield* eventsOfNode(node, past)
+  for (const node of valuesOf(members.nodes)) yield* eventsOfNode(node, storedTime)
   for (const { nodeId } of valuesOf(members.evictions)) yield { type: 'node-evicted', nodeId }
   yield* evictionBookEvents(state.book)
-  yield { type: 'counters-raised', past, lead: state.lead, listNumber, crlNumber, exposedUntil: state.exposedUntil }
+  yield { type: 'counters-raised', past: storedTime, lead, listNumber, crlNumber, exposedUntil }
 }
 
 /** Returns the latest time that a state of release 0.4 has recorded. */

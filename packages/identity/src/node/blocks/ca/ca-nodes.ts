@@ -1,9 +1,8 @@
 // The decisions of `openCa` about its nodes: who gets a certificate, with which role and zone, and what an eviction or
 // a change of role revokes. An evicted id never gets a certificate again. These functions store nothing.
-//
-// `past` is a time that has certainly passed, even if the clock is ahead.
 
 import { withoutPrototype } from '@leastwise/base'
+import type { Certificate } from '../../../certificate/certificate.ts'
 import type { NodeId, Role } from '../../../certificate/node-identity.ts'
 import type { Zone } from '../../../certificate/zone.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -22,14 +21,16 @@ import { certifiedZone } from '../certified-zone.ts'
 import { type CaEvent, type CaState, type CaTimes, originOf } from './ca-events.ts'
 import { delaysRotation, hasCurrentIssuer } from './ca-rotation.ts'
 import type { CaNode } from './ca-types.ts'
+import { lastRequestOf } from './stand-ins.ts'
 import { decideWithdrawal } from './withdrawn-certificates.ts'
 
-/** What `ca.sign` was asked for. `request` identifies the key and the lifetime. */
+/** What `ca.sign` was asked for. */
 export interface WantedCertificate {
   readonly nodeId: NodeId
   readonly role: Role
   readonly zone: Zone | undefined
-  readonly request: string
+  /** Identifies the key and the lifetime of the request. */
+  readonly summary: string
   /** Throws if this state does not admit the request. Returns true if it may only get the last certificate again. */
   readonly check?: ((state: CaState, times: CaTimes) => boolean | undefined) | undefined
 }
@@ -55,24 +56,29 @@ export function zoneOf(node: NodeRecord): Zone | undefined {
   return zoneCache.get(node)
 }
 
+/** Returns the node's last certificate. Release 0.4 has stored none. */
+export function recordedCertificateOf(node: NodeRecord): Certificate | undefined {
+  const chain = node.certificate ?? ''
+  return chain === '' ? undefined : parseCertificateChain(chain)[0]
+}
+
 /** The CA forgets a node a week after its last certificate has expired. Its id may then join as a new node. */
-export const isRemembered = ({ latestNotAfter }: NodeRecord, { past }: CaTimes): boolean =>
-  (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= past
+export const isRemembered = ({ latestNotAfter }: NodeRecord, { trustedTime }: CaTimes): boolean =>
+  (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= trustedTime
 
 /** A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted. */
 const begunCertificatesOf = (node: NodeRecord, now: number): NodeRecord['certificates'] =>
   node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
 
 /** Whether the request is a retry that the node's last certificate still answers. */
-function isRetry(state: CaState, node: NodeRecord, request: string, { now, past }: CaTimes): boolean {
-  // `node.csr` holds the `request` of the node's last certificate.
-  if (node.csr !== request) return false
+function isRetry(state: CaState, node: NodeRecord, summary: string, { now, trustedTime }: CaTimes): boolean {
+  if (lastRequestOf(node).summary !== summary) return false
   const lastCertificate = begunCertificatesOf(node, now).at(-1)
   if (lastCertificate?.serial !== node.serial) return false
   const { serial, at: issuedAt = 0, notAfter } = lastCertificate
   const isInFirstHalf = now < (issuedAt + notAfter) / 2
   // A join revokes a certificate that it withholds.
-  return isInFirstHalf && !isSerialEvicted(state.book.set, serial, past)
+  return isInFirstHalf && !isSerialEvicted(state.book.set, serial, trustedTime)
 }
 
 /**
@@ -81,7 +87,7 @@ function isRetry(state: CaState, node: NodeRecord, request: string, { now, past 
  * @throws IdentityError if the node may not get a certificate now.
  */
 export function planCertificate(state: CaState, wanted: WantedCertificate, times: CaTimes): CertificatePlan {
-  const { nodeId, role, request } = wanted
+  const { nodeId, role, summary } = wanted
   const { now } = times
   if (isEvicted(state.members, nodeId)) throw evictedNode()
   const mustRepeat = wanted.check?.(state, times)
@@ -102,7 +108,7 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   if (mustRepeat === true) return { ...roleAndZone, repeated: node.certificate }
   // No limit on renewals may keep a node from following a root rotation.
   if (!hasCurrentIssuer(state, node)) return { ...roleAndZone, repeated: null }
-  if (isRetry(state, node, request, times)) return { ...roleAndZone, repeated: node.certificate }
+  if (isRetry(state, node, summary, times)) return { ...roleAndZone, repeated: node.certificate }
   if (renewsTooOften({ certificates: begunCertificatesOf(node, now) }, now))
     throw new IdentityError(
       'RENEWALS_TOO_MANY',
@@ -122,18 +128,18 @@ const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
 export function decideEviction(
   state: CaState,
   nodeId: NodeId,
-  { now, past }: CaTimes,
+  { now, trustedTime }: CaTimes,
   lifetimeMs: number,
 ): { readonly events: readonly CaEvent[]; readonly revoked: number } {
   if (isEvicted(state.members, nodeId)) return { events: [], revoked: 0 }
   const node = nodeOf(state.members, nodeId)
   // A certificate needs no revocation if it had certainly expired when the last one was issued.
-  const lastIssuedAt = Math.min(past, node?.certificates.at(-1)?.at ?? 0)
+  const lastIssuedAt = Math.min(trustedTime, node?.certificates.at(-1)?.at ?? 0)
   const certificates = node?.certificates.filter(({ notAfter }) => notAfter >= lastIssuedAt) ?? []
   const at = wholeSeconds(now)
   const reason = 'privilege-withdrawn'
   // The eviction must outlast each certificate of the node, also one that was just issued and is missing here.
-  const unrecordedExpiry = Math.max(now, state.past) + lifetimeMs + 999
+  const unrecordedExpiry = Math.max(now, state.storedTime) + lifetimeMs + 999
   const lastExpiry = wholeSeconds(Math.max(unrecordedExpiry, node?.latestNotAfter ?? 0))
   const evictions: Eviction[] = [
     { kind: 'node', nodeId, reason, at, until: lastExpiry + EVICTION_MARGIN_MS },

@@ -14,7 +14,7 @@ import { systemVerifier } from '../../keys/signer.ts'
 import { certifiedZone } from '../certified-zone.ts'
 import { TYPES } from '../given-files.ts'
 import { type ReturnClaim, returnClaimOf } from '../return-request.ts'
-import { authorityOf, type CaState, type CaTimes, grantedLifetimeOf } from './ca-events.ts'
+import { authorityOf, type CaState, type CaTimes } from './ca-events.ts'
 import type { CaLog } from './ca-log.ts'
 import type { RestoreWarning } from './ca-restore-warning.ts'
 import type { Sign } from './ca-sign.ts'
@@ -24,6 +24,7 @@ import { copyGrant } from './grant.ts'
 import { parseRequest } from './read-request.ts'
 import type { RenewPeer } from './renew-peer.ts'
 import type { RunningJoins } from './running-joins.ts'
+import { lastRequestOf } from './stand-ins.ts'
 
 /** A recorded request gives nobody a key. Without this limit, its replay would keep a dead node a member. */
 // Limit (Certificates): difference between the clocks of `openCa` and of an expired node that returns | $ | `RECOVERY_CHALLENGE_EXPIRED`
@@ -83,7 +84,7 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
         )
     }
     // The host may have granted this node less than the default.
-    const lifetimeMs = Math.min(options.lifetimeMs, grantedLifetimeOf(provenNode))
+    const lifetimeMs = Math.min(options.lifetimeMs, lastRequestOf(provenNode).lifetimeMs)
     return await sign(
       csr,
       { nodeId, role: 'worker', lifetimeMs, ...certifiedZone(provenCertificate) },

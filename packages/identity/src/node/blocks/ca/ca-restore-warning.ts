@@ -27,13 +27,13 @@ const issuedAt = ({ notBefore, notAfter }: ShownToCa): number =>
   notBefore + Math.min(MAX_BACKDATE_MS, (notAfter - notBefore) / 5) + 1000
 
 /** Whether the state lacks a certificate that it would still hold without a restore. */
-function hasLost({ members, book }: CaState, shownCertificate: ShownToCa, { past }: CaTimes): boolean {
+function hasLost({ members, book }: CaState, shownCertificate: ShownToCa, { trustedTime }: CaTimes): boolean {
   const { nodeId, serial, notAfter } = shownCertificate
-  if (notAfter + EVICTION_MARGIN_MS < past || isEvicted(members, nodeId)) return false
+  if (notAfter + EVICTION_MARGIN_MS < trustedTime || isEvicted(members, nodeId)) return false
   const { certificates = [] } = nodeOf(members, nodeId) ?? {}
   if (certificates.some((certificate) => certificate.serial === serial)) return false
   // A change of role moves a node's certificates into the evictions, and newer certificates push older ones out.
-  if (isSerialEvicted(viewOf(book).set, serial, past)) return false
+  if (isSerialEvicted(viewOf(book).set, serial, trustedTime)) return false
   if (certificates.length < MAX_LIVE_CERTIFICATES) return true
   // A full record may have dropped an older certificate, but not a newer one.
   return issuedAt(shownCertificate) > (certificates.at(-1)?.at ?? 0)

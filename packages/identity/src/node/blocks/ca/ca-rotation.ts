@@ -1,8 +1,7 @@
 // The decisions of a root rotation of `openCa`. The new root issues at once. Each machine renews when it gets the next
 // list, and then confirms the new root. The rotation ends with the last confirmation.
 //
-// A rotation is exposed if the old root's key has leaked, so that its thief can forge certificates. `past` is a time
-// that has certainly passed, even if the clock is ahead.
+// A rotation is exposed if the old root's key has leaked, so that its thief can forge certificates.
 
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -10,12 +9,11 @@ import { IdentityError } from '../../../errors.ts'
 import { EVICTION_LIST_LIFETIME_MS } from '../../../eviction/list-codec.ts'
 import { nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
-import { clusterAuthority } from '../../../rotation/authority-state.ts'
 import { DEFAULT_ROTATION_POLICY } from '../../../rotation/policy.ts'
 import { hasCome, progressOf } from '../../../rotation/progress.ts'
-import type { RotationCommand, RotationEvent } from '../../../rotation/rotation-messages.ts'
 import type { RotationTarget } from '../../../rotation/rotation-state.ts'
 import { authorityOf, type CaEvent, type CaState, type CaTimes, type StoredRoot } from './ca-events.ts'
+import { decideRotation, finishAndClose, observeNode, rootWithoutKey } from './stand-ins.ts'
 
 /** Returns the new root of a running rotation, or null. */
 export const targetOf = (state: CaState): RotationTarget | null => authorityOf(state).rotation?.target ?? null
@@ -33,8 +31,8 @@ export const issuingPathOf = (state: CaState): string => issuingRootOf(state) + 
 export const isExposed = (state: CaState): boolean => authorityOf(state).rotation?.policy.isExposed === true
 
 /** Whether a verified peer may have a certificate of an exposed root. */
-export const distrustsOldRoot = (state: CaState, { past }: CaTimes): boolean =>
-  isExposed(state) || past < (state.exposedUntil ?? 0)
+export const distrustsOldRoot = (state: CaState, { trustedTime }: CaTimes): boolean =>
+  isExposed(state) || trustedTime < (state.exposedUntil ?? 0)
 
 /** Marks the rotation as exposed. A snapshot of release 0.9 keeps the policy. */
 export const markExposed = (at: number): CaEvent => ({
@@ -43,20 +41,16 @@ export const markExposed = (at: number): CaEvent => ({
   at,
 })
 
-/** `openCa` shortens a certificate to the end of its root, so a rotation needs no room for a whole lifetime. */
-const decide = (state: CaState, command: RotationCommand): readonly RotationEvent[] =>
-  clusterAuthority.decide({ ...authorityOf(state), lifetimeMs: 1 }, command) as readonly RotationEvent[]
-
 export function decideRotationStart(
   state: CaState,
   root: StoredRoot,
   crossSigned: Certificate,
   now: number,
 ): readonly CaEvent[] {
-  const target = { certificate: root.certificate, privateKey: null }
+  const target = rootWithoutKey(root.certificate)
   return [
     { type: 'next-key-stored', ...root },
-    ...decide(state, { type: 'start-rotation', root: target, crossSigned: crossSigned.pem, now }),
+    ...decideRotation(authorityOf(state), { type: 'start-rotation', root: target, crossSigned: crossSigned.pem, now }),
     { type: 'reissue-begun', at: now },
   ]
 }
@@ -64,7 +58,7 @@ export function decideRotationStart(
 /** Records that a node trusts the new root, and uses a certificate from it. */
 export function decideConfirmation(state: CaState, nodeId: string, now: number): readonly CaEvent[] {
   const { rootId = '' } = targetOf(state) ?? {}
-  return decide(state, { type: 'observe', nodes: [{ nodeId, rootId, notAfter: 0 }], now: Math.floor(now) })
+  return decideRotation(authorityOf(state), observeNode(nodeId, rootId, Math.floor(now)))
 }
 
 /** Whether the node's last certificate is from the root that issues now. */
@@ -72,18 +66,16 @@ export const hasCurrentIssuer = (state: CaState, { certificate }: NodeRecord): b
   certificate?.endsWith(targetOf(state)?.crossSigned ?? '') === true
 
 /** Whether a rotation waits for this node. It does not wait for a node whose certificates have expired. */
-export function delaysRotation(state: CaState, node: NodeRecord, { past }: CaTimes): boolean {
+export function delaysRotation(state: CaState, node: NodeRecord, { trustedTime }: CaTimes): boolean {
   const { rotation } = authorityOf(state)
-  if (!rotation?.target || (node.latestNotAfter ?? 0) < past) return false
+  if (!rotation?.target || (node.latestNotAfter ?? 0) < trustedTime) return false
   return !hasCome(rotation, rotation.target.rootId, progressOf(rotation, node.nodeId))
 }
 
-/** No node needs the cross-signed root after the end, because each node trusts the new root. */
 const eventsOfEnd = (state: CaState, at: number): readonly CaEvent[] => [
   // An identity that has not heard of the end accepts the old root until its list is stale.
   ...(isExposed(state) ? [{ type: 'counters-raised', exposedUntil: at + EVICTION_LIST_LIFETIME_MS } as const] : []),
-  { type: 'rotation-finished', at, bridgeUntil: 0, tokensUntil: 0 },
-  { type: 'rotation-closed', at },
+  ...finishAndClose(at),
 ]
 
 /** The node that has last delayed each rotation. It is checked first, so that a waiting rotation costs no search. */
@@ -100,7 +92,7 @@ export function decideRotationEnd(state: CaState, times: CaTimes): readonly CaEv
       stragglers.set(target, node.nodeId)
       return []
     }
-  return eventsOfEnd(state, times.past)
+  return eventsOfEnd(state, times.trustedTime)
 }
 
 /** Ends the rotation if the CA has signed a new certificate for each node. */
@@ -109,7 +101,7 @@ export function decideManualEnd(state: CaState, times: CaTimes): readonly CaEven
   const lateNodes = [...valuesOf(state.members.nodes)].filter(
     (node) => delaysRotation(state, node, times) && !hasCurrentIssuer(state, node),
   )
-  if (lateNodes.length === 0) return eventsOfEnd(state, times.past)
+  if (lateNodes.length === 0) return eventsOfEnd(state, times.trustedTime)
   throw new IdentityError(
     'ROTATION_INCOMPLETE',
     `${lateNodes.length} of the nodes have no certificate from the new root, such as ${lateNodes[0]?.nodeId}; let them renew, or evict them`,

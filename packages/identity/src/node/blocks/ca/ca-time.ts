@@ -1,34 +1,35 @@
 // An eviction is forgotten after its certificates have expired, and a clock that jumps ahead must not end it early. So
-// `openCa` forgets evictions and nodes by a trusted time, `past`, which does not follow large jumps.
+// `openCa` forgets evictions and nodes by a trusted time, which does not follow large jumps.
 //
-// A long outage looks like such a jump, so `past` then falls behind, and catches up later. The lead is the amount by
-// which the clock is ahead of `past`.
+// A long outage looks like such a jump, so the trusted time then falls behind, and catches up later. The lead is the
+// amount by which the clock is ahead of it. Stored events call the trusted time `past`.
 
 import type { Clock } from '@leastwise/base'
 import { valuesOf } from '../../../collections/sharded-map.ts'
 import { evictionsIn } from '../../../eviction/eviction-book.ts'
-import { trustedTime } from '../../../eviction/trusted-time.ts'
+import { trustedTime as chooseTrustedTime } from '../../../eviction/trusted-time.ts'
 import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
-import { type CaEvent, type CaState, type CaTimes, grantedLifetimeOf, latestRecordedTime } from './ca-events.ts'
+import { type CaEvent, type CaState, type CaTimes, latestRecordedTime } from './ca-events.ts'
+import { lastRequestOf } from './stand-ins.ts'
 
 /** The trusted time is stored this often. A smaller lead of the clock is not worth a record. */
 export const STORE_TIME_EVERY_MS = 3_600_000
 
 /** Returns a function that reads the clock and the trusted time. */
 export function createCaTimes(clock: Clock, readState: () => CaState): () => CaTimes {
-  let storedTime = readState().past
+  let storedTime = readState().storedTime
   let lastReading = { time: storedTime > 0 ? storedTime : latestRecordedTime(readState()), uptime: performance.now() }
   return () => {
     const now = clock.now()
     const uptime = performance.now()
     const formerStoredTime = storedTime
-    storedTime = readState().past
+    storedTime = readState().storedTime
     const timeByUptime = lastReading.time + uptime - lastReading.uptime
     const wasTakenBack = storedTime < formerStoredTime
     const provenTime = wasTakenBack ? storedTime : Math.max(storedTime, timeByUptime)
-    const past = trustedTime(provenTime, now)
-    lastReading = { time: Math.max(past, provenTime), uptime }
-    return { now, past: Math.floor(past) }
+    const trustedTime = chooseTrustedTime(provenTime, now)
+    lastReading = { time: Math.max(trustedTime, provenTime), uptime }
+    return { now, trustedTime: Math.floor(trustedTime) }
   }
 }
 
@@ -38,7 +39,8 @@ function longestStayOf({ book, members }: CaState): number {
   for (const { at, until } of evictionsIn(book)) longestMs = Math.max(longestMs, until - at)
   for (const node of valuesOf(members.nodes)) {
     const lifetimes = node.certificates.map(({ at = node.admittedAt, notAfter }) => notAfter - at)
-    longestMs = Math.max(longestMs, Math.max(grantedLifetimeOf(node) || 0, ...lifetimes) + EVICTION_MARGIN_MS)
+    const grantedMs = lastRequestOf(node).lifetimeMs || 0
+    longestMs = Math.max(longestMs, Math.max(grantedMs, ...lifetimes) + EVICTION_MARGIN_MS)
   }
   return longestMs
 }
@@ -47,21 +49,21 @@ function longestStayOf({ book, members }: CaState): number {
  * Stores the trusted time. A lead of the clock is believed when the CA has run with it for so long that all older
  * entries have expired anyway. So a wrong clock still undoes no eviction.
  */
-export function decideStoredTime(state: CaState, { now, past }: CaTimes): CaEvent {
+export function decideStoredTime(state: CaState, { now, trustedTime }: CaTimes): CaEvent {
   const type = 'counters-raised'
-  const leadMs = Math.floor(now) - past
-  if (leadMs < STORE_TIME_EVERY_MS) return { type, past }
-  const { ms, since } = state.lead ?? { ms: leadMs, since: past }
-  const hasRunFor = (spanMs: number): boolean => past - since >= spanMs
+  const leadMs = Math.floor(now) - trustedTime
+  if (leadMs < STORE_TIME_EVERY_MS) return { type, past: trustedTime }
+  const { ms, since } = state.lead ?? { ms: leadMs, since: trustedTime }
+  const hasRunFor = (spanMs: number): boolean => trustedTime - since >= spanMs
   const hasKeptLead = leadMs > ms - STORE_TIME_EVERY_MS
   const isLeadBelieved = hasKeptLead && hasRunFor(EVICTION_MARGIN_MS) && hasRunFor(longestStayOf(state))
-  if (isLeadBelieved) return { type, past: past + Math.min(ms, leadMs), lead: null }
-  return { type, past, lead: { ms, since } }
+  if (isLeadBelieved) return { type, past: trustedTime + Math.min(ms, leadMs), lead: null }
+  return { type, past: trustedTime, lead: { ms, since } }
 }
 
 /** Shortens the stored lead at once if the clock was set back, because new entries have that earlier time. */
-export function decideShorterLead({ lead }: CaState, { now, past }: CaTimes): readonly CaEvent[] {
-  const ms = Math.floor(now) - past
+export function decideShorterLead({ lead }: CaState, { now, trustedTime }: CaTimes): readonly CaEvent[] {
+  const ms = Math.floor(now) - trustedTime
   if (lead === null || ms > lead.ms - STORE_TIME_EVERY_MS) return []
   return [{ type: 'counters-raised', lead: ms < STORE_TIME_EVERY_MS ? null : { ms, since: lead.since } }]
 }
@@ -70,5 +72,5 @@ export function decideShorterLead({ lead }: CaState, { now, past }: CaTimes): re
  * Takes back a stored time that a wrong clock has left, before a certificate is issued. A snapshot would else drop the
  * node as expired, and with it its role.
  */
-export const decideEarlierTime = (state: CaState, { now, past }: CaTimes): readonly CaEvent[] =>
-  state.past - now > EVICTION_MARGIN_MS / 2 ? [{ type: 'counters-raised', past }] : []
+export const decideEarlierTime = ({ storedTime }: CaState, { now, trustedTime }: CaTimes): readonly CaEvent[] =>
+  storedTime - now > EVICTION_MARGIN_MS / 2 ? [{ type: 'counters-raised', past: trustedTime }] : []

@@ -1,8 +1,9 @@
-// Renews a node that has shown a valid certificate, and compares that certificate with the CA's record of the node.
-// A difference is normally only reported, because a restore causes it too. After the key of a root has leaked, its thief
-// can forge certificates. Such a root is called exposed. The CA then renews only a peer that its record proves.
+// Renews a peer, which is a node that has shown a valid certificate over TLS. The CA also compares that certificate
+// with its record of the node:
 //
-// A confirmation is a request by which a machine only says that it uses the new root of a rotation.
+// - Normally it only reports a difference, because a restore of the CA causes one too.
+// - After the key of a root has leaked, its thief can forge certificates. Such a root is called exposed. The CA then
+//   renews only a peer that the record proves.
 
 import { equalBytes, formatHex } from '@leastwise/base'
 import { type Emit, emitWarning, systemDigest } from '@leastwise/base/node'
@@ -12,11 +13,10 @@ import { nodeOf } from '../../../membership/membership-state.ts'
 import type { NodeRecord } from '../../../membership/node-record.ts'
 import { superseded } from '../../../recovery/returning-node.ts'
 import type { Csr } from '../../../request/csr.ts'
-import { parseCertificateChain } from '../../../verifying/chain.ts'
 import type { PeerIdentity } from '../../../verifying/verify.ts'
 import { confirmsRoot, isConfirmation } from '../root-confirmation.ts'
 import type { CaState, CaTimes } from './ca-events.ts'
-import { isRemembered } from './ca-nodes.ts'
+import { isRemembered, recordedCertificateOf } from './ca-nodes.ts'
 import { distrustsOldRoot, hasCurrentIssuer, isExposed, targetOf } from './ca-rotation.ts'
 import type { Sign } from './ca-sign.ts'
 import type { CaGrant } from './ca-types.ts'
@@ -25,22 +25,30 @@ type Peer = CaGrant & Partial<Pick<PeerIdentity, 'fingerprint' | 'serial'>>
 
 export type RenewPeer = (csr: Csr, peer: Peer) => Promise<string>
 
-/** What the record of a node says about a peer. */
+/**
+ * What the record of a node says about a request.
+ *
+ * - `ordinary`: nothing is unusual, or the CA has nothing to compare.
+ * - `confirmation`: the machine only says that it uses the new root of a rotation. It ignores the response, so it gets
+ *   its last certificate again. A new one would make it look like a copy.
+ * - `copy`: the node has replaced the peer's certificate, and the peer asks for another key than the node has now. So
+ *   an old copy of the node's disk is running.
+ * - `unrecorded`: the peer's certificate was lost in a restore, or was signed elsewhere with the key of a root.
+ */
+type Verdict = 'ordinary' | 'confirmation' | 'copy' | 'unrecorded'
+
 interface Findings {
   /** The peer has the node's last certificate, or asks for its key, as after a lost response. */
   readonly isProven: boolean
-  /** The certificate was lost in a restore, or was signed elsewhere with the key of a root. */
-  readonly isUnrecorded?: boolean
-  /** The node has replaced this certificate, and the peer asks for another key than the last one. */
-  readonly isCopy?: boolean
-  /** A machine ignores the response to a confirmation. A new certificate there would make it look like a copy. */
-  readonly getsLastCertificate?: boolean
+  readonly verdict: Verdict
 }
 
+const NOTHING_FOUND: Findings = { isProven: false, verdict: 'ordinary' }
+
 /** A change of role moves a node's certificates into the evictions, and newer certificates push older ones there. */
-function isEarlierCertificate(state: CaState, node: NodeRecord, serial: string, { past }: CaTimes): boolean {
+function isEarlierCertificate(state: CaState, node: NodeRecord, serial: string, { trustedTime }: CaTimes): boolean {
   const isInRecord = node.certificates.some((certificate) => certificate.serial === serial)
-  return isInRecord || isSerialEvicted(state.book.set, serial, past)
+  return isInRecord || isSerialEvicted(state.book.set, serial, trustedTime)
 }
 
 /** Whether the request only confirms a root, and so needs no new certificate. */
@@ -53,39 +61,40 @@ function isOnlyConfirmation(state: CaState, node: NodeRecord, csr: Csr): boolean
 
 function compareWithRecord(state: CaState, { nodeId, serial, fingerprint }: Peer, csr: Csr, times: CaTimes): Findings {
   const node = nodeOf(state.members, nodeId)
-  if (node === null || !isRemembered(node, times)) return { isProven: false, isUnrecorded: serial !== undefined }
-  // Release 0.4 has stored no chain.
-  const chain = node.certificate ?? ''
-  const [lastCertificate] = chain === '' ? [] : parseCertificateChain(chain)
-  if (lastCertificate === undefined) return { isProven: false }
+  // A peer without a serial number is a grant that the host has written itself. It names no certificate.
+  if (node === null || !isRemembered(node, times))
+    return serial === undefined ? NOTHING_FOUND : { isProven: false, verdict: 'unrecorded' }
+  const lastCertificate = recordedCertificateOf(node)
+  if (lastCertificate === undefined) return NOTHING_FOUND
+
   const asksForLastKey = equalBytes(lastCertificate.publicKey, csr.publicKey)
-  // A serial number is public, so it proves nothing.
+  // A serial number is public, so only the fingerprint proves a certificate.
   const showsLastCertificate = fingerprint === formatHex(systemDigest.sha256(lastCertificate.der))
   const isProven = showsLastCertificate || asksForLastKey
-  // A grant that the host has written itself names no certificate.
-  if (serial === undefined) return { isProven }
+  if (serial === undefined) return { isProven, verdict: 'ordinary' }
 
   const hasLastSerial = serial === node.serial
   const fitsLastCertificate = showsLastCertificate || fingerprint === undefined
   const isRecorded = hasLastSerial ? fitsLastCertificate : isEarlierCertificate(state, node, serial, times)
-  if (!isRecorded) return { isProven, isUnrecorded: true }
+  if (!isRecorded) return { isProven, verdict: 'unrecorded' }
+  if (isOnlyConfirmation(state, node, csr)) return { isProven, verdict: 'confirmation' }
 
-  const getsLastCertificate = isOnlyConfirmation(state, node, csr)
-  // A node goes back to its previous certificate if the last one is from a time at which the clocks were ahead.
-  const showsReplacedCertificate = !hasLastSerial && lastCertificate.notBefore <= times.now
-  const isCopy = showsReplacedCertificate && !asksForLastKey && !getsLastCertificate
-  return { isProven, getsLastCertificate, isCopy }
+  // If the last certificate was issued while the clocks were ahead, it is not valid yet. The node then rightly goes
+  // back to its previous one.
+  const hasLastCertificateBegun = lastCertificate.notBefore <= times.now
+  const isCopy = !hasLastSerial && hasLastCertificateBegun && !asksForLastKey
+  return { isProven, verdict: isCopy ? 'copy' : 'ordinary' }
 }
 
 /** Whether the node's last certificate may be from the root whose key has leaked. */
-function hasExposedRoot(state: CaState, node: NodeRecord, { past }: CaTimes): boolean {
+function hasExposedRoot(state: CaState, node: NodeRecord, { trustedTime }: CaTimes): boolean {
   if (isExposed(state) && !hasCurrentIssuer(state, node)) return true
   // The rotation ends only when each node has a certificate of the new root, or has expired.
-  return (node.notAfter ?? 0) < past
+  return (node.notAfter ?? 0) < trustedTime
 }
 
 /** Refuses each peer that may have got its certificate from the thief of the old root's key. */
-function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findings, times: CaTimes): void {
+function checkProven(state: CaState, nodeId: string, { isProven, verdict }: Findings, times: CaTimes): void {
   const node = nodeOf(state.members, nodeId)
   // The thief of a server has the key of its identity too. A process with the CA does not renew as a peer.
   if (node?.role === 'manager' && hasExposedRoot(state, node, times))
@@ -93,7 +102,7 @@ function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findi
       'PEER_WRONG_ROLE',
       'a manager cannot renew a certificate from a compromised root; demote it to a worker with ca.setRole, and promote it again after it has renewed',
     )
-  if (isCopy === true) throw superseded()
+  if (verdict === 'copy') throw superseded()
   if (!isProven)
     throw new IdentityError(
       'NODE_UNKNOWN',
@@ -101,7 +110,7 @@ function checkProven(state: CaState, nodeId: string, { isProven, isCopy }: Findi
     )
 }
 
-/** Applies the check of a renewal under an exposed root to another request. */
+/** While a root is exposed, other requests of a peer need the same proof as its renewal. */
 export function checkExposedPeer(state: CaState, peer: Peer, csr: Csr, times: CaTimes): void {
   if (!distrustsOldRoot(state, times)) return
   const findings = compareWithRecord(state, peer, csr, times)
@@ -121,19 +130,20 @@ export function createRenewPeer(sign: Sign, emit: Emit | undefined): RenewPeer {
     )
   }
   return async (csr, peer) => {
-    let findings: Findings = { isProven: false }
+    let findings = NOTHING_FOUND
     try {
-      // The last check sees the newest state, also the certificates of other processes.
+      // `sign` runs this check several times. The last run sees the newest state, also that of other processes.
       const chain = await sign(csr, peer, (state, times) => {
         findings = compareWithRecord(state, peer, csr, times)
         if (distrustsOldRoot(state, times)) checkProven(state, peer.nodeId, findings, times)
-        return findings.getsLastCertificate
+        const getsLastCertificate = findings.verdict === 'confirmation'
+        return getsLastCertificate
       })
-      if (findings.isUnrecorded === true) emit?.({ event: 'certificate-unrecorded', nodeId: peer.nodeId })
+      if (findings.verdict === 'unrecorded') emit?.({ event: 'certificate-unrecorded', nodeId: peer.nodeId })
       return chain
     } finally {
-      // A copy can make the real machine's renewal fail.
-      if (findings.isCopy === true) reportCopy(peer.nodeId)
+      // It is also reported after a refusal, because a copy can make the real machine's renewal fail.
+      if (findings.verdict === 'copy') reportCopy(peer.nodeId)
     }
   }
 }

@@ -58,9 +58,9 @@ export async function rotateRoot(
   if (under !== null || wanted === roots[0].certificate) return false
   if (givenRotation.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
-  const { now, past } = log.times()
+  const { now, trustedTime } = log.times()
   // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
-  const since = past - EVICTION_MARGIN_MS
+  const since = trustedTime - EVICTION_MARGIN_MS
   const { root: _root, key: _key, ...providers } = opened
   const naming = {
     now: wanted === null ? since : now,

@@ -20,8 +20,8 @@ interface StandbyWatch {
 
 /** Returns when a running CA would have added a record to this state. */
 function nextRecordDue(state: CaState): number {
-  // A running CA stores its time regularly: `past`, and the `lead` of its clock over that.
-  const storedClockTime = state.past + (state.lead?.ms ?? 0)
+  // A running CA stores its time regularly: the trusted time, and the lead of its clock over that.
+  const storedClockTime = state.storedTime + (state.lead?.ms ?? 0)
   // Each start raises `listNumber` to its time.
   return Math.max(storedClockTime, state.listNumber, latestRecordedTime(state)) + STORE_TIME_EVERY_MS
 }

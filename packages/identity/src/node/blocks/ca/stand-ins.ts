@@ -1,0 +1,88 @@
+// `openCa` shares three state machines with a manager: `membership`, `evictionBook` and `clusterAuthority`. They ask for
+// facts that `openCa` does not store or need. This file supplies a stand-in value for each of them, and says why.
+
+import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
+import type { Eviction } from '../../../eviction/eviction.ts'
+import { type EvictionBook, type EvictionEvent, evictionBook } from '../../../eviction/eviction-book.ts'
+import { DEFAULT_LIFETIME_MS } from '../../../issuing/lifetime.ts'
+import { membership } from '../../../membership/membership.ts'
+import { type Membership, nodeOf } from '../../../membership/membership-state.ts'
+import type { NodeRecord } from '../../../membership/node-record.ts'
+import { type AuthorityState, clusterAuthority } from '../../../rotation/authority-state.ts'
+import type { FoundedAuthority } from '../../../rotation/founded.ts'
+import type { RotationCommand, RotationEvent } from '../../../rotation/rotation-messages.ts'
+
+/** What `openCa` keeps of a request for a certificate, in place of the CSR. A retry has the same summary. */
+export const summarizeRequest = (keyHash: string, lifetimeMs: number): string => `${keyHash} ${lifetimeMs}`
+
+/**
+ * Returns the request for a node's last certificate. The field `csr` of the record holds its summary. Release 0.4 has
+ * stored none, so the lifetime is then `NaN`.
+ */
+export function lastRequestOf({ csr: summary }: NodeRecord): { readonly summary: string; readonly lifetimeMs: number } {
+  const [, lifetimeText] = summary.split(' ')
+  return { summary, lifetimeMs: Number(lifetimeText) }
+}
+
+interface NodeRequest {
+  readonly nodeId: NodeId
+  readonly role: Role
+  readonly summary: string
+  /** How the node has joined. It counts only for a new node. */
+  readonly origin: { readonly at: number; readonly tokenId?: string }
+}
+
+/** A manager records a request before it signs. `openCa` stores only the certificate, and derives this step from it. */
+export function withRequest(members: Membership, { nodeId, role, summary, origin }: NodeRequest): Membership {
+  // `openCa` compares keys by the stored certificate, so it needs no hash of the key.
+  const request = { nodeId, csr: summary, publicKeyHash: '' }
+  // A node that was forgotten may return with another role, and is then admitted again.
+  const isKnown = nodeOf(members, nodeId)?.role === role
+  if (isKnown) return membership.evolve(members, { type: 'renewal-received', ...request })
+  // `openCa` places no tasks, so it never pauses or drains a node.
+  return membership.evolve(members, { type: 'node-admitted', ...request, role, availability: 'active', ...origin })
+}
+
+/** `openCa` keeps an evicted id for ever, so this entry needs no times. The book of evictions has them, and the reason. */
+export const withEvictedId = (members: Membership, nodeId: NodeId): Membership =>
+  membership.evolve(members, { type: 'node-evicted', nodeId, reason: '', at: 0, until: 0 })
+
+/** Adds evictions that follow from a stored event. It is too late to refuse that event, so the book counts as empty. */
+export const addBeyondLimit = (book: EvictionBook, evictions: readonly Eviction[]): readonly EvictionEvent[] =>
+  evictionBook.decide({ ...book, size: 0 }, { type: 'add', evictions })
+
+/** A root as the authority gets it. The CA's own state has the key. */
+export const rootWithoutKey = (certificate: string): { readonly certificate: string; readonly privateKey: null } => ({
+  certificate,
+  privateKey: null,
+})
+
+/** The lifetime of certificates is an option of each start, and nothing reads the time of the founding. */
+export const withFirstRoot = (authority: AuthorityState, clusterId: ClusterId, certificate: string): AuthorityState =>
+  clusterAuthority.evolve(authority, {
+    type: 'authority-founded',
+    clusterId,
+    ...rootWithoutKey(certificate),
+    lifetimeMs: DEFAULT_LIFETIME_MS,
+    at: 0,
+  })
+
+/** `openCa` shortens a certificate to the end of its root, so a rotation needs no room for a whole lifetime. */
+export const decideRotation = (authority: FoundedAuthority, command: RotationCommand): readonly RotationEvent[] =>
+  clusterAuthority.decide({ ...authority, lifetimeMs: 1 }, command) as readonly RotationEvent[]
+
+/** Says that a node uses a root. A manager notes the expiry to extend its cross-signed root, which `openCa` drops. */
+export const observeNode = (nodeId: string, rootId: string, now: number): RotationCommand => ({
+  type: 'observe',
+  nodes: [{ nodeId, rootId, notAfter: 0 }],
+  now,
+})
+
+/**
+ * Ends a rotation in one step. Each node trusts the new root by then, so none needs the cross-signed root. Nor does
+ * `openCa` wait for the tokens of the old root.
+ */
+export const finishAndClose = (at: number): readonly RotationEvent[] => [
+  { type: 'rotation-finished', at, bridgeUntil: 0, tokensUntil: 0 },
+  { type: 'rotation-closed', at },
+]
