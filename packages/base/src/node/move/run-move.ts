@@ -1,3 +1,6 @@
+// Implements `moveBlocks`. It opens the source and the target of each block, runs the steps of `move-steps.ts`, and
+// closes all sides again. It holds their directories until the end, so that no server can open one in between.
+
 import { stat } from 'node:fs/promises'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
 import { openBlock } from '../block/open-block.ts'
@@ -8,84 +11,121 @@ import type { Side } from './side.ts'
 import { sideInDirectory } from './side-in-directory.ts'
 import { sideInStore } from './side-in-store.ts'
 
-const failingWith = (side: Side, fail: (error: unknown) => never): Side => ({
-  ...side,
-  refresh: async () => await side.refresh?.().catch(fail),
-  read: async () => await side.read().catch(fail),
-  mark: async (marker) => await side.mark(marker).catch(fail),
-  fill: async (events, id) => await side.fill(events, id).catch(fail),
-  fence: async () => await side.fence?.().catch(fail),
-  finish: async () => await side.finish?.().catch(fail),
-})
+type Storage = MoveBlocksOptions['from']
 
-const isHalfway = ({ source, target }: Move): boolean =>
-  source.status().kind === 'moved' && target.status().kind === 'reserved'
-
-/** Identifies a directory under each of its names, such as a link or a second mount. */
-async function directoryIdOf({
-  directory,
-}: {
-  readonly directory?: string
-  readonly store?: unknown
-} = {}): Promise<string | null> {
-  const found = directory === undefined ? null : await stat(directory, { bigint: true }).catch(() => null)
-  return found === null ? null : `${found.dev} ${found.ino}`
+/** One call of `moveBlocks`. */
+interface Run {
+  readonly from: Storage
+  /** Without a target, the call undoes a move. */
+  readonly to: Storage | undefined
+  readonly unlockKey: MoveBlocksOptions['unlockKey']
+  readonly Refusal: MoveErrorClass
+  /** The blocks whose sides are open. */
+  readonly moves: Move[]
+  /** After the last write to a target, the markers no longer show that the targets have yet to be read back. */
+  wasHalfway: boolean
 }
 
-/** Implements `moveBlocks`. It opens both sides of each block, and holds all their directories until the end. */
 export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClass): Promise<void> {
   const names = blocksToMove(options)
   const { from, to, unlockKey } = options
-  const moves: Move[] = []
-  let wasHalfway = false
-
-  // The calls nest, so that a failure removes the directories that they have created and left empty.
-  const withSide = async (
-    name: MovableBlock,
-    label: 'source' | 'target',
-    storage: MoveBlocksOptions['from'],
-    use: (side: Side) => Promise<void>,
-  ): Promise<void> =>
-    await openBlock(name, { ...storage, unlockKey }, Refusal, async (block) => {
-      const fail = (error: unknown): never => {
-        throw withSideName(Refusal, error, label, moves.some(isHalfway) ? 'halfway' : wasHalfway ? 'written' : 'begun')
-      }
-      const side = await (block.store === null ? sideInDirectory(block) : sideInStore(block, block.store)).catch(fail)
-      const fill: Side['fill'] = async (events, id) => {
-        // After the last fill, the markers no longer show that the target has yet to be read back.
-        wasHalfway = moves.some(isHalfway)
-        await side.fill(events, id).catch(async (error: unknown) => {
-          // The store may have written the record, and lost only its response.
-          await side.refresh?.().catch(() => undefined)
-          throw error
-        })
-      }
-      await use(failingWith({ ...side, fill }, fail))
-      await block.methods(block.settled).close()
-    })
-  const openNext = async (): Promise<void> => {
-    const name = names[moves.length]
-    if (name === undefined) {
-      await (to === undefined ? reopenAll(moves) : moveAll(moves))
-      return
-    }
-    await withSide(name, 'source', from, async (source) => {
-      if (source.status().kind === 'empty') throw moveError(Refusal, 'CLUSTER_MISSING', name)
-      const goOn = async (target: Side): Promise<void> => {
-        moves.push({ name, source, target, Refusal })
-        await openNext()
-      }
-      await (to === undefined ? goOn(source) : withSide(name, 'target', to, goOn))
-    })
-  }
-  await openNext().catch(async (error: unknown) => {
+  const run: Run = { from, to, unlockKey, Refusal, moves: [], wasHalfway: false }
+  const runSteps = to === undefined ? reopenAll : moveAll
+  try {
+    await withOpenBlocks(run, names, async () => await runSteps(run.moves))
+  } catch (error) {
     // The lock of the source also holds a target in the same place. The operator would look for a server in vain.
-    const id = errorCodeOf(error) === 'ALREADY_RUNNING' ? await directoryIdOf(from) : null
-    throw id !== null && id === (await directoryIdOf(to))
-      ? new Refusal(
-          'ALREADY_RUNNING',
-          'moveBlocks: from and to are the same directory; pass another directory in the option "to"',
-        )
-      : error
+    if (errorCodeOf(error) === 'ALREADY_RUNNING' && (await isSameDirectory(from, to)))
+      throw new Refusal(
+        'ALREADY_RUNNING',
+        'moveBlocks: from and to are the same directory; pass another directory in the option "to"',
+      )
+    throw error
+  }
+}
+
+/**
+ * Opens both sides of each block, and then calls `use`. Each opening runs inside the one before it. So a failure passes
+ * through all of them, and each removes a directory that it has created and left empty.
+ */
+async function withOpenBlocks(run: Run, names: readonly MovableBlock[], use: () => Promise<void>): Promise<void> {
+  const { from, to, Refusal } = run
+  const [name, ...otherNames] = names
+  if (name === undefined) {
+    await use()
+    return
+  }
+  await withOpenSide(run, name, 'source', from, async (source) => {
+    if (source.status().kind === 'empty') throw moveError(Refusal, 'CLUSTER_MISSING', name)
+    const openOtherBlocks = async (target: Side): Promise<void> => {
+      run.moves.push({ name, source, target, Refusal })
+      await withOpenBlocks(run, otherNames, use)
+    }
+    // An undo reopens the source in its own place.
+    if (to === undefined) await openOtherBlocks(source)
+    else await withOpenSide(run, name, 'target', to, openOtherBlocks)
   })
+}
+
+/** Opens one side of a block, calls `use`, and closes the side. Each error of its storage names the side. */
+async function withOpenSide(
+  run: Run,
+  name: MovableBlock,
+  sideName: 'source' | 'target',
+  storage: Storage,
+  use: (side: Side) => Promise<void>,
+): Promise<void> {
+  const { unlockKey, Refusal } = run
+  const fail = (error: unknown): never => {
+    throw withSideName(Refusal, error, sideName, stageOf(run))
+  }
+  await openBlock(name, { ...storage, unlockKey }, Refusal, async (block) => {
+    const opening = block.store === null ? sideInDirectory(block) : sideInStore(block, block.store)
+    const side = await opening.catch(fail)
+    await use({
+      ...side,
+      refresh: async () => await side.refresh?.().catch(fail),
+      read: async () => await side.read().catch(fail),
+      mark: async (marker) => await side.mark(marker).catch(fail),
+      fill: async (events, id) => await fillTarget(run, side, events, id).catch(fail),
+      fence: async () => await side.fence?.().catch(fail),
+      finish: async () => await side.finish?.().catch(fail),
+    })
+    await block.methods(block.settled).close()
+  })
+}
+
+/** Writes the state of a block, and keeps the stage of the run true. */
+async function fillTarget(run: Run, target: Side, events: readonly unknown[], id: string): Promise<void> {
+  run.wasHalfway = run.moves.some(isHalfway)
+  try {
+    await target.fill(events, id)
+  } catch (error) {
+    // The store may have written the record, and lost only its response.
+    await target.refresh?.().catch(() => undefined)
+    throw error
+  }
+}
+
+/** Says how far the run has come. The remedy for an error depends on that. */
+function stageOf({ moves, wasHalfway }: Run): 'begun' | 'halfway' | 'written' {
+  if (moves.some(isHalfway)) return 'halfway'
+  return wasHalfway ? 'written' : 'begun'
+}
+
+/** Whether the source is closed, and the target is not open yet. */
+const isHalfway = ({ source, target }: Move): boolean =>
+  source.status().kind === 'moved' && target.status().kind === 'reserved'
+
+async function isSameDirectory(from: Storage, to: Storage | undefined): Promise<boolean> {
+  const sourceId = await directoryIdOf(from)
+  return sourceId !== null && sourceId === (await directoryIdOf(to))
+}
+
+/** Identifies a directory under each of its names, such as a link or a second mount. */
+async function directoryIdOf(storage: Storage | undefined): Promise<string | null> {
+  const directory = storage !== undefined && 'directory' in storage ? storage.directory : undefined
+  if (directory === undefined) return null
+  const found = await stat(directory, { bigint: true }).catch(() => null)
+  return found === null ? null : `${found.dev} ${found.ino}`
 }
