@@ -1,3 +1,5 @@
+// The system's clock as a port, and a wait with a time limit.
+
 import { clearTimeout as clearTimer, setTimeout as setTimer } from 'node:timers'
 import type { Clock } from '../ports.ts'
 

@@ -1,3 +1,6 @@
+// We copy the options of a call, so that a host cannot change them by mistake. But a host may renew a certificate or a
+// login inside its own object. This file lets our copy follow such a renewal.
+
 import { X509Certificate } from 'node:crypto'
 import { copySettings } from '../copies/copy-argument.ts'
 

@@ -1,3 +1,5 @@
+// Finds the system's own programs, such as `mount`, which a worker runs with its privileges.
+
 import { spawnSync } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { withoutPrototype } from '@leastwise/base'

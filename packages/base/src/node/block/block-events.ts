@@ -1,3 +1,6 @@
+// The types of the audit events that a block gives to the host's `onEvent`. They are not the events that a block
+// stores.
+
 /** An item that a change concerns. Its further fields depend on `kind`. */
 interface ChangeTarget {
   readonly kind: string

@@ -1,3 +1,6 @@
+// Delivers audit events to the host's `onEvent`. A listener that fails never fails the block, and a client cannot flood
+// the listener with equal events.
+
 import { AsyncResource } from 'node:async_hooks'
 import { asError } from '../../errors/coded-errors.ts'
 import type { Clock } from '../../ports.ts'

@@ -1,3 +1,6 @@
+// What all blocks share. A block is the result of a call such as `openCa`. This file holds its directory or store and
+// its unlock key, runs its writes one at a time, and implements `lock` and `close`.
+
 import { join, resolve } from 'node:path'
 import { checkOption, checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
 import { createSerialQueue, type SerialQueue } from '../../async/serial-queue.ts'

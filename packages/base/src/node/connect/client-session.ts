@@ -1,3 +1,6 @@
+// The HTTP/2 connection of our clients that use Connect, a gRPC library. It closes when it is idle, and avoids a hang
+// in Node.
+
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import { Http2SessionManager } from '@connectrpc/connect-node'
 import { USER_AGENT_HEADER } from '../../user-agent.ts'

@@ -1,3 +1,6 @@
+// One switch for the whole process: whether unsafe permissions are refused (strict rules), or are corrected with a
+// warning.
+
 import { emitWarning } from '../warning.ts'
 
 let areRulesStrict = false

@@ -1,3 +1,6 @@
+// Replaces a file so that a crash leaves the old or the new content, and never a mix. It writes a temporary file,
+// flushes it, renames it, and flushes the directory.
+
 import { closeSync, constants, openSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'

@@ -1,3 +1,6 @@
+// A lock between processes, made of a Unix socket. Its holder listens on the socket. A socket that nobody answers
+// belongs to a dead process, so a crash leaves no lock that an operator has to remove.
+
 import { hash, randomBytes } from 'node:crypto'
 import { chmodSync, linkSync, lstatSync, rmSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'

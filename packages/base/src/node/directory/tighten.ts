@@ -1,3 +1,5 @@
+// Takes the group's permissions away from our own files, where a volume has granted them.
+
 import { closeSync, constants, fchmodSync, fstatSync, lstatSync, openSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 import { errorCodeOf } from '../../errors/coded-errors.ts'

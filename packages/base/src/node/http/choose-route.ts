@@ -1,3 +1,6 @@
+// A request has two possible routes: directly to the server, or through a forward proxy. This file tries them with a
+// head start for the direct one, and remembers the servers that need the proxy.
+
 import { createDeadline } from '../../async/deadline.ts'
 import { awaitUnlessAborted, joinSignals } from '../../async/signals.ts'
 import { asError, errorCodeOf } from '../../errors/coded-errors.ts'

@@ -1,3 +1,5 @@
+// Finds the forward proxy for a URL in the environment variables.
+
 import { isIP } from 'node:net'
 import { USER_AGENT_HEADER } from '../../user-agent.ts'
 

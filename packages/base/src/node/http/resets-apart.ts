@@ -1,3 +1,5 @@
+// Works around a hang in Node's HTTP/2, by resetting a stream in a later turn of the event loop.
+
 import type { ClientHttp2Stream, Http2Session, ServerHttp2Stream } from 'node:http2'
 
 /** Whether the socket of a session has closed, for the sessions that were seen. */

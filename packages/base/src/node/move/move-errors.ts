@@ -1,3 +1,6 @@
+// The errors of `moveBlocks`. Their remedies depend on how far the move has come, because a wrong remedy could leave
+// two live copies of a CA, or none.
+
 import { type ErrorClass, errorCodeOf } from '../../errors/coded-errors.ts'
 import type { BlockErrorClass } from '../block/open-block.ts'
 

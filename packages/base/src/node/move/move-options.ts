@@ -1,3 +1,5 @@
+// The options of `moveBlocks`, and their checks.
+
 import { checkOption, checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
 import type { Store } from '../stores/store.ts'
 

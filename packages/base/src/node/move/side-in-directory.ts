@@ -1,3 +1,5 @@
+// Reads and writes one side of a move, the source or the target, if that side is a state file.
+
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Block } from '../block/open-block.ts'

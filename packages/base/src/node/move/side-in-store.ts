@@ -1,3 +1,5 @@
+// Reads and writes one side of a move, the source or the target, if that side is in a store.
+
 import { isDeepStrictEqual } from 'node:util'
 import { inSlices } from '../block/in-slices.ts'
 import type { Block } from '../block/open-block.ts'

@@ -1,3 +1,6 @@
+// `moveBlocks` copies the state of a block between two sides. Each is a directory or a store, and both have this
+// interface. A marker on each side records how far the move has come.
+
 import type { MoveMarker } from '../block-state/move-marker.ts'
 
 /** The decrypted state of a block. */

@@ -1,3 +1,6 @@
+// Implements `checkStore`, with which a host tests its own `Store`. Each function `check…` tests one part of the
+// contract.
+
 import { randomBytes } from 'node:crypto'
 import { equalBytes } from '../../encoding/bytes.ts'
 import { isBytes } from '../../realms.ts'

@@ -1,3 +1,5 @@
+// Reduces the error of a database driver to its code and message. The original error may hold records or passwords.
+
 import type { ReadyStore } from './store-options.ts'
 
 interface ErrorFields {

@@ -1,3 +1,6 @@
+// The ready-made store for MongoDB. Each name has a head document with its newest record, and one document for each
+// earlier record. A write counts only when a failover can no longer undo it.
+
 import { reasonOf } from './database-errors.ts'
 import type { MongoHandle } from './database-handles.ts'
 import { type Findings, IS_REPLICA, withServerChecks } from './server-checks.ts'

@@ -1,3 +1,5 @@
+// How often a block reads its store for the changes of other processes.
+
 import { emitWarning } from '../warning.ts'
 import type { Store } from './store.ts'
 

@@ -1,3 +1,5 @@
+// Wraps a ready-made store, so that it asks its database server for settings that could lose or hide records.
+
 import { emitWarning } from '../warning.ts'
 import type { ReadyStore } from './store-options.ts'
 

@@ -1,3 +1,6 @@
+// Asks an SQL server about its settings, and warns of those that could lose or hide records. It also explains the
+// errors whose text does not name the cause.
+
 import { statfs } from 'node:fs/promises'
 import { emitWarning } from '../warning.ts'
 import { hasReason, reasonOf } from './database-errors.ts'

@@ -1,3 +1,6 @@
+// Repeats an SQL statement that has failed only because the database was busy. It also keeps waiting statements from
+// using up the host's connections.
+
 import { setTimeout as pause } from 'node:timers/promises'
 import { reasonOf } from './database-errors.ts'
 import { type RunStatement, rowsOf } from './sql-libraries.ts'

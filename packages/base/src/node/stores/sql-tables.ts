@@ -1,3 +1,5 @@
+// Creates the tables of an SQL store, if the database says that they are missing.
+
 import { hasReason } from './database-errors.ts'
 import type { RunStatement } from './sql-libraries.ts'
 import { isBusy, runPatiently } from './sql-retries.ts'

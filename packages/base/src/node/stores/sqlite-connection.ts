@@ -1,3 +1,6 @@
+// Runs the statements of a store on a SQLite connection that the host may use too. Each statement gets our settings for
+// durability, and the host's settings are restored afterwards.
+
 import { chmodSync, existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { emitWarning } from '../warning.ts'

@@ -1,3 +1,5 @@
+// The options of the ready-made stores, and their checks.
+
 import { checkOptions, OPTION_TYPES } from '../../arguments/argument-checks.ts'
 import type { Store } from './store.ts'
 

@@ -1,3 +1,5 @@
+// Stores the evictions that a node knows in a file, so that it still refuses those peers after a restart.
+
 import { systemDigest, systemRandom } from '@leastwise/base/node'
 import type { ClusterId } from '../../certificate/node-identity.ts'
 import { IdentityError } from '../../errors.ts'

@@ -1,3 +1,5 @@
+// The file system as a port for key files, and its implementation with `node:fs`.
+
 import { closeSync, constants, openSync, type Stats } from 'node:fs'
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { errorCodeOf } from '@leastwise/base'

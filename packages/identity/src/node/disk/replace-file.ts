@@ -1,3 +1,5 @@
+// Replaces a key file or an eviction file in one step, and removes what an interrupted write has left.
+
 import { Buffer } from 'node:buffer'
 import { basename, dirname, join } from 'node:path'
 import { replaceAtomically } from '@leastwise/base/node'

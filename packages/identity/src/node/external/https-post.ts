@@ -1,3 +1,5 @@
+// The HTTPS client through which we ask an external CA, such as cfssl, for a certificate.
+
 import type { ConnectionOptions } from 'node:tls'
 import { asError, copyArgument, createDeadline } from '@leastwise/base'
 import { sendHttpRequest, systemClock } from '@leastwise/base/node'

@@ -1,3 +1,6 @@
+// The format of a node's key file, which is one line of JSON. Only the private key is encrypted, but a change of any
+// other field makes the decryption fail.
+
 import { Buffer } from 'node:buffer'
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { checkBytes, checkString } from '@leastwise/base'

@@ -1,3 +1,5 @@
+// What a node's key file holds, and its limits.
+
 /** The content of a node's key file. The join token is deliberately not stored. */
 export interface KeyFileContent {
   /** The private key in PKCS #8 DER. */

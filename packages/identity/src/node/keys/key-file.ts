@@ -1,3 +1,6 @@
+// Reads and writes the file with a node's private key. It refuses a file or a directory that other users could change.
+// `key-file-codec.ts` has the format.
+
 import { dirname } from 'node:path'
 import {
   copyWithKeys,

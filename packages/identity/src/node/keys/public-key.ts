@@ -1,3 +1,6 @@
+// Converts public keys to and from the forms that `node:crypto` takes. Each function chooses the fastest form, because
+// a conversion can cost more than the signature itself.
+
 import { createPublicKey, type JsonWebKey, type JsonWebKeyInput, KeyObject, webcrypto } from 'node:crypto'
 import type { NodeKeyType } from '../../key-types.ts'
 import type { VerificationKey } from '../../ports.ts'

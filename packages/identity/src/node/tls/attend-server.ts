@@ -1,3 +1,5 @@
+// Watches the connections of a host's server, so that each can be closed gracefully after a certificate has changed.
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Session } from 'node:http2'
 import type { Duplex } from 'node:stream'

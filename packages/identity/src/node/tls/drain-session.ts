@@ -1,3 +1,5 @@
+// Closes an HTTP/2 session without failing a request that is already on its way.
+
 import type { EventEmitter } from 'node:events'
 import type { Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 

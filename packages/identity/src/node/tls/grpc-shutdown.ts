@@ -1,3 +1,5 @@
+// Makes the shutdown of a gRPC server also end the connections that our TLS server has handed to it.
+
 import type { Server, TLSSocket } from 'node:tls'
 
 // An endless stream must not block a shutdown. Docker kills a process 10 seconds after its stop signal.

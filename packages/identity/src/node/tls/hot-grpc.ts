@@ -1,3 +1,5 @@
+// A gRPC channel that follows the renewals of a certificate. A `HotTls` holds the current certificate and roots.
+
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
 import { checkNotPolluted, copySettings } from '@leastwise/base'

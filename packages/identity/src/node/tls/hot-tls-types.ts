@@ -1,3 +1,6 @@
+// The types of `hot-tls.ts`. TLS is called hot if its certificate and roots can be replaced while servers and clients
+// run.
+
 import type { Duplex } from 'node:stream'
 import type { ConnectionOptions, SecureContextOptions, TLSSocket, TlsOptions } from 'node:tls'
 import type { DrainOptions, DrainReport } from './live-connections.ts'

@@ -1,3 +1,6 @@
+// Some releases of Node leak memory for each TLS client that has a certificate. This file warns a server that runs on
+// one.
+
 import { emitWarning } from '@leastwise/base/node'
 
 /** These releases call `getPeerX509Certificate` for each verified client, and never free the client's issuers. */

@@ -1,3 +1,5 @@
+// TLS options with which a database driver logs in by the identity's certificate, also after a renewal.
+
 type Part = 'cert' | 'key'
 
 /**

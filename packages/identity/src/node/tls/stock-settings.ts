@@ -1,3 +1,6 @@
+// A host may pass Node's standard TLS settings, such as `minVersion`. This file picks those that cannot weaken our
+// checks.
+
 import tls, { type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
 /** The protocol settings of a TLS context. None of them holds a key, a certificate or a root. */

@@ -1,3 +1,5 @@
+// Creates the agents of `undici` with which `fetch` uses the current certificate of an identity.
+
 import { checkClientSettings, copySettings } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
 import { type ClosableDispatcher, type Connector, createDispatcher } from './hot-dispatcher.ts'

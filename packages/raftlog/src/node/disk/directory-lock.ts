@@ -1,3 +1,6 @@
+// Lets only one process at a time open the directory of a log. The lock is a file that names its holder. If that holder
+// has died, exactly one other process takes the lock over.
+
 import { randomBytes } from 'node:crypto'
 import { constants } from 'node:fs'
 import { link, open, readdir, readFile, readlink, rename, truncate, unlink, writeFile } from 'node:fs/promises'

@@ -1,3 +1,6 @@
+// Shows whether the holder of a directory's lock is alive. The holder listens on a socket there, because its process id
+// means nothing in another container.
+
 import { constants } from 'node:fs'
 import { chmod, open, unlink } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'

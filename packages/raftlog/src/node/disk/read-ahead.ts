@@ -1,3 +1,5 @@
+// Speeds up the replay of a log: while the caller processes one part of a file, the next part is already being read.
+
 import type { ReadHandle } from '../../ports.ts'
 
 /** Reads from a file at `offset` into the buffer `into`. Resolves with the number of bytes that were read. */

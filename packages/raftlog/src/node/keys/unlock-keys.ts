@@ -1,3 +1,6 @@
+// Turns the option `unlockKey` of a log into key wrappers. With a pair of keys, it locks the log again with the new
+// one.
+
 import { hash } from 'node:crypto'
 import { decodeUnlockKey, findCredential } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'

@@ -1,3 +1,6 @@
+// A log refuses all writes after one has failed, as on a full disk. This file opens it again, so that its process needs
+// no restart.
+
 import { asError, createNotifier, errorCodeOf, isError, type Notifier } from '@leastwise/base'
 import { isDiskFullError } from '@leastwise/base/node'
 import type { SealedLog } from '../../contract/sealed-log.ts'

@@ -1,3 +1,6 @@
+// Keeps a task's program from inheriting what the worker has: open files, the kernel's keyring, and the right to gain
+// privileges.
+
 import type { StdioOptions } from 'node:child_process'
 import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'

@@ -1,3 +1,5 @@
+// The levels at which tasks can be isolated from each other, and the description of what a machine supports.
+
 /**
  * How strongly the tasks of a worker are isolated from each other. The strongest level comes first.
  *

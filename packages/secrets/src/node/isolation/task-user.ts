@@ -1,3 +1,5 @@
+// Chooses a Unix user id for a task, so that tasks cannot read each other's files or signal each other's processes.
+
 import { randomInt } from 'node:crypto'
 import { toNumber } from '@leastwise/base'
 import { unavailable } from '../system-error.ts'

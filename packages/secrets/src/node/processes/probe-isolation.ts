@@ -1,3 +1,5 @@
+// Finds out which levels of isolation work on this machine, by trying each with a small task.
+
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'

@@ -1,3 +1,5 @@
+// Reads the processes of a task from `/proc` as a tree, and tells programs from wrappers such as a shell or `npm`.
+
 import { readdirSync } from 'node:fs'
 import { constants } from 'node:os'
 import { basename } from 'node:path'

@@ -1,3 +1,6 @@
+// Tells the programs of a task that a secret has changed, with a signal such as SIGHUP. Such a signal kills a process
+// that does not handle it. So this file first finds the processes that would reload.
+
 import { basename } from 'node:path'
 import { flatten, type TaskProcess } from './process-tree.ts'
 import { isInBackground, trapOf } from './shell-script.ts'

@@ -1,3 +1,6 @@
+// Reads the script of a running shell, to predict what the shell does on a signal. The kernel shows only that a shell
+// catches a signal, and not whether its trap reloads or exits.
+
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 import { flatten, type TaskProcess } from './process-tree.ts'

@@ -1,3 +1,5 @@
+// Helpers that list, signal and await processes through `/proc`. Any process may end between two calls.
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { createBackoff } from '@leastwise/base'

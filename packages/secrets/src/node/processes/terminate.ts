@@ -1,3 +1,6 @@
+// Stops the processes of a task gracefully. A wrapper, such as a shell or `npm`, would end at SIGTERM before the
+// program below it has finished. So each wrapper is paused, and its programs get the signal first.
+
 import { constants, lstatSync, readlinkSync } from 'node:fs'
 import { parseExitCode, parseProcessStat, showsExitCode } from '../../linux/proc-text.ts'
 import { flatten, programsOf, type TaskProcess, type TaskRoot } from './process-tree.ts'

@@ -1,3 +1,5 @@
+// Checks whether the kernel could write the memory of a tmpfs, and so the secrets in it, to a disk.
+
 import { readFileSync } from 'node:fs'
 import { parseSwaps } from '../../linux/proc-text.ts'
 import { systemCode } from '../system-error.ts'

@@ -1,3 +1,5 @@
+// The public types of `openCa`: its options and its result.
+
 import type { BlockMethods, BlockOptions } from '@leastwise/base/node'
 import type { Role } from '../../../certificate/node-identity.ts'
 import type { Csr } from '../../../request/csr.ts'

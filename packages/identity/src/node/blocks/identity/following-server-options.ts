@@ -1,3 +1,6 @@
+// Lets a server that the host has created from `identity.serverOptions()` follow each renewal. Node offers no way from
+// the options to the server, so this file recognizes the server when it begins to listen.
+
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { createSecureContext, Server, TLSSocket, type TlsOptions } from 'node:tls'

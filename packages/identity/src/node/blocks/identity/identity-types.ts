@@ -1,3 +1,5 @@
+// The public types of `openIdentity`: its options and its result.
+
 import type { RequestListener } from 'node:http'
 import type { Agent, Server as HttpsServer } from 'node:https'
 import type { Socket } from 'node:net'

@@ -1,3 +1,5 @@
+// Keeps a server from listening on an address that the internet can reach, unless the host asks for that by name.
+
 import { lookup } from 'node:dns/promises'
 import type { AddressInfo, Server } from 'node:net'
 import { IdentityError } from '../../../errors.ts'

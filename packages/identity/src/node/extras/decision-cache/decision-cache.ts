@@ -1,3 +1,5 @@
+// Remembers the results of checks of peers, so that a busy server does not verify one certificate again and again.
+
 import { LRUCache } from 'lru-cache'
 import type { Clock } from '../../../ports.ts'
 

@@ -1,3 +1,6 @@
+// Implements `openPkcs11`, which signs and wraps keys inside a hardware security module (HSM). In this folder, a token
+// is the HSM's container of keys, as in PKCS #11, and not a join token.
+
 import { copyArgument, copyWithKeys } from '@leastwise/base'
 import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
 import type { Signer } from '../../../ports.ts'

@@ -1,3 +1,5 @@
+// Classifies the error numbers of PKCS #11, the standard interface of an HSM, and turns them into our errors.
+
 import { isError } from '@leastwise/base'
 import { IdentityError, type IdentityErrorCode } from '../../../errors.ts'
 

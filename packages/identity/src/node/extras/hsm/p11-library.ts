@@ -1,3 +1,5 @@
+// Loads the optional PKCS #11 addon and the library of an HSM's vendor, once for each process.
+
 import { realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { isError } from '@leastwise/base'

@@ -1,3 +1,6 @@
+// Finds, describes and deletes the keys on a token, which is the container of keys in an HSM. A new key is kept only if
+// it cannot leave the token.
+
 import { isError } from '@leastwise/base'
 import { hsmError } from './p11-failure.ts'
 import type { P11Crypto, P11Key } from './p11-shape.ts'

@@ -1,3 +1,6 @@
+// Finds a token, which is the container of keys in an HSM, and logs in to it. Too many wrong PINs lock a token, so an
+// automatic login never uses the last attempt.
+
 import { hsmError, isLoggedIn, isPinRefused, tokenFailure } from './p11-failure.ts'
 import { slotsOf } from './p11-library.ts'
 import type { P11Crypto, P11Package, P11Session, P11Slot, P11Token } from './p11-shape.ts'

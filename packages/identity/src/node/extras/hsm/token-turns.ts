@@ -1,3 +1,5 @@
+// Runs the operations on an HSM token one at a time, and logs in again if the session is lost.
+
 import { createSerialQueue } from '@leastwise/base'
 import { hsmError, isSessionGone, tokenFailure } from './p11-failure.ts'
 import { type LoadP11, libraryName } from './p11-library.ts'

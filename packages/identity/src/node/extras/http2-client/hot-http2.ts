@@ -1,3 +1,5 @@
+// An HTTP/2 client that follows the renewals of a certificate. A `HotTls` holds the current certificate and roots.
+
 import {
   type ClientHttp2Session,
   type ClientHttp2Stream,

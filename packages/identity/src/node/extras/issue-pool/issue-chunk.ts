@@ -1,3 +1,6 @@
+// A chunk is the group of requests that the main thread of an issue pool sends to a worker thread in one message. This
+// file packs a chunk, issues its certificates, and unpacks the answer.
+
 import { concatBytes } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
 import { type Certificate, ownCertificate } from '../../../certificate/certificate.ts'

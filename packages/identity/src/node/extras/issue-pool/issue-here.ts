@@ -1,3 +1,5 @@
+// Issues the certificates of a pool on the main thread, if the pool has no worker threads.
+
 import { setImmediate as turn } from 'node:timers/promises'
 import type { Authority } from '../../../issuing/authority.ts'
 import { type BatchRequest, type BatchResult, type Share, serialsOf, settle } from './batch.ts'

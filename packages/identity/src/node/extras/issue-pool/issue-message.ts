@@ -1,3 +1,5 @@
+// The messages between the main thread of an issue pool and its worker threads.
+
 import type { KeyObject } from 'node:crypto'
 import { isError } from '@leastwise/base'
 import type { IdentityErrorCode } from '../../../errors.ts'

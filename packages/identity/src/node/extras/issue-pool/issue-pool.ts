@@ -1,3 +1,5 @@
+// Implements `createIssuePool`, which spreads the signing of many certificates over worker threads.
+
 import { IdentityError } from '../../../errors.ts'
 import type { Authority } from '../../../issuing/authority.ts'
 import type { RandomSource } from '../../../ports.ts'

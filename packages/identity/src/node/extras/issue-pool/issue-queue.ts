@@ -1,3 +1,5 @@
+// The queue of the requests that wait for a thread of an issue pool.
+
 import { type Share, settle } from './batch.ts'
 
 /** The requests, of any number of batches, that are not being processed yet. */

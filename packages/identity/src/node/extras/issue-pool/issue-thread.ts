@@ -1,3 +1,6 @@
+// The main thread's side of one worker thread of an issue pool. It sends chunks of requests, and receives their
+// results.
+
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { requireHere } from '../require-here.ts'

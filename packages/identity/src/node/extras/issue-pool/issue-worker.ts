@@ -1,3 +1,5 @@
+// The program of each worker thread of an issue pool. It answers each chunk of requests with its certificates.
+
 import { parentPort, workerData } from 'node:worker_threads'
 import { parseCertificate } from '../../../certificate/certificate.ts'
 import { openAuthority } from '../../../issuing/authority.ts'

@@ -1,3 +1,5 @@
+// TLS for a server whose clients are operators, who are people with certificates of their own kind.
+
 import type { TLSSocket, TlsOptions } from 'node:tls'
 import { PEER_CHECKS, warnOfIgnored } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'

@@ -1,3 +1,6 @@
+// An anchor remembers the end of a log outside that log, so that a rollback of the log's disk is noticed. This one is a
+// file.
+
 import { copyArgument, createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../../anchor/advance-rule.ts'
 import { decodeAnchorHead, encodeAnchorHead, MAX_HEAD_BYTES } from '../../../anchor/anchor-head.ts'

@@ -1,3 +1,5 @@
+// An anchor notices the rollback of a log. One that is built on a hardware counter also needs this small file.
+
 import { checkString } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'

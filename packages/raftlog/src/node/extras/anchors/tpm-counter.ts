@@ -1,3 +1,5 @@
+// A counter in the machine's TPM chip, which can only rise. With it, an anchor notices the rollback of a log.
+
 import { type ExecFileOptions, execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { checkNotPolluted } from '@leastwise/base'

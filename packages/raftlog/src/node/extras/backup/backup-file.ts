@@ -1,3 +1,5 @@
+// Writes the backup of a log to a file, and reads it again.
+
 import { constants } from 'node:fs'
 import { open, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'

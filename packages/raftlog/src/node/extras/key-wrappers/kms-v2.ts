@@ -1,3 +1,6 @@
+// Locks the keys of a log with a key management service (KMS). `kms-client.ts` has the protocol. This file checks the
+// service's answers, and turns its failures into our errors.
+
 import { checkString, equalBytes, formatHex } from '@leastwise/base'
 import { systemClock, systemRandom } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'

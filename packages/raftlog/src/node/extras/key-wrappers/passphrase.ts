@@ -1,3 +1,5 @@
+// Locks the keys of a log with a passphrase.
+
 import { scrypt } from 'node:crypto'
 import { copyArgument, copyBytes, formatHex } from '@leastwise/base'
 import { systemRandom } from '@leastwise/base/node'

@@ -1,3 +1,5 @@
+// The command `leastwise-log`, which inspects, verifies or repairs a log that no process has open.
+
 import { realpath } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { systemClock, systemRandom } from '@leastwise/base/node'

@@ -1,3 +1,5 @@
+// Formats the output of the command `leastwise-log`. A damaged log may hold any bytes, so its texts are escaped.
+
 import type { Inspected } from '../../../extras/repair/inspect-log.ts'
 import type { RepairReport } from '../../../extras/repair/repair-log.ts'
 import type { Finding, Verification } from '../../../extras/repair/verify-log.ts'

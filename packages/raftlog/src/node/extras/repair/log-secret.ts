@@ -1,3 +1,5 @@
+// Reads the unlock key or the passphrase that the command `leastwise-log` needs for a locked log.
+
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { hasModeBits, systemRandom } from '@leastwise/base/node'

@@ -1,3 +1,5 @@
+// Repairs a damaged log into a new directory. It never changes the damaged one.
+
 import { randomBytes } from 'node:crypto'
 import { realpath, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join, resolve, sep } from 'node:path'

@@ -1,3 +1,6 @@
+// Finds out whether a program has got a signal already, as after Ctrl-C, so that its parent does not send it a second
+// time.
+
 import { spawn } from 'node:child_process'
 import { withoutPrototype } from '@leastwise/base'
 

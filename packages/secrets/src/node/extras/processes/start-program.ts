@@ -1,3 +1,5 @@
+// Starts a program without isolation, and ends its processes when it or this process ends.
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { withoutPrototype } from '@leastwise/base'

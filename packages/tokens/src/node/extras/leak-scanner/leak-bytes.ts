@@ -1,3 +1,5 @@
+// Finds join tokens and unlock keys in a stream of bytes, whatever its text encoding is. A leak may span two chunks.
+
 import { createHash } from 'node:crypto'
 import type { Leak } from '../../../extras/leak-scanner/leak-scanner.ts'
 import { MAX_LEAK_CHARS, type SecretPart, secretParts } from '../../../extras/leak-scanner/leak-shape.ts'

@@ -1,3 +1,6 @@
+// The command `leastwise-scan-leaks`, which searches files, piped input or a Git repository for join tokens and unlock
+// keys.
+
 import { createReadStream, readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { createByteScanner } from './leak-bytes.ts'

@@ -1,3 +1,6 @@
+// Walks through directories, and searches each file for join tokens and unlock keys. It reports each file that it could
+// not read.
+
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { copyArgument, copyData, isError } from '@leastwise/base'

@@ -1,3 +1,5 @@
+// Runs git for the search for leaked tokens and keys, and scans the contents that git has stored.
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { isError, withoutPrototype } from '@leastwise/base'

@@ -1,3 +1,5 @@
+// Searches all commits of a Git repository for join tokens and unlock keys.
+
 import type { FileFinding } from './leak-finding.ts'
 import { type GitFile, outputOf, scanObjects, textOf } from './leak-git.ts'
 

@@ -1,3 +1,6 @@
+// Counts lines in a stream of bytes, so that the report of a leak names the line that an editor shows. The encoding is
+// unknown, and may change within a file.
+
 const LINE_FEED = 10
 const CARRIAGE_RETURN = 13
 /** This many ASCII bytes in a row indicate that the text is not UTF-16. */

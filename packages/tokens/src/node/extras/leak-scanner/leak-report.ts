@@ -1,3 +1,5 @@
+// Formats the output of the command `leastwise-scan-leaks`.
+
 import type { FileFinding, FileLeak, UnreadReason } from './leak-finding.ts'
 
 /** The output format of findings: readable text, or one JSON object per line. */

@@ -1,3 +1,5 @@
+// Lists the files of the next Git commit, so that a hook can search them for leaked tokens and keys.
+
 import { GitError, type GitFile, textOf } from './leak-git.ts'
 
 const SUBMODULE_MODE = '160000'
