@@ -1,7 +1,7 @@
 import type { Ca, Identity, OpenIdentityOptions, openCa, openIdentity } from '@leastwise/identity/node'
 import type { RaftStorage } from '@leastwise/raftlog'
 import type { openRaftStorage } from '@leastwise/raftlog/node'
-import type { openSecrets, Secrets } from '@leastwise/secrets/node'
+import type { OpenSecrets, openSecrets, Secrets, StoredSecret } from '@leastwise/secrets/node'
 import { expectTypeOf, it } from 'vitest'
 
 it('ReturnType of a call that opens a block keeps the type of release 0.7, so a mock of that type fits', () => {
@@ -33,4 +33,27 @@ it('a wrapper of openIdentity may take its options as OpenIdentityOptions, altho
     return await inferred({ ...worker, token: ({ signal }) => String(signal.aborted) })
   }
   expectTypeOf(program).returns.resolves.toHaveProperty('serveHttps')
+})
+
+it('Parameters of openIdentity keeps the options of release 0.7, which a program can narrow and pass on', () => {
+  type Options = Parameters<typeof openIdentity>[0]
+  expectTypeOf<Extract<Options, { url: unknown }>>().toBeNever()
+  expectTypeOf<Exclude<Options, { ca: unknown }>>().toHaveProperty('renew')
+  const openAll = async (open: typeof openIdentity, all: readonly Options[]) => await Promise.all(all.map(open))
+  expectTypeOf(openAll).returns.resolves.toExtend<Identity[]>()
+})
+
+it('a wrapper of openIdentity infers its options, and may add to them', () => {
+  const wrap =
+    (open: typeof openIdentity): typeof openIdentity =>
+    async (options) => {
+      expectTypeOf(options).not.toBeAny()
+      return await open({ ...options, waitForDirectoryMs: 1000 })
+    }
+  expectTypeOf(wrap).returns.toEqualTypeOf<typeof openIdentity>()
+})
+
+it('each listed secret has a version, but a mock of Secrets needs none', () => {
+  expectTypeOf<Awaited<ReturnType<OpenSecrets['list']>>[number]['version']>().toEqualTypeOf<number>()
+  expectTypeOf<() => Promise<Omit<StoredSecret, 'version'>[]>>().toExtend<Secrets['list']>()
 })
