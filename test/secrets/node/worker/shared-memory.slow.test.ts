@@ -137,6 +137,18 @@ describe('what tasks leave in shared memory', requires('root'), () => {
     expect(entries()).toEqual([])
   })
 
+  it('is removed by a worker that has restarted with the same directory', async () => {
+    const { beginTask, entries, openWorker, pathOf, makeRoomAfterGrace } = setUp()
+    beginTask('pool')
+    const restarted = openWorker()
+    restarted.takeOver(pathOf('leastwise-0-b'))
+    await makeRoomAfterGrace(restarted)
+    expect(entries()).toContain('pool')
+    restarted.takeOver(pathOf(WORKER))
+    await makeRoomAfterGrace(restarted)
+    expect(entries()).toEqual([])
+  })
+
   it.each([
     ['that a task has written', drawTaskUser(), drawTaskUser(), 0o600],
     ['that others may write, so a task could have linked it', 0, drawTaskUser(), 0o666],

@@ -12,6 +12,7 @@ import {
 } from '@leastwise/secrets/node/internal'
 import { wipeFilesOfDeadWorkers } from './dead-worker-files.ts'
 import { canVerifyTmpfs, openTaskDirectoriesOnDisk } from './disk-mount.ts'
+import { reclaimingWrites } from './reclaiming-mount.ts'
 
 /** Options of {@link openDeliveryLocation}. */
 export interface DeliveryLocationOptions {
@@ -56,7 +57,7 @@ async function openInMemoryDeliveryLocation({
       await mount.remove()
       releaseSocket()
     }
-    return { mount: { ...mount, remove }, capabilities }
+    return { mount: { ...mount, ...reclaimingWrites(mount), remove }, capabilities }
   } catch (error) {
     releaseSocket()
     throw error
