@@ -23,7 +23,7 @@ it("a rotation says what a leak needs besides it, and keeps the timer's key", as
   await own.rotateAll('targets', 'root')
   expect(own.warnings).toEqual([
     expect.stringMatching(/bill.*earlier images.*rotate snapshot and timestamp.*#signing-keys/),
-    expect.stringMatching(/--trust-root or reader key.*#signing-keys/),
+    expect.stringMatching(/older root or reader key.*#signing-keys/),
   ])
   timer.dropKey('targets')
   expect([await timer.compare(own.files(), { follow: true }), await timer.renew()]).toEqual(['current', null])

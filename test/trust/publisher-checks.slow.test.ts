@@ -36,14 +36,14 @@ describe('a publisher', () => {
     expect(warnings).toEqual([])
     time.days = 336
     await publisher.renew()
-    expect(warnings).toEqual(['the role root expires in 30 days; run: trust renew DIR root'])
+    expect(warnings).toEqual(['the role root expires in 30 days; call publisher.renew(["root"])'])
     expect((await publisher.status()).warnings).toEqual(warnings)
 
     time.days = 366
     await publisher.renew()
-    expect(warnings.at(-1)).toMatch(/^the role root has expired.*run: trust renew DIR root$/)
+    expect(warnings.at(-1)).toMatch(/^the role root has expired.*call publisher\.renew\(\["root"\]\)$/)
     time.days = 800
-    await expect(publisher.renew()).rejects.toThrow(/run: trust renew DIR root targets$/)
+    await expect(publisher.renew()).rejects.toThrow(/call publisher\.renew\(\["root","targets"\]\)$/)
     await publisher.renew(['root', 'targets'])
     expect(await runs()).toBe(true)
     expect((await publisher.status()).warnings).toBeUndefined()

@@ -32,6 +32,7 @@ import { findMostSimilarName } from './help/similar-name.ts'
 import { reportProgress } from './output/progress.ts'
 import { createOutputStyle } from './output/style.ts'
 import { COMMAND_PROFILES, type CommandName, type CommandProfile } from './profile.ts'
+import { withTrustCommands } from './trust-hints.ts'
 import { onStopSignal } from './when-stopped.ts'
 
 /**
@@ -295,6 +296,8 @@ async function dispatchCommand(
  */
 async function describeErrorForUser(error: unknown, profile: CommandProfile, args: readonly string[]) {
   const face = error instanceof RefusedError ? { code: error.code, message: error.message } : toPublicError(error)
+  if (error instanceof Error && error.name === 'TrustError')
+    return { ...face, message: withTrustCommands(face.message) }
   if (face.code !== 'ADDRESS_INVALID' || !profile.givesHints) return face
   const { findInvalidAddress } = await import('./help/wrong-address.ts')
   const address = findInvalidAddress(argumentsBeforeDoubleDash(args))

@@ -25,6 +25,7 @@ import { readTrustDirectory } from './flags/trust-directory.ts'
 import { lockOperatorDirectory } from './operator-lock.ts'
 import { createRemotePublicationSync } from './remote-publication.ts'
 import { importSealedValues } from './sealed-import.ts'
+import { withTrustCommands } from './trust-hints.ts'
 import { listSealedZones } from './trust-listing.ts'
 
 /** A sealed secret at the manager, with the warnings of its publication. */
@@ -58,7 +59,7 @@ async function openLockedPublisher(place: string, given: ParsedArguments, manage
   const warnings = new Set<string>()
   const onWarning = (warning: string): void => {
     // The command has already warned of a blank value, when it read the value.
-    if (!warning.startsWith(BLANK_VALUE_TEXT)) warnings.add(warning)
+    if (!warning.startsWith(BLANK_VALUE_TEXT)) warnings.add(withTrustCommands(warning))
   }
   const publisher = await openPublisher({ ...(await readPublisherOptions(directory, given)), onWarning })
   const sync = createRemotePublicationSync(publisher, manager, { warn: onWarning })
@@ -193,7 +194,7 @@ export async function openSealing(given: ParsedArguments, manager: string | Remo
       const files = [...(await useNewest(async (sealer) => await sealer.sealedFiles({ zone })))]
       const { zones = [], warnings: standing = [] } = await use(async (sealer) => await sealer.status())
       const { spellings = [], lost = [] } = zones.find((each) => each.zone === zone) ?? {}
-      if (lost.length > 0) for (const warning of standing) warnings.add(warning)
+      if (lost.length > 0) for (const warning of standing) warnings.add(withTrustCommands(warning))
       const spell = (name: string): string => spellings.find((one) => one.toLowerCase() === name) ?? wanted ?? name
       const chosen = files
         .filter(([name]) => name === (wanted?.toLowerCase() ?? name))

@@ -14,6 +14,7 @@ import { collectWarnings } from '../../../../test/support/warnings.ts'
 import { openDirectory } from '../../../../test/trust/leak-support.ts'
 import { createSealingZone } from '../../../../test/trust/sealing-support.ts'
 import * as remotePublication from '../../../packages/cli/src/remote-publication.ts'
+import { withTrustCommands } from '../../../packages/cli/src/trust-hints.ts'
 import { operate } from '../../cluster/support/operator-command.ts'
 import { DAY_MS } from '../../manager/nodes/restore/restore-bed.ts'
 import { fillIn, findCall } from './calls.ts'
@@ -126,7 +127,7 @@ describe('the hint with secret seal', { timeout: 60_000 }, () => {
     await run('secret seal --again db')
     await seal('db', 'two')
     const read = async () => (await openReaderKey(readerKey)).verify(await verified(), 'db', former, Date.now())
-    await follow(await read().then(String, String), 'secret seal --again', values)
+    await follow(withTrustCommands(await read().then(String, String)), 'secret seal --again', values)
     await expectHealthy({ db: 'two' })
   })
 })
@@ -182,7 +183,8 @@ describe('the hint with trust renew', { timeout: 60_000 }, () => {
     const { directory, manager, values, expectHealthy } = await openOperator()
     const [onWarning, now] = [vi.fn<(warning: string) => void>(), () => Date.now() - 20 * DAY_MS]
     await (await openPublisher({ directory, wrapper: clearWrapper, manager, now, onWarning })).renew()
-    await follow(onWarning.mock.calls.flat().find((one) => one.includes('clock is wrong'))!, 'trust renew', values)
+    const hint = withTrustCommands(onWarning.mock.calls.flat().find((one) => one.includes('clock is wrong'))!)
+    await follow(hint, 'trust renew', values)
     await expectHealthy()
   })
 

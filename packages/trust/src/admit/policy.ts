@@ -129,7 +129,7 @@ export function readPolicy(content: JsonObject): Policy {
   if (!managers.every(isSha256))
     throw new TrustError(
       'METADATA_MALFORMED',
-      'a manager in the policy is not the SHA-256 of a public key; give what node pin prints',
+      'a manager in the policy is not the SHA-256 of a public key; give that digest in hex',
     )
   return { rules, managers: managers.map((key) => key.toLowerCase()) }
 }

@@ -1,3 +1,5 @@
+// Stores a draft, which is a change of the signed metadata that still waits for the signatures of other operators.
+
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'

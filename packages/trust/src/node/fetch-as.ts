@@ -1,3 +1,5 @@
+// Logs in to a container registry or a Notary server, as Docker's clients do. No other server gets the credentials.
+
 import { isIP } from 'node:net'
 import { unescape } from 'node:querystring'
 import { type HttpRequestOptions, type HttpResponse, sendHttpRequest } from '@leastwise/base/node'

@@ -1,3 +1,6 @@
+// Each publication lists the files that it has replaced. So two operators who have changed the same version notice
+// that.
+
 import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { bodyOf, nameOf, type Publication } from './publication.ts'

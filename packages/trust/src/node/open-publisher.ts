@@ -1,3 +1,5 @@
+// Implements `createPublisher` and `openPublisher`. A publisher is the operator's tool that signs work.
+
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,3 +1,6 @@
+// Lets a node restart an image that it has run before, although a newer image has taken its name. A replaced signature
+// stays good for that, and a revoked one does not.
+
 import { createHash } from 'node:crypto'
 import { statementOf } from '../admit/signed-work.ts'
 import { contentOf, customOf } from '../admit/statement.ts'

@@ -1,3 +1,5 @@
+// Implements `signTags`, which signs the tags of an image on a Notary server for Docker Content Trust.
+
 import { copyArgument } from '@leastwise/base'
 import type { Signer } from '@leastwise/identity/internal'
 import { TrustError } from '../errors.ts'

@@ -1,3 +1,5 @@
+// The private keys with which one operator signs metadata.
+
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { join } from 'node:path'
 import { type KeyWrapper, type Signer, verifyingSigner } from '@leastwise/identity/internal'

@@ -1,3 +1,5 @@
+// The places from which a node fetches signed metadata: a directory, a tar file or an HTTP server.
+
 import { stat } from 'node:fs/promises'
 import { join, normalize, sep } from 'node:path'
 import { createDeadline } from '@leastwise/base'

@@ -1,3 +1,5 @@
+// Parses the public keys in signed metadata, and verifies signatures, with `node:crypto`.
+
 import { constants, createHash, createPublicKey, type KeyObject, verify, X509Certificate } from 'node:crypto'
 import type { KeyReader, WrittenKey } from '../ports.ts'
 

@@ -1,3 +1,5 @@
+// Reads one file from an uncompressed tar archive of signed metadata, without unpacking the archive.
+
 import { type FileHandle, open } from 'node:fs/promises'
 
 const BLOCK = 512

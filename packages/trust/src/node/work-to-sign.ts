@@ -1,3 +1,6 @@
+// Turns the work that an operator wants to sign into a target, which is an entry of the signed list, and lists the
+// signed work.
+
 import { createHash } from 'node:crypto'
 import { warnUnchecked } from '@leastwise/base'
 import { parseZone } from '@leastwise/identity/internal'
@@ -61,7 +64,7 @@ export interface SignableWork extends ExactFields {
    */
   readonly zone?: string
   /**
-   * If true, the output and the messages of work with `sealed` secrets are sent to the managers. A manager may then
+   * If true, the output and the messages of work with `sealed` secrets are sent to the server, which may then
    * learn the secrets from them.
    */
   readonly openOutput?: boolean

@@ -21,7 +21,7 @@ export function checkNotExpired(roles: readonly RoleEnd[], now: number): void {
   if (ended.length > 0)
     throw new TrustError(
       'METADATA_EXPIRED',
-      `nothing was published, because nodes refuse all work while ${ended.join(' and ')} ${ended.length > 1 ? 'have' : 'has'} expired; run: trust renew DIR ${ended.join(' ')}`,
+      `nothing was published, because nodes refuse all work while ${ended.join(' and ')} ${ended.length > 1 ? 'have' : 'has'} expired; call publisher.renew(${JSON.stringify(ended)})`,
     )
 }
 

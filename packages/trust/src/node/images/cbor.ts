@@ -1,3 +1,5 @@
+// A small reader and writer for CBOR, the binary format of Notation's COSE signatures.
+
 /** A value of CBOR (RFC 8949). A tag is replaced by its content. */
 export type Cbor = number | string | boolean | null | Uint8Array | readonly Cbor[] | ReadonlyMap<Cbor, Cbor>
 

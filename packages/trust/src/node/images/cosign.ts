@@ -1,3 +1,5 @@
+// Verifies cosign's signatures of a container image, in both of its formats.
+
 import { constants, type KeyObject, verify } from 'node:crypto'
 import { ed25519ph } from '@noble/curves/ed25519.js'
 import { bundleFromJSON } from '@sigstore/bundle'

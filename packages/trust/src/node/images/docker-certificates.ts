@@ -1,3 +1,5 @@
+// Uses the TLS certificates that Docker has for a registry, so that a private registry needs no second setup.
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'

@@ -1,3 +1,5 @@
+// Finds out which keys of the policy have signed a container image, with cosign, Notation or Notary.
+
 import { copyArgument, toNumber } from '@leastwise/base'
 import type { ImageSignatures } from '../../admit/admit.ts'
 import { type ImageReference } from '../../admit/image-reference.ts'

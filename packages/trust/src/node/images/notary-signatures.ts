@@ -1,3 +1,5 @@
+// Verifies the signatures of Docker Content Trust, which a Notary server keeps for each tag of an image.
+
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { isOfCollection } from '../../admit/image-candidates.ts'
 import type { ImageReference } from '../../admit/image-reference.ts'

@@ -1,3 +1,5 @@
+// Verifies Notation's signatures of a container image, in both of its formats.
+
 import { constants, type KeyObject, verify } from 'node:crypto'
 import { namesIn, objectIn, textIn } from '../../json/fields.ts'
 import { readObject } from '../../json/read-json.ts'

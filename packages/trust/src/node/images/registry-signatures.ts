@@ -1,3 +1,5 @@
+// Fetches the signatures that a registry stores beside an image, and passes each to the verifier of its format.
+
 import { BUNDLE_SIGNATURE, isSignedBundle, isSignedText } from './cosign.ts'
 import type { ImageKey } from './image-key.ts'
 import { isSignedCose, isSignedEnvelope } from './notation.ts'

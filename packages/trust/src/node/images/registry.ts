@@ -1,3 +1,5 @@
+// A client for the manifests and blobs of a container registry.
+
 import { createHash } from 'node:crypto'
 import { HUB, isLoopback } from '../../admit/image-reference.ts'
 import { TrustError } from '../../errors.ts'

@@ -1,3 +1,5 @@
+// Turns the name of a container image into its digest, by asking its registry.
+
 import { copyArgument, createDeadline, type JoinedSignal } from '@leastwise/base'
 import { systemClock } from '@leastwise/base/node'
 import { canonicalHost, type ImageReference, parseImage } from '../../admit/image-reference.ts'

@@ -1,3 +1,6 @@
+// Encrypts and decrypts with age, the file format of sealed secrets. An identity is age's private key, and a recipient
+// is its public key.
+
 /** The library is loaded at its first use, because most programs seal nothing. */
 const loadAge = async () => await import('age-encryption')
 

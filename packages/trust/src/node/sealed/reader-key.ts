@@ -1,3 +1,5 @@
+// The text form of a reader key, with which a node opens the sealed secrets of its zone.
+
 import { decodeText, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { TrustError } from '../../errors.ts'
@@ -5,7 +7,7 @@ import { findSecret, findZone, type ZoneKeyCopy } from '../../sealed/sealed-targ
 import { checkInstant, type Repository } from '../../verify/repository.ts'
 import { decrypt, decryptIdentity, parseIdentity } from './age.ts'
 
-/** The key with which a node decrypts the sealed secrets of one zone. Managers cannot read those secrets. */
+/** The key with which a node decrypts the sealed secrets of one zone. Servers cannot read those secrets. */
 export interface ReaderKey {
   readonly zone: string
   /** The SHA-256 (hex) of the operators' `root.json`. Pass it to `createTrust`. */
@@ -33,7 +35,7 @@ export const formatReaderKey = (zone: string, root: string, identity: string): s
   `# Leastwise reader key. Keep it secret, and away from managers.\n# zone: ${zone}\n# root: ${root}\n${identity}\n`
 
 const invalid = (problem: string): TrustError =>
-  new TrustError('READER_KEY_INVALID', `the reader key ${problem}; give the whole output of trust reader add`)
+  new TrustError('READER_KEY_INVALID', `the reader key ${problem}; give the whole key, with its comment lines`)
 
 /** Finds one part of a key. The line breaks may have become spaces, or `\n` in two characters. */
 function findPart(text: string, pattern: RegExp, part: string): string {
@@ -90,7 +92,7 @@ export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKe
       if (sha256 !== secret.current.sha256 && sha256 !== secret.next?.sha256)
         throw new TrustError(
           'SEALED_VALUE_REFUSED',
-          'the value is not the one that the operators have signed; publish the newest metadata, and run secret seal --again NAME --trust DIR --zone ZONE',
+          'the value is not the one that the operators have signed; publish the newest metadata, and send the newest sealed file to the server',
         )
       return async () => {
         if (zoneKey?.copy !== copy) zoneKey = { copy, identity: decryptIdentity(identity, copy) }

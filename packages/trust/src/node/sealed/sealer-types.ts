@@ -36,7 +36,7 @@ export interface Sealer {
   readonly addReader: (reader: SealedName) => Promise<string>
   /**
    * Removes a reader key. The zone gets a new key, and all its values are sealed again. Send the files of
-   * `sealedFiles` to the managers afterwards. The removed key still opens the earlier files, so change the values that
+   * `sealedFiles` to the server afterwards. The removed key still opens the earlier files, so change the values that
    * `status` lists as `exposed`.
    *
    * The reader is also removed if files or the zone key are missing. `status` lists those values as `lost`. Seal them

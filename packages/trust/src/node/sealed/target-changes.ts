@@ -1,4 +1,5 @@
-import { quoteForShell } from '@leastwise/base'
+// Builds the signed entries, called targets, that describe a zone and its sealed values.
+
 import { customOf } from '../../admit/statement.ts'
 import { TrustError } from '../../errors.ts'
 import {
@@ -46,6 +47,6 @@ export function requireZone({ top }: Publication, zone: string): SignedZone {
   if (signed !== null) return signed
   throw new TrustError(
     'ZONE_UNKNOWN',
-    `the zone ${zone} has no key; run: trust zone DIR ${quoteForShell(zone)} --rescue KEY`,
+    `the zone ${zone} has no key; call publisher.createZone({ zone: ${JSON.stringify(zone)}, rescue })`,
   )
 }

@@ -1,3 +1,5 @@
+// The encrypted files of one zone in an operator's directory: the zone's key, and its sealed values.
+
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { equalBytes, formatHex } from '@leastwise/base'

@@ -1,3 +1,6 @@
+// The publisher's calls for the key of a zone. Each reader has an encrypted copy of that key, so the removal of a
+// reader needs a new key.
+
 import { checkOptions, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { TrustError } from '../../errors.ts'
@@ -156,7 +159,10 @@ export function createZoneKeyCalls(
           )
         const lost = [...secretsOfZone(published.top.metadata, zone)].filter(([, one]) => one.sealedFor !== undefined)
         if (signed.removed === name) return await sealAgain({ zone, recipient: signed.recipient }, lost, '', files)
-        throw new TrustError('NAME_INVALID', 'the zone has no reader of this name; trust status lists its readers')
+        throw new TrustError(
+          'NAME_INVALID',
+          'the zone has no reader of this name; publisher.status() lists its readers',
+        )
       })
     },
   }
