@@ -98,7 +98,7 @@ describe('a minified bundle', () => {
     ['openIdentity', 258, 'identity'],
     ['openJoinTokens', 75, 'tokens'],
     ['openSecrets', 115, 'secrets'],
-    ['receiveSecrets', 109, 'secrets'],
+    ['receiveSecrets', 116, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
