@@ -56,6 +56,23 @@ const renewalOf = (side: keyof Parties): Operation => ({
   recordBytes: EVICTION_BYTES,
 })
 
+/** One step is a whole poll of a worker with one running task: eleven heartbeats, and then a response. */
+const quietPoll: Operation = {
+  ...onBlocks(
+    async ({ server, worker, nodeId }) => {
+      await worker('keepTasks')
+      await server('startService', nodeId)
+      return async () => {
+        let requestCount = 0
+        for (let left = 12; left > 0; left -= 1) requestCount += await server('endWait')
+        if (requestCount !== 1) throw new Error(`a quiet worker has sent ${requestCount} requests in twelve waits`)
+      }
+    },
+    { hasManualPolls: true },
+  ),
+  steps: 20,
+}
+
 /** The audit trail, the receipts and the events. */
 const MANAGER_RECORD_BYTES = 3000
 
@@ -75,6 +92,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     await worker('receive')
     return repeat(server, 'grant', nodeId)
   }),
+  'blocks: a quiet poll': quietPoll,
   'blocks: a worker renews': renewalOf('worker'),
   'blocks: the server renews': renewalOf('server'),
   'manager: a node connects and runs a task': {

@@ -1,5 +1,6 @@
 // The server or the worker of the area `leaks`, in a process of its own. Its parent calls the functions of `calls`.
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { EventEmitter, once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
@@ -9,8 +10,9 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type SecureContext } from 'node:tls'
 import { createKeys } from '@leastwise/bench/mtls/client'
+import { POLL_MS } from '@leastwise/bench/mtls/side'
 import { createUnlockKey, type Manager, openManager, openNode } from '@leastwise/cluster'
-import { memoryStore, type OpenIdentity, openCa, openIdentity } from '@leastwise/identity/node'
+import { createManualClock, memoryStore, type OpenIdentity, openCa, openIdentity } from '@leastwise/identity/node'
 import { type OpenSecrets, openSecrets, receiveSecrets } from '@leastwise/secrets/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
 
@@ -35,12 +37,22 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
+/** With this clock, the wait of a poll lasts until `endWait`. */
+const manualClock = createManualClock()
+const pollClock: Pick<typeof manualClock, 'now' | 'sleep'> = {
+  now: manualClock.now,
+  sleep: async (ms, options) => {
+    if (ms === POLL_MS) events.emit('poll-waits')
+    await manualClock.sleep(ms, options)
+  },
+}
+
 const blockCalls = {
-  serve: async (options: { readonly lifetimeMs?: number }) => {
+  serve: async ({ hasManualPolls, ...options }: { readonly lifetimeMs?: number; readonly hasManualPolls?: true }) => {
     const shared = { directory, unlockKey, onEvent: ({ event }: { readonly event: string }) => events.emit(event) }
     ca = await openCa({ ...shared, ...options })
     const tokens = await openJoinTokens({ ...shared, trustBundle: ca.trustBundle })
-    secrets = await openSecrets({ ...shared, ca })
+    secrets = await openSecrets({ ...shared, ca, ...(hasManualPolls && { clock: pollClock }) })
     me = await openIdentity({ ...shared, ca })
     await secrets.put('db', 'value', { zones: ['pay'] })
     const server = me.serveHttps(
@@ -60,12 +72,26 @@ const blockCalls = {
     const taskId = `task-${(count += 1)}`
     await Promise.all([once(events, 'task-ended'), secrets.grant({ taskId, nodeId, files: { key: 'db' } })])
   },
+  startService: async (nodeId: string) => {
+    const grant = { taskId: 'service', nodeId, files: { key: 'db' } }
+    await Promise.all([once(events, 'secrets-received'), secrets.grant(grant)])
+  },
+  /** Returns how many requests the worker has sent before the next wait began. After a heartbeat, that is none. */
+  endWait: async () => {
+    let requestCount = 0
+    const countRequest = (): void => void (requestCount += 1)
+    subscribe('http.server.request.start', countRequest)
+    await Promise.all([once(events, 'poll-waits'), manualClock.advance(POLL_MS)])
+    unsubscribe('http.server.request.start', countRequest)
+    return requestCount
+  },
   join: async (port: number, token: string) => {
     me = await openIdentity({ directory, url: `https://${host}:${port}`, token })
     ;({ agent } = me.clientOptions())
     return me.nodeId
   },
   receive: () => void receiveSecrets({ identity: me, run: () => undefined }),
+  keepTasks: () => void receiveSecrets({ identity: me, run: async ({ signal }) => await once(signal, 'abort') }),
   renew: async () => {
     const before = me.certificate
     // A node may have only 16 certificates that are not half over.
