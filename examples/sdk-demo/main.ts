@@ -5,6 +5,7 @@ import { bootstrapCa, joinWorkers, renewCertificate } from './identity-steps.ts'
 import { changeSecret, deliverSecret, evictWorker } from './job-steps.ts'
 import { printHeading } from './print.ts'
 import { allErrorOutput, cleanUp } from './processes.ts'
+import { compromiseServer } from './signed-steps.ts'
 import { killServer, searchDirectories } from './storage-steps.ts'
 
 const INTRODUCTION = `This demo runs a small job runner on the four packages of Leastwise: a server
@@ -19,10 +20,15 @@ const WITHOUT_ISOLATION = `
 Not shown: the isolation of jobs, which ran as plain child processes here.
 It needs root or user namespaces: see docs/reference/systems.md.`
 
+const WITHOUT_SIGNED_JOBS = `
+Not shown: step 7, in which a worker refuses the job of a compromised server.
+That worker must isolate its programs: see docs/guides/signed-jobs.md.`
+
 const WAY_ON = `
 All checks have passed.
 Read the program:   examples/job-runner
-Build it yourself:  docs/guides/job-runner.md`
+Build it yourself:  docs/guides/job-runner.md
+Sign your jobs:     docs/guides/signed-jobs.md`
 
 async function findTmpfs(): Promise<boolean> {
   try {
@@ -59,8 +65,16 @@ async function runDemo(): Promise<void> {
   await evictWorker(demo, workers, longJob)
   await searchDirectories(demo)
 
+  const lacksIsolation = workers.some(({ news }) => news.lacksIsolation === true)
+  const canIsolate = hasTmpfs && !lacksIsolation
+  if (canIsolate) {
+    printHeading('7. An attacker has the server, and a worker runs only signed jobs')
+    await compromiseServer(demo)
+  }
+
   if (!hasTmpfs) console.log(WITHOUT_TMPFS)
-  if (workers.some(({ news }) => news.lacksIsolation === true)) console.log(WITHOUT_ISOLATION)
+  if (lacksIsolation) console.log(WITHOUT_ISOLATION)
+  if (!canIsolate) console.log(WITHOUT_SIGNED_JOBS)
   console.log(WAY_ON)
 }
 

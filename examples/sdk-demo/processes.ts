@@ -69,6 +69,12 @@ export async function startWorker(name: string, settings: Record<string, string>
   return { name, nodeId, news, order: (order) => child.send(order) }
 }
 
+/** Starts the unchanged worker of examples/signed-jobs. */
+export function startCheckingWorker(name: string, settings: Record<string, string>): ChildProcess {
+  const directories = { NODE_NAME: name, READER_DIRECTORY: `reader-${name}` }
+  return startProcess('../signed-jobs/worker.js', { ...settings, ...directories })
+}
+
 export async function stopProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
   if (!isRunning(child)) return
   const timer = setTimeout(() => child.kill('SIGKILL'), 15_000)
