@@ -12,12 +12,14 @@ import { blocks } from './blocks.ts'
 const GUIDE = readFileSync(resolve(import.meta.dirname, '../../docs/blocks/websockets.md'), 'utf8')
 const PATIENT = { timeout: 60_000 }
 
+type KeepConnected = (options: object) => Promise<() => void>
+
 /** Calls the guide's `keepConnected`, which returns a function that ends its WebSocket. */
 async function followGuide(options: object): Promise<() => void> {
   const { text } = blocks(GUIDE).find(({ flags }) => flags[0] === 'keep-connected.mjs')!
   const body = text.replaceAll(/^import .*/gm, '').replace('export', 'return')
-  const load = compileFunction(body, [], { contextExtensions: [{ once, WebSocket }] })
-  return await (load() as (given: object) => Promise<() => void>)(options)
+  const load = compileFunction(body, [], { contextExtensions: [{ once, WebSocket }] }) as () => KeepConnected
+  return await load()(options)
 }
 
 it("the guide's WebSocket loses no message while the first certificates expire, and a plain one is cut", async () => {
