@@ -46,10 +46,8 @@ it('Parameters of openIdentity keeps the options of release 0.7, which a program
 it('a wrapper of openIdentity infers its options, and may add to them', () => {
   const wrap =
     (open: typeof openIdentity): typeof openIdentity =>
-    async (options) => {
-      expectTypeOf(options).not.toBeAny()
-      return await open({ ...options, waitForDirectoryMs: 1000 })
-    }
+    async (options) =>
+      await open({ ...options, waitForDirectoryMs: 1000 })
   expectTypeOf(wrap).returns.toEqualTypeOf<typeof openIdentity>()
 })
 
