@@ -20,7 +20,7 @@ export interface ExactFields {
   >
   /**
    * The sealed secrets of the task, by file name, in the same form as `secrets`. A task gets a sealed secret only if
-   * this field is signed, and such work cannot have `may`. A worker before release 0.4 refuses the work.
+   * this field is signed, and such work cannot have `may`.
    */
   readonly sealed?: NonNullable<ExactFields['secrets']>
   /** The text of each template, by file name. A task can have no other template. */

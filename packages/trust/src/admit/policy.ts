@@ -48,8 +48,7 @@ export interface Rule {
    * The URL of a Docker Notary server, such as `https://notary.example`. The keys in `signers` then also count if they
    * have signed the image's tag on that server. The root key of a collection counts for the tags that Docker pulls.
    *
-   * Nodes do not store the state of the collection, so the server can offer an older signed digest for a tag. Nodes
-   * before 0.3.0 refuse a policy with this field.
+   * Nodes do not store the state of the collection, so the server can offer an older signed digest for a tag.
    */
   readonly notary?: string
   /** How many of `signers` must sign. Default: all of them. */

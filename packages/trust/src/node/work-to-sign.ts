@@ -24,8 +24,6 @@ import { describeReplacedSignatures } from './replaced-signatures.ts'
  * Work to sign: a command, a named function or an image. Its fields have the same form as in `tasks.create`. A task
  * must have all of them with exactly these values. Only `may` holds permissions that a task need not use.
  *
- * A worker of release 0.2 refuses work that is signed with more than `command`, `files` and `may`.
- *
  * @example
  * ```ts no-run needs a registry
  * import { passphraseWrapper } from 'leastwise/raftlog/node'
@@ -58,10 +56,7 @@ export interface SignableWork extends ExactFields {
    * that is permitted in this way can have a file with any owner and mode.
    */
   readonly may?: Permissions
-  /**
-   * The only zone in which the work may run. It is required with `sealed`. For other work, workers before release 0.5
-   * ignore it.
-   */
+  /** The only zone in which the work may run. It is required with `sealed`. */
   readonly zone?: string
   /**
    * If true, the output and the messages of work with `sealed` secrets are sent to the server, which may then
