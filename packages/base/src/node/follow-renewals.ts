@@ -15,28 +15,32 @@ function holderOf({ certificateChain, host, username }: Fields): string {
   }
 }
 
-function follow(given: unknown): unknown {
-  if (Array.isArray(given)) return given.map(follow)
-  const source = given as Fields
-  let kept = copySettings(source, ['managers'])
-  if (kept === source) return given
-  const names = Object.keys(kept)
-  const current = (): Fields => {
-    const hasNewText = names.some((name) => typeof source[name] === 'string' && source[name] !== kept[name])
-    if (hasNewText && holderOf(source) === holderOf(kept)) kept = copySettings(source, ['managers'])
-    return kept
+/** Returns a copy whose getters copy again when the host has put a new text for the same holder into its object. */
+function followingCopyOf(hostValue: unknown): unknown {
+  if (Array.isArray(hostValue)) return hostValue.map(followingCopyOf)
+  const hostObject = hostValue as Fields
+  let lastCopy = copySettings(hostObject, ['managers'])
+  // A value that is not plain data is never copied.
+  if (lastCopy === hostObject) return hostValue
+  const names = Object.keys(lastCopy)
+  const readCurrent = (): Fields => {
+    const hasNewText = names.some((name) => typeof hostObject[name] === 'string' && hostObject[name] !== lastCopy[name])
+    if (hasNewText && holderOf(hostObject) === holderOf(lastCopy)) lastCopy = copySettings(hostObject, ['managers'])
+    return lastCopy
   }
-  const view = Object.create(kept) as object
-  for (const name of names) Object.defineProperty(view, name, { get: () => current()[name], enumerable: true })
-  return view
+  const followingCopy = Object.create(lastCopy) as object
+  for (const name of names)
+    Object.defineProperty(followingCopy, name, { get: () => readCurrent()[name], enumerable: true })
+  return followingCopy
 }
 
 /**
  * Lets the credential in a copy of options follow a host that renews it in place. It does not follow a wiped key, or an
  * object that is filled in for another holder.
  */
-export function followRenewals<Options>(copy: Options, given: Options, name: string): Options {
-  const field = Object.getOwnPropertyDescriptor(Object(given), name)
-  if (copy !== given && typeof field?.value === 'object') Reflect.set(copy as object, name, follow(field.value))
+export function followRenewals<Options>(copy: Options, hostValue: Options, name: string): Options {
+  const field = Object.getOwnPropertyDescriptor(Object(hostValue), name)
+  if (copy !== hostValue && typeof field?.value === 'object')
+    Reflect.set(copy as object, name, followingCopyOf(field.value))
   return copy
 }

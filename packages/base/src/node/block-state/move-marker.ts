@@ -1,3 +1,6 @@
+// `moveBlocks` leaves a marker in the source and in the target of a move, so that no block opens a state that has moved
+// away or has not arrived yet. This file has the form of those markers.
+
 // Table (marker of a move):
 // - target | `leastwise-NAME 4 reserved ID` and LF, as the whole file or as the only record. `ID` is a random UUID
 // - source | `leastwise-NAME 4 moved ID.PROOF` and LF, before the file's unchanged content or as the last record

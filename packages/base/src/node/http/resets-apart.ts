@@ -3,14 +3,14 @@
 import type { ClientHttp2Stream, Http2Session, ServerHttp2Stream } from 'node:http2'
 
 /** Whether the socket of a session has closed, for the sessions that were seen. */
-const sockets = new WeakMap<Http2Session, { gone: boolean }>()
+const socketStates = new WeakMap<Http2Session, { gone: boolean }>()
 
 function socketOf(session: Http2Session | undefined): { readonly gone: boolean } {
   if (session === undefined || session.destroyed) return { gone: true }
-  const known = sockets.get(session)
+  const known = socketStates.get(session)
   if (known !== undefined) return known
   const socket = { gone: false }
-  sockets.set(session, socket)
+  socketStates.set(session, socket)
   // This listener runs before Node's own listener, which closes the remaining streams.
   session.socket.prependOnceListener('close', () => {
     socket.gone = true

@@ -1,3 +1,5 @@
+// The checks for the options that take the content of a file, such as a certificate or a key.
+
 import { OPTION_TYPES, type ValueCheck } from '@leastwise/base'
 import { isX509Input } from '../../pem/pem-file.ts'
 

@@ -1,3 +1,5 @@
+// Tells a pool of client connections when to stop reusing one. `hot` holds the current certificate and roots.
+
 import type { TLSSocket } from 'node:tls'
 import type { Dialer } from './hot-tls-types.ts'
 

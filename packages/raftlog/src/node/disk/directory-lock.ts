@@ -46,20 +46,20 @@ interface Holder {
   readonly text: string
 }
 
-const busy = (): RaftLogError =>
+const busyError = (): RaftLogError =>
   new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
 
 const PRIVATE_FILE = 0o600
 const MAX_HOLDER_BYTES = 1024
-// The maximum nesting of breaker locks (see `take`). Each further level is needed only if a process died during the few
-// system calls for which it held a breaker lock.
-const LEVELS = 4
+// The maximum nesting of breaker locks (see `takeLock`). Each further level is needed only if a process died during the
+// few system calls for which it held a breaker lock.
+const MAX_BREAKER_LEVELS = 4
 
 /**
  * Reads the state and the start time of a process: fields 3 and 22 of /proc/PID/stat. The command name before these
  * fields can contain any character, but it ends at the last parenthesis.
  */
-async function seenOf(pid: number): Promise<{ readonly state: string; readonly start: string }> {
+async function readProcessStat(pid: number): Promise<{ readonly state: string; readonly start: string }> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return { state: fields[0] ?? '', start: fields[19] ?? '' }
@@ -69,7 +69,7 @@ async function seenOf(pid: number): Promise<{ readonly state: string; readonly s
  * Whether a process has ended completely, but its parent has not reaped it yet. The state alone does not show this:
  * another thread of a zombie process may still be writing.
  */
-async function isOver(pid: number, state: string): Promise<boolean> {
+async function hasEndedFully(pid: number, state: string): Promise<boolean> {
   if (state !== 'Z' && state !== 'X') return false
   const threads = await readdir(`/proc/${pid}/task`).catch(() => null)
   return threads !== null && threads.length <= 1
@@ -81,9 +81,9 @@ const bootId = async (): Promise<string> =>
 /** Returns the id of this process's PID namespace. Process ids in a container differ from those on the host. */
 const pidNamespace = async (): Promise<string> => await readlink('/proc/self/ns/pid').catch(() => '')
 
-async function describeMyself(mark: string): Promise<string> {
-  const { start } = await seenOf(process.pid)
-  return `${process.pid} ${start} ${await bootId()} ${mark} ${await pidNamespace()}\n`
+async function describeThisProcess(socketOrId: string): Promise<string> {
+  const { start } = await readProcessStat(process.pid)
+  return `${process.pid} ${start} ${await bootId()} ${socketOrId} ${await pidNamespace()}\n`
 }
 
 const SOCKET_NAME = /^LOCK\.[0-9a-f]{16}\.sock$/
@@ -93,15 +93,15 @@ const SOCKET_NAME = /^LOCK\.[0-9a-f]{16}\.sock$/
  * support sockets, or if an earlier release wrote the lock.
  */
 function socketOf({ text }: Holder): string | null {
-  const [, , , mark = ''] = text.split(' ')
-  return SOCKET_NAME.test(mark) ? mark : null
+  const [, , , socketOrId = ''] = text.split(' ')
+  return SOCKET_NAME.test(socketOrId) ? socketOrId : null
 }
 
 /**
  * Reads a file that may have been replaced. It does not block on a pipe, and refuses a file that is larger than a
  * holder's record.
  */
-async function readSmall(path: string): Promise<string> {
+async function readLockFile(path: string): Promise<string> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const stats = await handle.stat()
@@ -115,14 +115,14 @@ async function readSmall(path: string): Promise<string> {
 }
 
 async function readHolder(path: string): Promise<Holder | null> {
-  const text = await ifThere(readSmall(path))
+  const text = await ifThere(readLockFile(path))
   return text === null ? null : { pid: Number.parseInt(text, 10), text }
 }
 
 const isOfThisBoot = async ({ text }: Holder): Promise<boolean> => {
-  const [, , boot] = text.split(' ')
-  const now = await bootId()
-  return boot === undefined || boot === '' || now === '' || boot === now
+  const [, , holderBoot] = text.split(' ')
+  const currentBoot = await bootId()
+  return holderBoot === undefined || holderBoot === '' || currentBoot === '' || holderBoot === currentBoot
 }
 
 /**
@@ -147,13 +147,13 @@ async function isAlive(directory: string, holder: Holder): Promise<boolean> {
   } catch (error) {
     return isError(error) && 'code' in error && error.code === 'EPERM'
   }
-  const seen = await seenOf(pid)
-  if (await isOver(pid, seen.state)) return false
-  return start === undefined || start === '' || seen.start === '' || start === seen.start
+  const processStat = await readProcessStat(pid)
+  if (await hasEndedFully(pid, processStat.state)) return false
+  return start === undefined || start === '' || processStat.start === '' || start === processStat.start
 }
 
 /** Links `ownPath` under the name `path`. A link appears atomically, so a reader never sees half of a holder's record. */
-async function claim(ownPath: string, path: string): Promise<boolean> {
+async function linkIfFree(ownPath: string, path: string): Promise<boolean> {
   try {
     await link(ownPath, path)
     return true
@@ -164,10 +164,10 @@ async function claim(ownPath: string, path: string): Promise<boolean> {
 }
 
 /** Replaces `path` with a link to `ownPath` atomically, so that the name is never free for another process. */
-async function replace(ownPath: string, path: string): Promise<void> {
-  const again = `${ownPath}.again`
-  await link(ownPath, again)
-  await rename(again, path)
+async function replaceByLink(ownPath: string, path: string): Promise<void> {
+  const secondLink = `${ownPath}.again`
+  await link(ownPath, secondLink)
+  await rename(secondLink, path)
 }
 
 /**
@@ -178,19 +178,24 @@ async function replace(ownPath: string, path: string): Promise<void> {
  * Otherwise two processes could both see the dead holder, and the slower process would remove the new lock of the
  * faster process. If the holder of a breaker lock has died, a recursive call replaces that lock in the same way.
  */
-async function take(directory: string, ownPath: string, name: string, levels: number): Promise<'free' | 'left' | null> {
+async function takeLock(
+  directory: string,
+  ownPath: string,
+  name: string,
+  levelsLeft: number,
+): Promise<'free' | 'left' | null> {
   const path = join(directory, name)
-  if (await claim(ownPath, path)) return 'free'
+  if (await linkIfFree(ownPath, path)) return 'free'
   const holder = await readHolder(path)
-  if (holder === null) return (await claim(ownPath, path)) ? 'free' : null
-  if (levels === 0 || (await isAlive(directory, holder))) return null
-  const breaker = `${name}.break`
-  if ((await take(directory, ownPath, breaker, levels - 1)) === null) return null
+  if (holder === null) return (await linkIfFree(ownPath, path)) ? 'free' : null
+  if (levelsLeft === 0 || (await isAlive(directory, holder))) return null
+  const breakerName = `${name}.break`
+  if ((await takeLock(directory, ownPath, breakerName, levelsLeft - 1)) === null) return null
   try {
-    if ((await readHolder(path))?.text !== holder.text) return (await claim(ownPath, path)) ? 'free' : null
-    await replace(ownPath, path)
+    if ((await readHolder(path))?.text !== holder.text) return (await linkIfFree(ownPath, path)) ? 'free' : null
+    await replaceByLink(ownPath, path)
   } finally {
-    await unlink(join(directory, breaker))
+    await unlink(join(directory, breakerName))
   }
   const socket = socketOf(holder)
   if (socket !== null) await unlink(join(directory, socket)).catch(() => undefined)
@@ -206,11 +211,11 @@ async function take(directory: string, ownPath: string, name: string, levels: nu
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const path = join(directory, LOCK_NAME)
-  const word = randomBytes(8).toString('hex')
-  const ownPath = `${path}.${word}`
-  const socket = `${LOCK_NAME}.${word}.sock`
+  const lockId = randomBytes(8).toString('hex')
+  const ownPath = `${path}.${lockId}`
+  const socket = `${LOCK_NAME}.${lockId}.sock`
   const stopListening = await listenIn(directory, socket)
-  const ownDescription = await describeMyself(stopListening === null ? word : socket)
+  const ownDescription = await describeThisProcess(stopListening === null ? lockId : socket)
   const release: DirectoryLock['release'] = async (how = 'in-order') => {
     if ((await readHolder(path))?.text === ownDescription) {
       if (how === 'in-order') await unlink(path)
@@ -220,21 +225,21 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     }
     await stopListening?.()
   }
-  let taken: 'free' | 'left' | null = null
+  let outcome: 'free' | 'left' | null = null
   try {
     await writeFile(ownPath, ownDescription, { mode: PRIVATE_FILE, flag: 'wx' })
-    taken = await take(directory, ownPath, LOCK_NAME, LEVELS)
+    outcome = await takeLock(directory, ownPath, LOCK_NAME, MAX_BREAKER_LEVELS)
     await unlink(ownPath)
   } catch (error) {
     await unlink(ownPath).catch(() => undefined)
-    await release(taken === 'left' ? 'in-doubt' : 'in-order').catch(() => undefined)
+    await release(outcome === 'left' ? 'in-doubt' : 'in-order').catch(() => undefined)
     // On a full disk, the caller must still learn that another process has the log.
     const holder = isDiskFullError(error) ? await readHolder(path).catch(() => null) : null
-    throw holder !== null && (await isAlive(directory, holder)) ? busy() : error
+    throw holder !== null && (await isAlive(directory, holder)) ? busyError() : error
   }
-  if (taken === null) {
+  if (outcome === null) {
     await stopListening?.()
-    throw busy()
+    throw busyError()
   }
-  return { path, text: ownDescription, isInherited: taken === 'left', release }
+  return { path, text: ownDescription, isInherited: outcome === 'left', release }
 }

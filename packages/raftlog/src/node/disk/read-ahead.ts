@@ -18,7 +18,7 @@ interface Stretch {
   readonly length: number
 }
 
-const end = ({ offset, length }: Stretch): number => offset + length
+const endOf = ({ offset, length }: Stretch): number => offset + length
 
 /**
  * Holds one unused buffer for the next file. A replay reads many files, and the buffers of closed files would otherwise
@@ -35,86 +35,86 @@ export interface SpareBuffer {
 export function readAhead(
   sizeBytes: number,
   fill: FillFrom,
-  left: SpareBuffer = { buffer: null },
+  sharedSpare: SpareBuffer = { buffer: null },
 ): {
   readonly read: ReadHandle['read']
   /** Resolves when no prefetch is running. Do not call `read` afterwards. */
   readonly settled: () => Promise<void>
 } {
   let heldStretch: Stretch = { buffer: new Uint8Array(0), at: 0, offset: 0, length: 0 }
-  let spare = new Uint8Array(0)
+  let spareBuffer = new Uint8Array(0)
   let lastLength = 0
   // The running prefetch. It resolves with null if it fails. The next `read` of these bytes tries again, and reports
   // the error.
-  let ahead: Promise<Stretch | null> | null = null
+  let prefetch: Promise<Stretch | null> | null = null
 
-  const sized = (buffer: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> => {
+  const bufferWithRoom = (buffer: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> => {
     if (buffer.length >= length) return buffer
-    const { buffer: found } = left
-    if (found === null || found.length < length) return new Uint8Array(length)
-    left.buffer = null
-    return found
+    const { buffer: sharedBuffer } = sharedSpare
+    if (sharedBuffer === null || sharedBuffer.length < length) return new Uint8Array(length)
+    sharedSpare.buffer = null
+    return sharedBuffer
   }
 
-  const begin = (): void => {
-    const offset = end(heldStretch)
+  const beginPrefetch = (): void => {
+    const offset = endOf(heldStretch)
     const length = Math.min(AHEAD_BYTES, sizeBytes - offset)
     if (length <= 0) return
-    const buffer = sized(spare, ROOM_BYTES + AHEAD_BYTES)
-    spare = buffer
-    ahead = fill(buffer.subarray(ROOM_BYTES, ROOM_BYTES + length), offset).then(
-      (filled) => ({ buffer, at: ROOM_BYTES, offset, length: filled }),
+    const buffer = bufferWithRoom(spareBuffer, ROOM_BYTES + AHEAD_BYTES)
+    spareBuffer = buffer
+    prefetch = fill(buffer.subarray(ROOM_BYTES, ROOM_BYTES + length), offset).then(
+      (filledBytes) => ({ buffer, at: ROOM_BYTES, offset, length: filledBytes }),
       () => null,
     )
   }
 
   /** Switches to the prefetched buffer. The held bytes from `offset` on are copied in front of the prefetched bytes. */
-  const join = (next: Stretch, offset: number): void => {
-    const rest = end(heldStretch) - offset
+  const switchToPrefetched = (prefetched: Stretch, offset: number): void => {
+    const restBytes = endOf(heldStretch) - offset
     const from = heldStretch.at + offset - heldStretch.offset
-    const at = next.at - rest
-    next.buffer.set(heldStretch.buffer.subarray(from, from + rest), at)
-    spare = heldStretch.buffer
-    heldStretch = { buffer: next.buffer, at, offset, length: rest + next.length }
+    const at = prefetched.at - restBytes
+    prefetched.buffer.set(heldStretch.buffer.subarray(from, from + restBytes), at)
+    spareBuffer = heldStretch.buffer
+    heldStretch = { buffer: prefetched.buffer, at, offset, length: restBytes + prefetched.length }
   }
 
   const load = async (offset: number, length: number): Promise<void> => {
-    const next = await ahead
-    ahead = null
-    const rest = end(heldStretch) - offset
+    const prefetched = await prefetch
+    prefetch = null
+    const restBytes = endOf(heldStretch) - offset
     if (
-      next !== null &&
+      prefetched !== null &&
       offset >= heldStretch.offset &&
-      rest >= 0 &&
-      rest <= ROOM_BYTES &&
-      length <= rest + AHEAD_BYTES
+      restBytes >= 0 &&
+      restBytes <= ROOM_BYTES &&
+      length <= restBytes + AHEAD_BYTES
     ) {
-      join(next, offset)
+      switchToPrefetched(prefetched, offset)
       return
     }
     // Use the same layout as a prefetch, so that a later prefetch can reuse this buffer.
     const at = length === AHEAD_BYTES ? ROOM_BYTES : 0
-    const buffer = sized(spare, at + length)
-    spare = new Uint8Array(0)
-    const filled = await fill(buffer.subarray(at, at + length), offset)
-    spare = heldStretch.buffer
-    heldStretch = { buffer, at, offset, length: filled }
+    const buffer = bufferWithRoom(spareBuffer, at + length)
+    spareBuffer = new Uint8Array(0)
+    const filledBytes = await fill(buffer.subarray(at, at + length), offset)
+    spareBuffer = heldStretch.buffer
+    heldStretch = { buffer, at, offset, length: filledBytes }
   }
 
   return {
     read: async (offset, length) => {
-      const goesOn = lastLength >= AHEAD_BYTES && offset > heldStretch.offset && offset <= end(heldStretch)
+      const isSequential = lastLength >= AHEAD_BYTES && offset > heldStretch.offset && offset <= endOf(heldStretch)
       lastLength = length
-      if (offset < heldStretch.offset || offset + length > end(heldStretch)) await load(offset, length)
-      if (goesOn && ahead === null) begin()
+      if (offset < heldStretch.offset || offset + length > endOf(heldStretch)) await load(offset, length)
+      if (isSequential && prefetch === null) beginPrefetch()
       const at = heldStretch.at + offset - heldStretch.offset
-      return heldStretch.buffer.subarray(at, at + Math.min(length, end(heldStretch) - offset))
+      return heldStretch.buffer.subarray(at, at + Math.min(length, endOf(heldStretch) - offset))
     },
     settled: async () => {
-      await ahead
+      await prefetch
       // The held buffer is not reused, because the caller may still use the result of the last read.
-      if (spare.length === ROOM_BYTES + AHEAD_BYTES) left.buffer = spare
-      spare = new Uint8Array(0)
+      if (spareBuffer.length === ROOM_BYTES + AHEAD_BYTES) sharedSpare.buffer = spareBuffer
+      spareBuffer = new Uint8Array(0)
     },
   }
 }

@@ -1,4 +1,7 @@
-// The start of a root rotation of `openCa`.
+// Implements `ca.rotateRoot`. It makes or imports a new root, has the current root cross-sign it, and stores the start of
+// the rotation. `ca-rotation.ts` has the later steps. A repeated call for the same root changes nothing.
+//
+// The option `exposed` says that the key of the current root has leaked.
 
 import { equalBytes } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
@@ -18,8 +21,8 @@ type Rotation = CaRootOptions & { readonly exposed?: boolean }
 /** An older backup has the key of a former root, and so may a thief. */
 function checkUnusedKey({ roots, formerRoots }: CaState, root: string): void {
   const { publicKey } = parseCertificate(root)
-  const used = [...formerRoots, ...roots.map(({ certificate }) => certificate)]
-  if (used.some((pem) => equalBytes(parseCertificate(pem).publicKey, publicKey)))
+  const usedRoots = [...formerRoots, ...roots.map(({ certificate }) => certificate)]
+  if (usedRoots.some((pem) => equalBytes(parseCertificate(pem).publicKey, publicKey)))
     throw new IdentityError('ROTATION_TARGET_UNFIT', 'this CA has used that key before; after a leak, give a new key')
 }
 
@@ -27,68 +30,81 @@ function checkUnusedKey({ roots, formerRoots }: CaState, root: string): void {
 export async function rotateRoot(
   log: CaLog,
   issuers: Issuers,
-  opened: CaRootOptions,
+  caOptions: CaRootOptions,
   givenRotation: Rotation,
 ): Promise<boolean> {
   const { exposed = false } = givenRotation
-  const wanted = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
+  const wantedRoot = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
   const state = await log.sync()
-  const { roots, aims } = authorityOf(state)
-  const under = targetOf(state)?.root.certificate ?? null
-  if (under !== null && wanted !== null && wanted !== under)
+  const { roots, aims: rotationCount } = authorityOf(state)
+  const runningTarget = targetOf(state)?.root.certificate ?? null
+  const wantsCurrentRoot = wantedRoot === roots[0].certificate
+  const lacksStoredKey = state.roots[0]?.privateKey === null
+
+  if (runningTarget !== null && wantedRoot !== null && wantedRoot !== runningTarget)
     throw new IdentityError('ROTATION_PHASE', 'a rotation to another root is under way; let it end first')
-  if (under !== null && exposed && !isExposed(state))
+  if (runningTarget !== null && exposed && !isExposed(state))
     throw new IdentityError(
       'ROTATION_PHASE',
       'a rotation without exposed: true is under way; let it end first, and repeat this call',
     )
-  if (wanted === roots[0].certificate && state.roots[0]?.privateKey === null && isKeyFile(givenRotation.key))
+  if (wantsCurrentRoot && lacksStoredKey && isKeyFile(givenRotation.key))
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',
       'root is the current root; give another root, or pass key to openCa',
     )
   // Only the retry of an exposed rotation that has ended may name the current root.
-  if (exposed && wanted === roots[0].certificate && state.exposedUntil === undefined) checkUnusedKey(state, wanted)
+  if (exposed && wantsCurrentRoot && state.exposedUntil === undefined) checkUnusedKey(state, wantedRoot)
   // A program may repeat that call at each start, so a later leak of this root can only get a warning.
-  if (exposed && wanted === roots[0].certificate)
+  if (exposed && wantsCurrentRoot)
     emitWarning(
       'ca.rotateRoot: root is the current root, so nothing was replaced; if its key has leaked, give a new root',
       { code: 'LEASTWISE_ROOT_UNCHANGED' },
     )
-  if (under !== null || wanted === roots[0].certificate) return false
-  if (givenRotation.key === undefined && wanted === null && state.roots[0]?.privateKey === null)
+  if (runningTarget !== null || wantsCurrentRoot) return false
+  if (givenRotation.key === undefined && wantedRoot === null && lacksStoredKey)
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
+
   const { now, trustedTime } = log.times()
   // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
-  const since = trustedTime - EVICTION_MARGIN_MS
-  const { root: _root, key: _key, ...providers } = opened
-  const naming = {
-    now: wanted === null ? since : now,
+  const backdatedTime = trustedTime - EVICTION_MARGIN_MS
+  const { root: _root, key: _key, ...providers } = caOptions
+  const newRootTerms = {
+    now: wantedRoot === null ? backdatedTime : now,
     lifetimeMs: issuers.lifetimeMs,
-    commonName: `swarm-ca-${aims + 2}`,
+    commonName: `swarm-ca-${rotationCount + 2}`,
   }
-  const { signer, ...root } = await prepareRoot({ ...providers, ...givenRotation }, naming)
+  const { signer, ...root } = await prepareRoot({ ...providers, ...givenRotation }, newRootTerms)
   if (exposed) checkUnusedKey(state, root.certificate)
-  if (signer === null) await tryExternalCa(opened, root.certificate, issuers.lifetimeMs, now)
-  const current = await issuers.forRoot(state, roots[0].certificate)
-  const at = current.local === null ? Math.floor(now) : Math.max(since, parseCertificate(root.certificate).notBefore)
-  const crossSigned = await current.crossSign({ ...root, signer }, at)
-  const next = await issuers.add({ ...root, signer })
-  if (next.local !== null) checkPermitsRoles(state, next.local)
+  if (signer === null) await tryExternalCa(caOptions, root.certificate, issuers.lifetimeMs, now)
+
+  const currentIssuer = await issuers.forRoot(state, roots[0].certificate)
+  // An external CA has no local key, and signs with its own clock.
+  const startedAt =
+    currentIssuer.local === null
+      ? Math.floor(now)
+      : Math.max(backdatedTime, parseCertificate(root.certificate).notBefore)
+  const crossSigned = await currentIssuer.crossSign({ ...root, signer }, startedAt)
+  const nextIssuer = await issuers.add({ ...root, signer })
+  if (nextIssuer.local !== null) checkPermitsRoles(state, nextIssuer.local)
   // During the rotation, each chain also has the cross-signed root.
-  if (next.intermediates.length + 2 > MAX_CHAIN_CERTIFICATES)
+  if (nextIssuer.intermediates.length + 2 > MAX_CHAIN_CERTIFICATES)
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',
       'the external CA has two intermediates; configure it to sign with the intermediate that is directly below the root',
     )
-  let isFirst = false as boolean
-  const after = await log.commit((newest) => {
-    isFirst = authorityOf(newest).aims === aims
-    if (!isFirst) return []
-    return [...decideRotationStart(newest, root, crossSigned, at), ...(exposed ? [markExposed(at)] : [])]
+
+  let hasStarted = false as boolean
+  const stateAfter = await log.commit((newestState) => {
+    hasStarted = authorityOf(newestState).aims === rotationCount
+    if (!hasStarted) return []
+    return [
+      ...decideRotationStart(newestState, root, crossSigned, startedAt),
+      ...(exposed ? [markExposed(startedAt)] : []),
+    ]
   })
-  // Another process has started a rotation first.
-  const isOther = wanted !== null && after.roots.every(({ certificate }) => certificate !== wanted)
-  if (isOther || (!isFirst && exposed)) return await rotateRoot(log, issuers, opened, givenRotation)
-  return isFirst
+  // If another process has started a rotation first, the checks above must judge that rotation.
+  const hasOtherTarget = wantedRoot !== null && stateAfter.roots.every(({ certificate }) => certificate !== wantedRoot)
+  if (hasOtherTarget || (!hasStarted && exposed)) return await rotateRoot(log, issuers, caOptions, givenRotation)
+  return hasStarted
 }

@@ -42,7 +42,7 @@ const MAX_PIN_LENGTH = 256
 
 // The tokens that this process has open. A PKCS #11 login applies to the whole process. So a second opening of a token
 // would succeed with any PIN, and closing it would log out the first opening.
-const open = new WeakMap<P11Package, Set<string>>()
+const openTokenNames = new WeakMap<P11Package, Set<string>>()
 
 async function readPin(pin: PinSource): Promise<string> {
   const value = typeof pin === 'function' ? await pin() : pin
@@ -55,42 +55,42 @@ async function readPin(pin: PinSource): Promise<string> {
 export async function openTurns(parts: TokenParts, load: LoadP11): Promise<TokenTurns> {
   const p11 = await load()
   const library = libraryName(parts.library)
-  const first = findToken(p11, library, parts.token)
-  const { label, serialNumber } = first
-  const taken = open.get(p11) ?? new Set<string>()
-  open.set(p11, taken)
+  const foundToken = findToken(p11, library, parts.token)
+  const { label, serialNumber } = foundToken
+  const openNames = openTokenNames.get(p11) ?? new Set<string>()
+  openTokenNames.set(p11, openNames)
   const name = `${library}\n${serialNumber}\n${label}`
-  if (taken.has(name))
+  if (openNames.has(name))
     throw hsmError('HSM_BUSY', 'this process has the token open already; share it, or close it first')
   // A lost session is reopened on the same token, even if the token has moved to another slot.
   const choice: TokenChoice = { label, serialNumber }
-  const session = (found: FoundToken, text: string, time: LoginTime): P11Crypto =>
-    openSession(p11, found, { pin: text, time })
+  const logIn = (found: FoundToken, pinText: string, time: LoginTime): P11Crypto =>
+    openSession(p11, found, { pin: pinText, time })
   // The token is marked as open before the PIN is requested, because that request may take a while.
-  taken.add(name)
+  openNames.add(name)
   let crypto: P11Crypto | null
   try {
-    crypto = session(first, await readPin(parts.pin), typeof parts.pin === 'function' ? 'asked' : 'first')
+    crypto = logIn(foundToken, await readPin(parts.pin), typeof parts.pin === 'function' ? 'asked' : 'first')
   } catch (error) {
-    taken.delete(name)
+    openNames.delete(name)
     throw error
   }
 
-  let ended: Error | null = null
-  let closed = false
+  let finalError: Error | null = null
+  let isClosed = false
   const inTurn = createSerialQueue()
 
   const reopen = async (): Promise<P11Crypto> => {
     if (crypto !== null) closeSession(crypto)
     crypto = null
-    const text = await readPin(parts.pin)
+    const pinText = await readPin(parts.pin)
     try {
-      crypto = session(findToken(p11, library, choice), text, 'again')
+      crypto = logIn(findToken(p11, library, choice), pinText, 'again')
       return crypto
     } catch (error) {
       // A refused PIN is not tried again, because the token allows only a few attempts.
       const failure = tokenFailure(error)
-      if (failure.code === 'HSM_PIN_REFUSED') ended = failure
+      if (failure.code === 'HSM_PIN_REFUSED') finalError = failure
       throw failure
     }
   }
@@ -100,34 +100,34 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
     serialNumber,
     use: async (repeat, work) =>
       await inTurn(async () => {
-        if (ended !== null) throw ended
-        const fresh = crypto === null
-        const current = crypto ?? (await reopen())
+        if (finalError !== null) throw finalError
+        const isNewSession = crypto === null
+        const currentSession = crypto ?? (await reopen())
         try {
-          return await work(current)
+          return await work(currentSession)
         } catch (error) {
           if (!isSessionGone(error)) throw tokenFailure(error)
-          if (fresh || repeat === 'once') {
-            closeSession(current)
+          if (isNewSession || repeat === 'once') {
+            closeSession(currentSession)
             crypto = null
             throw tokenFailure(error)
           }
         }
-        const again = await reopen()
+        const newSession = await reopen()
         try {
-          return await work(again)
+          return await work(newSession)
         } catch (error) {
           throw tokenFailure(error)
         }
       }),
     close: async () => {
       await inTurn(() => {
-        if (closed) return
-        closed = true
-        ended = hsmError('HSM_CLOSED', 'the HSM token was closed; open it again')
+        if (isClosed) return
+        isClosed = true
+        finalError = hsmError('HSM_CLOSED', 'the HSM token was closed; open it again')
         if (crypto !== null) closeSession(crypto)
         crypto = null
-        taken.delete(name)
+        openNames.delete(name)
       })
     },
   }

@@ -1,3 +1,6 @@
+// Git LFS stores a small pointer in place of a large file. The search for leaked tokens must follow it to the real
+// content.
+
 const POINTER =
   /^version https:\/\/git-lfs\.github\.com\/spec\/v1\n(?:[a-z0-9.-]+ [^\n]*\n)*?oid sha256:([0-9a-f]{64})\n/
 /** Git LFS does not treat a longer file as a pointer. */
