@@ -1,3 +1,6 @@
+// What is stored of a host's own state: a checkpoint, which is the encoded state at one moment, and the events after
+// it.
+
 import { parseTagged, stringifyTagged } from './plain-data.ts'
 import { copyOfState, decodeState, type EncodedState, encodeState, MAX_NESTING_DEPTH } from './state-text.ts'
 

@@ -1,3 +1,6 @@
+// Keeps a state in an encrypted log. It decides each command, appends the events, applies them, and writes a snapshot
+// from time to time.
+
 import { asError, type ErrorClass, handOver } from '@leastwise/base'
 import { isDiskFullError } from '@leastwise/base/node'
 

@@ -1,3 +1,5 @@
+// The stored form of a host's events. It is JSON, with type tags for bytes, dates, big integers, maps and sets.
+
 import { isDate, isMap, isSet } from 'node:util/types'
 import type { ErrorClass } from '@leastwise/base'
 import { plainClassOf } from '@leastwise/base'
