@@ -1,0 +1,56 @@
+// The job runner's worker in real Docker, with the flags of docs/blocks/containers.md for a worker under root.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import type { PageShell } from '../../docs/page-shell.ts'
+import { runCommand } from '../../docs/run-page.ts'
+import { describePeer, needs, program } from '../support/needs.ts'
+import { openPageMachine } from '../support/page-machine.ts'
+
+const PATIENCE = { timeout: 60_000, interval: 500 }
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/blocks/containers.md'), 'utf8')
+const FLAGS = /^docker run (.*) --cap-drop ALL/m.exec(PAGE)![1]!
+
+describePeer("the manual's container", needs('root', 'unshare', 'ip', 'dockerd', 'docker'), () => {
+  let shell: PageShell
+  const run = async (command: string): Promise<string> =>
+    (await runCommand(shell, { line: 0, command, shown: '' })).trim()
+  const runJob = async (command: string): Promise<string> =>
+    await run(`node admin.ts output "$(node admin.ts submit ci '${command}')" || true`)
+
+  beforeAll(async () => {
+    shell = await openPageMachine()
+    // Node 20 needs help to run TypeScript.
+    if (Reflect.get(process.features, 'typescript') !== 'strip')
+      await run('export NODE_OPTIONS=--import=$REPOSITORY/test/docs/strip-types.mjs')
+    // The image has only the links into /usr, and the container mounts this machine's programs.
+    await run(`docker() { ${program('docker')} --host unix:///run/docker.sock "$@"; }; PATH=/usr/sbin:/usr/bin start_docker
+      mkdir -p image/{etc,sbin,tmp}; cp -P /bin /lib* image; tar -c -C image . | docker import - worker`)
+    await run(`cp -r "$REPOSITORY/examples/job-runner" .; cd job-runner; node create-key.ts
+      node server.ts > server.log 2>&1 & await_line server.log listening`)
+    await run(`TOKEN=$(JOIN_TOKEN=$(cat data/admin.token) node admin.ts token ci)
+      docker run ${FLAGS} --memory 400m --memory-swap 400m --network host --env "JOIN_TOKEN=$TOKEN" --env NODE_OPTIONS \\
+        --volume /usr:/usr:ro --volume "$(realpath "$(command -v node)"):/node:ro" --volume /srv:/srv:ro \\
+        --tmpfs "$PWD/data:mode=700" --workdir "$PWD" worker /node worker.ts`)
+    await run("docker logs --follow worker > worker.log 2>&1 & await_line worker.log 'in the zone ci'")
+  }, 240_000)
+
+  afterAll(async () => {
+    await using ending = shell as PageShell | undefined
+    await ending?.run('docker rm --force worker')
+  })
+
+  it('keeps no zombie of a process that a job has left behind', async () => {
+    expect(await runJob('sleep 600 & echo started')).toBe('started')
+    const listProcesses = async (): Promise<string> =>
+      await run("docker exec worker sh -c 'cat /proc/[0-9]*/stat || true'")
+    await expect.poll(listProcesses, PATIENCE).not.toMatch(/\(sleep\)|\) Z /)
+    expect(await listProcesses()).toContain('(docker-init)')
+  })
+
+  it('ends a job that exceeds the memory with a reason, and runs the next job', async ({ skip }) => {
+    skip((await run("docker info --format '{{.MemoryLimit}}'")) !== 'true', 'this machine cannot limit memory')
+    expect(await runJob('tail /dev/zero')).toContain('out of memory')
+    expect(await runJob('echo next')).toBe('next')
+  })
+})
