@@ -13,8 +13,8 @@ import { makeCa, makeServerCertificate } from '../../../../test/peers/support/cf
 import { type LoopbackServer, startNotaryServer, startRegistry } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { startDockerd } from '../support/dockerd.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
 
 /** Docker asks a trust server over TLS alone. */
 async function withTls({ port }: LoopbackServer, directory: string): Promise<Server> {

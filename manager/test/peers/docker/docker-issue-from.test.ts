@@ -3,12 +3,13 @@ import { managerOfIntermediate, parseCertificateChain } from '@leastwise/identit
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 import type { NodeAnswer } from '../../../packages/contract/src/answers/nodes.ts'
 import { callManager } from '../../../packages/operator/src/client.ts'
 import { startDockerd } from '../support/dockerd.ts'
 import { keptChain, keptSerial, swarmJoin, swarmOf } from '../support/engine-swarm.ts'
-import { createUnlimitedToken, startProcess, stateDirectory } from '../support/orchestrator.ts'
+import { createUnlimitedToken, startProcess } from '../support/orchestrator.ts'
 
 const NEEDS = ['root', 'dockerd', 'docker', 'ip', 'nsenter', 'setpriv'] as const
 

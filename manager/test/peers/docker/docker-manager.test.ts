@@ -3,10 +3,11 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment, type Namespace } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 import { type DockerEngine, startDockerd } from '../support/dockerd.ts'
 import { awaitHeartbeats } from '../support/engine-swarm.ts'
-import { startProcess, stateDirectory } from '../support/orchestrator.ts'
+import { startProcess } from '../support/orchestrator.ts'
 
 /** A real Docker manager in the namespace; resolves with its worker token. */
 async function initSwarm(engine: DockerEngine): Promise<string> {

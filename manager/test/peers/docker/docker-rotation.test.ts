@@ -6,11 +6,12 @@ import { type Certificate, parseCertificate, parseCertificateChain, parseTrustBu
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 import { contentOfKeyFile } from '../../cluster/support/key-file-of-a-process.ts'
 import { type DockerEngine, startDockerd } from '../support/dockerd.ts'
 import { awaitHeartbeats, keptSerial, swarmJoin, swarmOf } from '../support/engine-swarm.ts'
-import { type ManagerProcess, startManagerProcess, startProcess, stateDirectory } from '../support/orchestrator.ts'
+import { type ManagerProcess, startManagerProcess, startProcess } from '../support/orchestrator.ts'
 
 const NEEDS = ['root', 'dockerd', 'docker', 'ip', 'nsenter', 'setpriv'] as const
 

@@ -6,8 +6,8 @@ import { expect, it } from 'vitest'
 import { startRegistry } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { startDockerd } from '../support/dockerd.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
 
 const PEERS = ['dockerd', 'docker', 'docker-registry', 'mariadbd', 'mariadb'] as const
 const TIMEOUT_MS = 180_000

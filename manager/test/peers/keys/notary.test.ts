@@ -1,237 +1,37 @@
-import { createPublicKey, generateKeyPairSync } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { createPublicKey } from 'node:crypto'
 import { join } from 'node:path'
 import { createNodeKey } from '@leastwise/identity/node'
-import {
-  admit,
-  createTrust,
-  findTarget,
-  type MetadataSource,
-  openTrust,
-  type Trust,
-  type TrustParts,
-} from '@leastwise/trust'
-import { httpSource, signTags, systemTrust } from '@leastwise/trust/node'
-import { imageSignatures } from '@leastwise/trust/node/images'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import {
-  type LoopbackServer,
-  notaryClient,
-  type PushedImage,
-  pushImage,
-  startNotaryServer,
-  startRegistry,
-} from '../../../../test/peers/support/image-servers.ts'
+import { createTrust } from '@leastwise/trust'
+import { signTags, systemTrust } from '@leastwise/trust/node'
+import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
+import { useNotary } from '../../../../test/peers/support/notary.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { NOW, repositoryWithRules } from '../../../../test/trust/forge.ts'
 import { openSignedWork, wireTask } from '../../cluster/support/signed-work-support.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
-
-const DAY_MS = 24 * 60 * 60 * 1000
-
-/** The same metadata again and again, once it was taken: a mirror that stands still. */
-function mirrorOf(source: MetadataSource): MetadataSource & { stands: boolean } {
-  const kept = new Map<string, Uint8Array | null>()
-  const mirror = {
-    stands: false,
-    fetch: async (name: string, maxBytes: number) => {
-      if (!mirror.stands) kept.set(name, await source.fetch(name, maxBytes))
-      return kept.get(name) ?? null
-    },
-  }
-  return mirror
-}
 
 describePeer('Docker Notary', needs('notary', 'notary-server', 'docker-registry', 'setpriv'), () => {
-  const directory = stateDirectory()
-  let server: LoopbackServer
-  let registry: LoopbackServer
-  let owner: ReturnType<typeof notaryClient>
-  let collections = 0
+  const { newCollection, sourceOf, push, sign, delegate, rootKeyOf, url } = useNotary()
 
-  beforeAll(async () => {
-    server = await startNotaryServer(directory.path)
-    registry = await startRegistry(directory.path)
-    owner = notaryClient(server, join(directory.path, 'owner'))
-  })
-  afterAll(async () => {
-    await server[Symbol.asyncDispose]()
-    await registry[Symbol.asyncDispose]()
-    directory[Symbol.dispose]()
-  })
-
-  const newCollection = (): string => {
-    collections += 1
-    const name = `127.0.0.1:${registry.port}/app${collections}`
-    owner('init', '-p', name)
-    return name
-  }
-  const sourceOf = (name: string): MetadataSource =>
-    httpSource(`http://127.0.0.1:${server.port}/v2/${name}/_trust/tuf/`)
-  const push = async (name: string, tag: string, text: string): Promise<PushedImage> =>
-    await pushImage(registry, name.slice(name.indexOf('/') + 1), tag, text)
-  const sign = (name: string, tag: string, { sha256, length }: PushedImage, ...more: readonly string[]): void => {
-    owner('addhash', '-p', name, tag, String(length), '--sha256', sha256, ...more)
-  }
-  /** Pins the root that the server has now, as an operator would take it along. */
-  const pin = async (name: string, more: Partial<TrustParts> = {}): Promise<Trust & { readonly parts: TrustParts }> => {
-    const source = sourceOf(name)
-    const parts = { ...systemTrust({ file: join(tempDir(), 'seen'), source, dialect: 'notary' }), ...more }
-    const root = await source.fetch('root.json', 100_000)
-    return { ...(await createTrust(root!, parts)), parts }
-  }
-  const signersOf = async (trust: Trust, tag: string) =>
-    findTarget(await trust.refresh(), tag, Date.now()).map(({ role, sha256 }) => ({ role, sha256 }))
-
-  it('signs the image that the registry has under the digest, and no other tag', async () => {
-    const name = newCollection()
-    const image = await push(name, '1.0', 'one')
-    await push(name, '2.0', 'two')
-    sign(name, '1.0', image)
-    const trust = await pin(name)
-    expect(await signersOf(trust, '1.0')).toEqual([{ role: 'targets', sha256: image.sha256 }])
-    expect(await signersOf(trust, '2.0')).toEqual([])
-  })
-
-  /** Adds a key of somebody else, and leaves tags to it. Snapshots are the server's work then. */
-  const delegate = (name: string, role: string, publicKey: string): void => {
-    owner('key', 'rotate', name, 'snapshot', '-r')
-    const file = join(directory.path, 'signer.pem')
-    writeFileSync(file, publicKey)
-    owner('delegation', 'add', '-p', name, role, file, '--all-paths')
-  }
-
-  it('leaves tags to the signers of targets/releases', async () => {
-    const name = newCollection()
-    const signer = notaryClient(server, join(directory.path, 'signer'))
-    const key = generateKeyPairSync('ec', {
-      namedCurve: 'P-256',
-      publicKeyEncoding: { format: 'pem', type: 'spki' },
-      privateKeyEncoding: { format: 'pem', type: 'sec1' },
-    })
-    const file = join(directory.path, 'releases.pem')
-    writeFileSync(file, key.privateKey)
-    signer('key', 'import', file, '--role', 'targets/releases')
-    const trust = await pin(name)
-    delegate(name, 'targets/releases', key.publicKey)
-    expect(await signersOf(trust, '1.0')).toEqual([])
-
-    const { sha256, length } = await push(name, '1.0', 'one')
-    signer('addhash', '-p', name, '1.0', String(length), '--sha256', sha256, '-r', 'targets/releases')
-    expect(await signersOf(trust, '1.0')).toEqual([{ role: 'targets/releases', sha256 }])
-
-    // Where nothing is left, Notary writes null for the list.
-    owner('delegation', 'remove', '-p', name, 'targets/releases', '--yes')
-    expect(await signersOf(trust, '1.0')).toEqual([])
-  })
-
-  it('signs tags that count in a policy, with the release before the older tag of the owner', async () => {
+  it('lets a worker start the signed digest, and a newer signature of the tag revokes that task', async () => {
     const name = newCollection()
     const [older, newer] = [await push(name, 'latest', 'older'), await push(name, 'latest', 'newer')]
     await push(name, 'latest', 'unsigned')
     sign(name, 'latest', older)
-    const signer = createNodeKey()
-    const spki = { key: Buffer.from(signer.publicKey), format: 'der', type: 'spki' } as const
-    const signerPem = String(createPublicKey(spki).export({ format: 'pem', type: 'spki' }))
-    const trust = await pin(name)
-    const { signed } = JSON.parse(Buffer.from((await sourceOf(name).fetch('root.json', 100_000))!).toString()) as {
-      signed: { keys: Record<string, { keyval: { public: string } }>; roles: { root: { keyids: string[] } } }
-    }
-    const rootPem = atob(signed.keys[signed.roles.root.keyids[0]!]!.keyval.public)
-    const notary = `http://127.0.0.1:${server.port}`
-    const runs = async (pem: string, image = name) => {
-      const repository = await repositoryWithRules([{ signers: [pem], notary }])
-      const signatures = await imageSignatures(repository, image)
-      const verdict = admit(repository, { image, command: [], wants: {}, signatures }, { zone: null }, NOW)
-      return verdict.allowed ? verdict.sha256 : verdict.reasons[0]?.code
-    }
-    expect([await runs(rootPem), await runs(signerPem)]).toEqual([older.sha256, 'NOT_SIGNED'])
+    const source = sourceOf(name)
+    const parts = systemTrust({ file: join(tempDir(), 'seen'), source, dialect: 'notary' })
+    const trust = await createTrust((await source.fetch('root.json', 100_000))!, parts)
+    const [rootPem, notary] = [await rootKeyOf(name), url()]
 
-    // A worker starts the signed digest. A newer signature of the tag revokes the task that runs the older one.
     const worker = await openSignedWork()
     await worker.publisher.setPolicy({ rules: [{ names: [name], signers: [rootPem], notary }] })
     const admitted = await worker.admission(wireTask({ image: name }))
     expect(admitted.image).toBe(`${name}@sha256:${older.sha256}`)
     await admitted.checkRenewal()
 
-    delegate(name, 'targets/releases', signerPem)
-    await signTags({ latest: newer }, { trust, signer, url: `${notary}/v2/${name}/_trust/tuf` })
-    expect([await runs(rootPem), await runs(signerPem)]).toEqual([newer.sha256, newer.sha256])
-    await expect(admitted.checkRenewal()).rejects.toThrowCode('TASK_UNTRUSTED')
-    expect(await runs(rootPem, `${name}@sha256:${newer.sha256}`)).toBe(newer.sha256)
-    for (const image of [`${name}@sha256:${older.sha256}`, `${name}:other`, `${name}-other`])
-      expect(await runs(rootPem, image), image).toBe('NOT_SIGNED')
-
-    const direct = (image: string) =>
-      admit(trust.repository(), { image, command: [], wants: {} }, { zone: null }, Date.now())
-    expect(direct(name)).toMatchObject({ allowed: true, sha256: newer.sha256, signers: ['targets/releases'] })
-    expect(direct(`${name}-other`).allowed).toBe(false)
-  })
-
-  it('is followed over new keys of every role', async () => {
-    const name = newCollection()
-    const [one, two] = [await push(name, '1.0', 'one'), await push(name, '2.0', 'two')]
-    sign(name, '1.0', one)
-    const trust = await pin(name)
-    await trust.refresh()
-    for (const role of ['root', 'targets', 'snapshot']) owner('key', 'rotate', name, role)
-    for (const role of ['timestamp', 'snapshot']) owner('key', 'rotate', name, role, '-r')
-    sign(name, '2.0', two)
-    expect(await signersOf(trust, '1.0')).toEqual([{ role: 'targets', sha256: one.sha256 }])
-    expect(await signersOf(trust, '2.0')).toEqual([{ role: 'targets', sha256: two.sha256 }])
-    expect((await openTrust(trust.parts)).repository()).not.toBeNull()
-  })
-
-  it('is refused when it is kept back, or older than what was seen', async () => {
-    const name = newCollection()
-    const mirror = mirrorOf(sourceOf(name))
-    let now = Date.now()
-    const trust = await pin(name, { source: mirror, now: () => now })
-    await trust.refresh()
-    mirror.stands = true
-    now += 15 * DAY_MS
-    await expect(trust.refresh()).rejects.toThrowCode('METADATA_EXPIRED')
-
-    const ahead = await pin(name)
-    sign(name, '1.0', await push(name, '1.0', 'one'))
-    await ahead.refresh()
-    await expect((await openTrust({ ...ahead.parts, source: mirror })).refresh()).rejects.toThrowCode(
-      'METADATA_ROLLED_BACK',
-    )
-  })
-
-  it('is refused when somebody else puts a new collection in its place', async () => {
-    const name = newCollection()
-    const trust = await pin(name)
-    await trust.refresh()
-    owner('delete', name, '--remote')
-    const thief = notaryClient(server, join(directory.path, 'thief'))
-    thief('init', '-p', name)
-    // Of the same version, its timestamp would be no news.
-    for (const tag of ['1', '2']) thief('addhash', '-p', name, tag, '3', '--sha256', '0'.repeat(64))
-    await expect(trust.refresh()).rejects.toThrowCode('METADATA_UNSIGNED')
-    expect(findTarget(trust.repository()!, '1', Date.now())).toEqual([])
-  })
-
-  it('takes what we sign, and its client verifies it', async () => {
-    const name = newCollection()
     const signer = createNodeKey()
-    const pem = createPublicKey({ key: Buffer.from(signer.publicKey), format: 'der', type: 'spki' })
-    const trust = await pin(name)
-    const image = await push(name, '1.0', 'one')
-    const signing = { trust, signer, url: `http://127.0.0.1:${server.port}/v2/${name}/_trust/tuf` }
-    await expect(signTags({ '1.0': image }, signing)).rejects.toThrowCode('DELEGATION_REFUSED')
-
-    for (const role of ['targets/ci', 'targets/releases'])
-      delegate(name, role, String(pem.export({ format: 'pem', type: 'spki' })))
-    expect(await signTags({ '1.0': image, '1': image }, signing)).toEqual(['targets/ci', 'targets/releases'])
-    expect(owner('lookup', name, '1.0')).toContain(`sha256:${image.sha256}`)
-    expect(await signersOf(trust, '1')).toEqual(
-      ['targets/releases', 'targets/ci'].map((role) => ({ role, sha256: image.sha256 })),
-    )
-    await signTags({ '1.0': null }, signing)
-    expect(() => owner('lookup', name, '1.0')).toThrow('notary lookup')
-    expect(owner('lookup', name, '1')).toContain(image.sha256)
+    const spki = { key: Buffer.from(signer.publicKey), format: 'der', type: 'spki' } as const
+    delegate(name, 'targets/releases', String(createPublicKey(spki).export({ format: 'pem', type: 'spki' })))
+    await signTags({ latest: newer }, { trust, signer, url: `${notary}/v2/${name}/_trust/tuf` })
+    await expect(admitted.checkRenewal()).rejects.toThrowCode('TASK_UNTRUSTED')
   })
 })

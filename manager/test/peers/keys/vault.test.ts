@@ -9,10 +9,10 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../../../../test/peers/support/free-port.ts'
 import { type LoopbackServer, startServer } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/support/until.ts'
 import { ROUND_MS, sourceBench } from '../../cluster/support/source-bench.ts'
 import { secretSourceContract, textFrom } from '../../ports/secret-source.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
 
 const TOKEN = 'the-root-token'
 const { signal } = new AbortController()

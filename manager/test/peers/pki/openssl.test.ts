@@ -8,15 +8,10 @@ import { type KeyFileContent } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { openssl } from '../../../../test/peers/support/openssl.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { testCluster } from '../../../../test/support/test-authority.ts'
 import { contentOfKeyFile } from '../../cluster/support/key-file-of-a-process.ts'
-import {
-  type ManagerProcess,
-  type NodeRow,
-  startManagerProcess,
-  startProcess,
-  stateDirectory,
-} from '../support/orchestrator.ts'
+import { type ManagerProcess, type NodeRow, startManagerProcess, startProcess } from '../support/orchestrator.ts'
 
 interface CaInfo {
   readonly clusterId: string

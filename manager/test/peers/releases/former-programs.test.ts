@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { ROOT, readManifest } from '../../../../test/architecture/repository.ts'
 import { blocks } from '../../../../test/docs/blocks.ts'
+import { type Example, examplesInComments, examplesInPages } from '../../../../test/docs/examples.ts'
 import {
   extractFormerSources,
   formerRelease,
@@ -14,7 +15,6 @@ import {
 import { describePeer } from '../../../../test/peers/support/needs.ts'
 import { BUILD_LIMIT_MS, installProject, lacksPackage } from '../../../../test/peers/support/user-project.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { type Example, examplesInComments, examplesInPages } from '../../docs/examples.ts'
 import { findTypeBreaks } from '../support/type-breaks.ts'
 
 /** One process runs all programs of the manual, each in an empty directory. It prints those that fail. */

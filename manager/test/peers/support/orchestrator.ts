@@ -1,12 +1,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { callManager } from '@leastwise/cluster/operator'
 import { programPath } from '../../../../test/peers/support/needs.ts'
-import { isAlive, type Namespace } from '../../../../test/peers/support/netns.ts'
+import { type Namespace } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cluster/src/leastwise.js', import.meta.url))
@@ -82,28 +81,6 @@ export function startProcess(args: readonly string[], namespace?: Namespace): Or
     stop: async () => await end('SIGTERM'),
     [Symbol.asyncDispose]: async () => {
       await end('SIGTERM')
-    },
-  }
-}
-
-const PREFIX = 'leastwise-peers-'
-
-/** What a killed run left: its directories carry its pid. */
-function sweep(): void {
-  for (const name of readdirSync(tmpdir())) {
-    const pid = new RegExp(`^${PREFIX}(\\d+)-`).exec(name)?.[1]
-    if (pid !== undefined && !isAlive(Number(pid))) rmSync(join(tmpdir(), name), { recursive: true, force: true })
-  }
-}
-
-/** A directory for the state of processes; it goes with its scope. */
-export function stateDirectory(): Disposable & { readonly path: string } {
-  sweep()
-  const path = mkdtempSync(join(tmpdir(), `${PREFIX}${process.pid}-`))
-  return {
-    path,
-    [Symbol.dispose]: () => {
-      rmSync(path, { recursive: true, force: true })
     },
   }
 }

@@ -5,11 +5,12 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startRegistry } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 import { importBusybox } from '../support/busybox-image.ts'
 import { type DockerEngine, startDockerd } from '../support/dockerd.ts'
 import { importImage } from '../support/import-image.ts'
-import { startManagerProcess, stateDirectory } from '../support/orchestrator.ts'
+import { startManagerProcess } from '../support/orchestrator.ts'
 
 const WAIT_MS = 60_000
 /** A server that needs a moment to finish its work. */

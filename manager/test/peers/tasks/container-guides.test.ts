@@ -10,9 +10,9 @@ import { makeCa, makeServerCertificate } from '../../../../test/peers/support/cf
 import { startRegistry, startServer } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { importBusybox } from '../support/busybox-image.ts'
 import { startDockerd } from '../support/dockerd.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
 
 const PROGRAMS = ['docker', 'cosign', 'curl'] as const
 const SERVERS = ['dockerd', 'docker-registry', 'notary-server'] as const

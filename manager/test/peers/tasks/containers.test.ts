@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startRegistry } from '../../../../test/peers/support/image-servers.ts'
 import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
 import { createSegment, type Namespace } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 import { type DockerEngine, startDockerd } from '../support/dockerd.ts'
 import { swarmJoin, swarmOf } from '../support/engine-swarm.ts'
@@ -18,7 +19,6 @@ import {
   type OrchestratorProcess,
   startManagerProcess,
   startProcess,
-  stateDirectory,
 } from '../support/orchestrator.ts'
 
 const LEASTWISE = resolve('manager/packages/cluster/src/leastwise.js')

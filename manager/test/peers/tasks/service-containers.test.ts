@@ -4,10 +4,11 @@ import { connectManager } from '@leastwise/cluster/operator'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
 import { createSegment } from '../../../../test/peers/support/netns.ts'
+import { stateDirectory } from '../../../../test/peers/support/state-directory.ts'
 import { until } from '../../../../test/peers/support/until.ts'
 import { importBusybox } from '../support/busybox-image.ts'
 import { type DockerEngine, processesOf, startDockerd } from '../support/dockerd.ts'
-import { type OrchestratorProcess, startManagerProcess, startProcess, stateDirectory } from '../support/orchestrator.ts'
+import { type OrchestratorProcess, startManagerProcess, startProcess } from '../support/orchestrator.ts'
 
 const WAIT_MS = 90_000
 const SCRIPTS = {

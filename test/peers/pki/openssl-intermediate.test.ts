@@ -2,12 +2,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Certificate } from '@leastwise/identity'
 import { expect, it } from 'vitest'
-import { forgeries } from '../../../../test/identity/support/intermediate-forgeries.ts'
-import { issuingManager } from '../../../../test/identity/support/intermediate-support.ts'
-import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
-import { openssl } from '../../../../test/peers/support/openssl.ts'
-import { testCluster } from '../../../../test/support/test-authority.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
+import { forgeries } from '../../identity/support/intermediate-forgeries.ts'
+import { issuingManager } from '../../identity/support/intermediate-support.ts'
+import { testCluster } from '../../support/test-authority.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { openssl } from '../support/openssl.ts'
+import { stateDirectory } from '../support/state-directory.ts'
 
 describePeer('openssl and issuing intermediates', needs('openssl'), () => {
   it('accepts what an intermediate issues, at its strictest, and shows what it is bound to', async () => {

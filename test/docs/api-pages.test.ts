@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, it } from 'vitest'
-import { pathsBelow } from '../../../test/architecture/repository.ts'
+import { pathsBelow } from '../architecture/repository.ts'
 
-const DIRECTORY = resolve(import.meta.dirname, '../../../docs')
+const DIRECTORY = resolve(import.meta.dirname, '../../docs')
 const read = (page: string): string => readFileSync(join(DIRECTORY, page), 'utf8')
 const pages = pathsBelow(DIRECTORY).filter((page) => /^(manager\/)?api\/.+\.md$/.test(page))
 

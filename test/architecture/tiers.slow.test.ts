@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { ROOT, readText } from '../../../test/architecture/repository.ts'
-import { requires } from '../../../test/support/probes.ts'
-import { tempDir } from '../../../test/support/temp-dir.ts'
+import { requires } from '../support/probes.ts'
+import { tempDir } from '../support/temp-dir.ts'
+import { ROOT, readText } from './repository.ts'
 
 const { IN_EACH_LANDING, LONGEST, findStrays, landingFiles, shareOfRest } = (await import(
   join(ROOT, 'tools/test/tiers.mjs')

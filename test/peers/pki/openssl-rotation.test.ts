@@ -5,11 +5,11 @@ import { createServer } from 'node:tls'
 import { type Certificate, formatCertificateChain } from '@leastwise/identity'
 import { serverContextOptions } from '@leastwise/identity/node/parts'
 import { expect, it } from 'vitest'
-import { crossed, dockerCrossed, rootOfCluster } from '../../../../test/identity/support/rotation-support.ts'
-import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
-import { openssl } from '../../../../test/peers/support/openssl.ts'
-import { type TestCluster, testCluster } from '../../../../test/support/test-authority.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
+import { crossed, dockerCrossed, rootOfCluster } from '../../identity/support/rotation-support.ts'
+import { type TestCluster, testCluster } from '../../support/test-authority.ts'
+import { describePeer, needs } from '../support/needs.ts'
+import { openssl } from '../support/openssl.ts'
+import { stateDirectory } from '../support/state-directory.ts'
 
 interface Shapes {
   readonly one: TestCluster

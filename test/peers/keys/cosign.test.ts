@@ -7,10 +7,10 @@ import { admit, createTrust, type Repository } from '@leastwise/trust'
 import { createPublisher, directorySource, systemTrust } from '@leastwise/trust/node'
 import { imageSignatures } from '@leastwise/trust/node/images'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type LoopbackServer, pushImage, startRegistry } from '../../../../test/peers/support/image-servers.ts'
-import { describePeer, needs, program } from '../../../../test/peers/support/needs.ts'
-import { tempDir } from '../../../../test/support/temp-dir.ts'
-import { stateDirectory } from '../support/orchestrator.ts'
+import { tempDir } from '../../support/temp-dir.ts'
+import { type LoopbackServer, pushImage, startRegistry } from '../support/image-servers.ts'
+import { describePeer, needs, program } from '../support/needs.ts'
+import { stateDirectory } from '../support/state-directory.ts'
 
 const FORMATS = [
   ['as a bundle', ['--signing-config=no-services.json']],

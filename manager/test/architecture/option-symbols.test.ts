@@ -1,0 +1,13 @@
+import * as cluster from '@leastwise/cluster'
+import * as etcd from '@leastwise/cluster/etcd'
+import { dangerouslyExposeManagerToTheInternet } from '@leastwise/identity/node/parts'
+import { acceptRolledBackLog } from '@leastwise/raftlog/parts'
+import { allowClearText } from '@leastwise/raftlog-etcd/node'
+import { describe, expect, it } from 'vitest'
+
+describe('the package leastwise', () => {
+  it('exports the symbol of an option beside the function that takes it', () => {
+    expect(cluster).toMatchObject({ dangerouslyExposeManagerToTheInternet })
+    expect(etcd).toMatchObject({ acceptRolledBackLog, allowClearText })
+  })
+})
