@@ -15,18 +15,11 @@ import {
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { isRoot } from '../../../test/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { translateFileSystemError } from '../../packages/contract/src/system/data-directory.ts'
-import {
-  contentOf,
-  deliveryRoots,
-  isRoot,
-  NOBODY,
-  noOrdinaryUser,
-  run,
-  Sandbox,
-} from '../cluster/support/cluster-processes.ts'
+import { contentOf, deliveryRoots, NOBODY, noOrdinaryUser, run, Sandbox } from '../cluster/support/cluster-processes.ts'
 import { answerOf, refusalCode } from '../cluster/support/operator-command.ts'
 
 const managerAt = (data: string, listen = '127.0.0.1:0'): readonly string[] => [

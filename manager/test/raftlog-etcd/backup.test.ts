@@ -2,9 +2,9 @@ import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { createBackup, openSealedLog, restoreBackup, unlockKeyWrapper, verifyBackup } from '@leastwise/raftlog/parts'
 import { describe, expect, it } from 'vitest'
 import { crashDisk } from '../../../test/raftlog/support/crash-disk.ts'
-import { partsOn } from '../../../test/raftlog/support/log-support.ts'
+import { partsOn, readAll, text, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
-import { CLUSTER, LOG, readAll, testCluster, text, utf8 } from './etcd-support.ts'
+import { CLUSTER, LOG, testCluster } from './etcd-support.ts'
 
 const wrapper = unlockKeyWrapper(new Uint8Array(32).fill(0xb7), seededRandom(0xb7))
 const making = { clusterId: CLUSTER, logId: LOG, wrapper, suite: nodeCipherSuite, random: seededRandom(0xb8), now: 1 }

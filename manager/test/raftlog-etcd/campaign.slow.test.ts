@@ -1,7 +1,8 @@
 import { createSharedLog, type EtcdClient, EtcdLogError, memoryEtcd, openSharedLog } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
+import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { manualClock } from '../../../test/support/manual-clock.ts'
-import { readAll, testCluster, utf8 } from './etcd-support.ts'
+import { testCluster } from './etcd-support.ts'
 
 const TTL_MS = 10_000
 const call = { signal: new AbortController().signal }

@@ -88,15 +88,3 @@ export function testCluster(wrap: (client: EtcdClient) => EtcdClient = (client) 
     open: async (id = 'm1', overrides) => await openSharedLog(parts(id, overrides), { signal: signal() }),
   }
 }
-
-export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
-export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
-
-/** All entries as `index:term:text`. */
-export async function readAll(log: SharedLog, from?: bigint): Promise<string[]> {
-  const seen: string[] = []
-  for await (const entry of log.entries(from === undefined ? {} : { from })) {
-    seen.push(`${entry.index}:${entry.term}:${text(entry.data)}`)
-  }
-  return seen
-}

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { readAll, testCluster, utf8 } from './etcd-support.ts'
+import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }
 

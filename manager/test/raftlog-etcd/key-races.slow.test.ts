@@ -1,6 +1,7 @@
 import { type EtcdClient, EtcdLogError, type TxnRequest } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
-import { readAll, testCluster, utf8 } from './etcd-support.ts'
+import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }
 const headOf = (key: string): boolean => key.endsWith('/head')

@@ -2,9 +2,10 @@ import { nodeCipherSuite } from '@leastwise/raftlog/node'
 import { type CipherSuite, dekId } from '@leastwise/raftlog/parts'
 import { type EtcdClient, EtcdLogError, type KeyPin, openMemberKey, openSharedLog } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
+import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'
 import { decodeValue } from '../../packages/raftlog-etcd/src/keys/sealed-value.ts'
-import { CLUSTER, LOG, readAll, testCluster, utf8 } from './etcd-support.ts'
+import { CLUSTER, LOG, testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }
 const context = { clusterId: CLUSTER, logId: LOG, suite: nodeCipherSuite }

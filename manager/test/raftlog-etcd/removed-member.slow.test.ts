@@ -1,10 +1,11 @@
 import type { EtcdClient } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
+import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { placesOf } from '../../packages/raftlog-etcd/src/head/places.ts'
 import { encodeRoster, openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'
 import { NO_TAG, VALUE_KIND } from '../../packages/raftlog-etcd/src/keys/sealed-value.ts'
 import { logView } from '../../packages/raftlog-etcd/src/log-view.ts'
-import { CLUSTER, LOG, readAll, testCluster, utf8 } from './etcd-support.ts'
+import { CLUSTER, LOG, testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }
 const places = placesOf('/leastwise', CLUSTER, LOG)

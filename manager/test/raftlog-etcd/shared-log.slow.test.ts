@@ -7,7 +7,8 @@ import {
   openSharedLog,
 } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
-import { CLUSTER, type Cluster, LOG, readAll, testCluster, utf8 } from './etcd-support.ts'
+import { readAll, utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { CLUSTER, type Cluster, LOG, testCluster } from './etcd-support.ts'
 import { type Fate, faultyClient } from './faulty-client.ts'
 
 const call = { signal: new AbortController().signal }

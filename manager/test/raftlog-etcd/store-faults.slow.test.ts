@@ -1,6 +1,7 @@
 import { type EtcdClient, EtcdLogError } from '@leastwise/raftlog-etcd'
 import { expect, it } from 'vitest'
-import { testCluster, utf8 } from './etcd-support.ts'
+import { utf8 } from '../../../test/raftlog/support/log-support.ts'
+import { testCluster } from './etcd-support.ts'
 
 const call = { signal: new AbortController().signal }
 

@@ -1,11 +1,12 @@
 import { nodeCipherSuite as suite, systemRandom } from '@leastwise/raftlog/node/parts'
 import { describe, expect, it, vi } from 'vitest'
+import { utf8 } from '../../../test/raftlog/support/log-support.ts'
 import { seededRandom } from '../../../test/support/seeded-random.ts'
 import { cipherKeysOf, isWiped, watchBuffers } from '../../../test/support/watched-buffers.ts'
 import { createMemberKey, openSealed, sealTo } from '../../packages/raftlog-etcd/src/keys/member-key.ts'
 import { dataKey, encodeRoster, openRoster } from '../../packages/raftlog-etcd/src/keys/roster.ts'
 import { rosterView } from '../../packages/raftlog-etcd/src/keys/roster-view.ts'
-import { testCluster, utf8 } from './etcd-support.ts'
+import { testCluster } from './etcd-support.ts'
 
 const member = { id: 'm1', key: createMemberKey(systemRandom) }
 

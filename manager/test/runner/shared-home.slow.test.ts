@@ -2,8 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { isRoot } from '../../../test/secrets/node/tmpfs-root.ts'
 import type { TaskAnswer } from '../../packages/contract/src/answers/tasks.ts'
-import { isRoot, NOBODY, noOrdinaryUser, Sandbox } from '../cluster/support/cluster-processes.ts'
+import { NOBODY, noOrdinaryUser, Sandbox } from '../cluster/support/cluster-processes.ts'
 
 const missing = isRoot ? noOrdinaryUser() : null
 

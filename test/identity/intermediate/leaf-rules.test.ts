@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
 import { testCluster } from '../../support/test-authority.ts'
+import { altNames } from '../support/external-support.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -16,7 +17,6 @@ import {
   keyUsage,
   SERVER,
 } from '../support/forge.ts'
-import { altNames } from '../support/intermediate-support.ts'
 
 const { root, rootKey, now } = await testCluster()
 const [signs, serves] = [keyUsage(0x80), extKeyUsage(SERVER)]

@@ -5,8 +5,9 @@ import { MAX_NAME_SUBTREES } from '../../../packages/identity/src/certificate/na
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeText, encodeUnsigned } from '../../../packages/identity/src/der/writer.ts'
 import { isNamePermitted, isPermitted } from '../../../packages/identity/src/verifying/name-constraints-match.ts'
+import { altNames } from '../support/external-support.ts'
 import { CA, CN, forge, forgeName, LEAF, O, OU } from '../support/forge.ts'
-import { altNames, email, ip, uri } from '../support/intermediate-support.ts'
+import { email, ip, uri } from '../support/intermediate-support.ts'
 
 const NOW = Date.UTC(2026, 10, 25)
 const signer = createNodeKey()

@@ -13,6 +13,7 @@ import {
 import { describe, expect, it } from 'vitest'
 import { explicit } from '../../../packages/identity/src/der/tags.ts'
 import { encodeElement, encodeSequence, encodeText } from '../../../packages/identity/src/der/writer.ts'
+import { altNames } from '../support/external-support.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -28,7 +29,7 @@ import {
   SERVER,
   subjectKeyId,
 } from '../support/forge.ts'
-import { altNames, ip } from '../support/intermediate-support.ts'
+import { ip } from '../support/intermediate-support.ts'
 
 const NOW = Date.UTC(2026, 10, 25)
 const DAY = 86_400_000

@@ -49,6 +49,7 @@ import {
   testClusterId,
   testNodeId,
 } from '../../support/test-authority.ts'
+import { altNames } from '../support/external-support.ts'
 import {
   authorityKeyId,
   basicConstraints,
@@ -59,7 +60,7 @@ import {
   keyUsage,
   SERVER,
 } from '../support/forge.ts'
-import { altNames, ip, subjectOf, uri } from '../support/intermediate-support.ts'
+import { ip, subjectOf, uri } from '../support/intermediate-support.ts'
 import { dial, echo, identityOf, listen } from '../support/tls-support.ts'
 
 const HOUR_MS = 3_600_000

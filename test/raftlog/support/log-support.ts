@@ -45,7 +45,7 @@ export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 /** All entries as `index:term:text`. */
-export async function readAll(log: SealedLog, from?: bigint): Promise<string[]> {
+export async function readAll(log: Pick<SealedLog, 'entries'>, from?: bigint): Promise<string[]> {
   const seen: string[] = []
   for await (const entry of log.entries(from === undefined ? {} : { from })) {
     seen.push(`${entry.index}:${entry.term}:${text(entry.data)}`)

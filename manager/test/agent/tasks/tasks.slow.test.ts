@@ -2,17 +2,12 @@ import { createHash } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { isRoot } from '../../../../test/secrets/node/tmpfs-root.ts'
 import { requires } from '../../../../test/support/probes.ts'
 import { until } from '../../../../test/support/until.ts'
 import type { SecretAnswer } from '../../../packages/contract/src/answers/secrets.ts'
 import type { TaskAnswer } from '../../../packages/contract/src/answers/tasks.ts'
-import {
-  deliveryRoots,
-  isRoot,
-  type Manager,
-  Sandbox,
-  type WorkerProcess,
-} from '../../cluster/support/cluster-processes.ts'
+import { deliveryRoots, type Manager, Sandbox, type WorkerProcess } from '../../cluster/support/cluster-processes.ts'
 import { answerOf } from '../../cluster/support/operator-command.ts'
 
 let sandbox: Sandbox

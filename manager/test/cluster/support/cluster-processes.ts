@@ -12,6 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { isRoot } from '../../../../test/secrets/node/tmpfs-root.ts'
 import { walkLiveDirectory } from '../../../../test/support/files-below.ts'
 import type { CommandName } from '../../../packages/cli/src/profile.ts'
 import { callManager, type OperatorCall } from '../../../packages/cluster/src/operator/index.ts'
@@ -25,7 +26,6 @@ const COMMANDS: Readonly<Record<CommandName, string>> = {
   'leastwise-orchestrator': join(SOURCES, 'bin.js'),
 }
 export const NOBODY = 65_534
-export const isRoot = process.geteuid?.() === 0
 const AS_NOBODY = [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
 /** Long for a busy machine; every wait ends as soon as what it waits for is there. */
 const PATIENCE_MS = 60_000

@@ -4,6 +4,7 @@ import { unlockKeyWrapper } from '@leastwise/raftlog'
 import { systemRandom } from '@leastwise/raftlog/node'
 import { createMemberKey, type EtcdClient, EtcdLogError, openMemberKey } from '@leastwise/raftlog-etcd'
 import { describe, expect, it } from 'vitest'
+import { utf8 } from '../../../../test/raftlog/support/log-support.ts'
 import { tempDir } from '../../../../test/support/temp-dir.ts'
 import { until } from '../../../../test/support/until.ts'
 import { createNewCluster } from '../../../packages/manager/src/founding/new-cluster.ts'
@@ -13,7 +14,7 @@ import { decodeLogMembership } from '../../../packages/manager/src/stores/etcd/o
 import { MEMBERSHIP_ENTRY_NAME } from '../../../packages/manager/src/stores/shared/member.ts'
 import { removeLogMembers } from '../../../packages/manager/src/stores/shared/remove-members.ts'
 import { createWriteTurns } from '../../../packages/manager/src/stores/shared/write-turns.ts'
-import { testCluster, utf8 } from '../../raftlog-etcd/etcd-support.ts'
+import { testCluster } from '../../raftlog-etcd/etcd-support.ts'
 
 /** One manager with its key file, on an etcd that can be told to refuse every change. */
 async function setting() {
