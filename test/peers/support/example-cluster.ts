@@ -18,7 +18,7 @@ export interface Answer {
   readonly nodes: readonly CaNode[]
 }
 
-/** A process of `test/scenario/whole-orchestrator`, which can be started again. */
+/** A process of `grpc-host.mjs`, which can be started again. */
 export interface ExampleProcess {
   /** The output since the last start. */
   readonly lines: () => readonly string[]
@@ -78,7 +78,7 @@ export interface ExampleCluster {
 
 /** Starts two managers at the same time on one database. */
 export async function startExample(built: string, env: Readonly<Record<string, string>>): Promise<ExampleCluster> {
-  const [main, root] = [join(built, 'main.js'), tempDir()]
+  const [main, root] = [join(built, 'main.mjs'), tempDir()]
   const ports = [await freePort(), await freePort()] as const
   const startManager = (port: number): ExampleProcess =>
     exampleProcess([main, 'manager', join(root, `manager-${port}`), '127.0.0.1', String(port)], env)

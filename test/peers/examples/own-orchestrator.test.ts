@@ -1,10 +1,10 @@
-import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { generateUnlockKey } from '@leastwise/tokens/node'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { buildProgram, filesOf } from '../../support/build-program.ts'
 import { until } from '../../support/until.ts'
-import { buildExample } from '../../support/whole-orchestrator.ts'
 import {
   type Answer,
   command,
@@ -33,21 +33,20 @@ function seeded(seed: number): (below: number) => number {
   }
 }
 
-describePeer('a host on the blocks with gRPC and PostgreSQL', needs('initdb', 'pgbouncer'), () => {
+describePeer('examples/own-orchestrator with gRPC and PostgreSQL', needs('initdb', 'pgbouncer'), () => {
   let postgres: TestPostgres
   let built: string
   beforeAll(async () => {
-    built = buildExample()
+    const host = readFileSync(join(import.meta.dirname, '../support/grpc-host.mjs'), 'utf8')
+    built = buildProgram(new Map([...filesOf('examples/own-orchestrator'), ['main.mjs', host]]))
     postgres = await startPostgres()
   })
   afterAll(async () => {
     rmSync(built, { recursive: true, force: true })
     await postgres.close()
   })
-  const newKey = (): string =>
-    spawnSync(process.execPath, [join(built, 'main.js'), 'key'], { encoding: 'utf8' }).stdout.trim()
   async function setUp() {
-    const [database, key] = [await postgres.createDatabase(), newKey()]
+    const [database, key] = [await postgres.createDatabase(), generateUnlockKey()]
     const cluster = await startExample(built, { DATABASE_URL: database.url, UNLOCK_KEYS: key })
     return { ...cluster, key, managerIds: await Promise.all(cluster.managers.map(listening)) }
   }
@@ -84,7 +83,7 @@ describePeer('a host on the blocks with gRPC and PostgreSQL', needs('initdb', 'p
     await command(two, `evict ${secondId}`)
     expect(await second.line(/^evicted$/)).not.toBeNull()
 
-    const [next, early] = [newKey(), await command(two, 'invite')]
+    const [next, early] = [generateUnlockKey(), await command(two, 'invite')]
     await restart(one, next, key)
     expect(await two.ask('invite')).toEqual({ error: 'KEY_FILE_WRONG_KEY' })
     const thirdId = await joined(startWorker(early, 1))
@@ -114,7 +113,7 @@ describePeer('a host on the blocks with gRPC and PostgreSQL', needs('initdb', 'p
     expect([readFileSync(path, 'utf8'), statfsSync(path).type]).toEqual(['correct horse', TMPFS_MAGIC])
 
     // The second manager keeps running while the first one changes the unlock key.
-    const next = newKey()
+    const next = generateUnlockKey()
     await two.kill()
     for (const [manager, keys] of [
       [two, [key, next]],
