@@ -43,7 +43,7 @@ it('a run fails for each defence whose test was not defined, and not for skipped
     defence: `D${at}`,
     tests: { 'a.test.js': [title], 'b.test.js': ['b'] },
   }))
-  const reporter = [join(ROOT, 'tools/test/defences-ran.mjs'), { list: join(root, 'list.json') }]
+  const reporter = [join(ROOT, 'tools/test/defences-ran.mjs'), { lists: [join(root, 'list.json')] }]
   const files = {
     'list.json': JSON.stringify({ area: defences }),
     'vitest.config.mjs': `export default ${JSON.stringify({ test: { globals: true, reporters: [reporter] } })}`,

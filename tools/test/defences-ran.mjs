@@ -1,6 +1,6 @@
-// Fails a run in which a test file lacks a test that `test/docs/defences.json` lists for it. A test that a filter or a
+// Fails a run in which a test file lacks a test that a file `defences.json` lists for it. A test that a filter or a
 // condition skips is still there. `test/docs/defence-tests.ts` finds the tests that can never run.
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 
 /** The placeholders of `it.each`, such as `%s` and `$name`. */
 const PLACEHOLDER = /%[a-z#$%]|\$[\w.]+/i
@@ -8,9 +8,13 @@ const PLACEHOLDER = /%[a-z#$%]|\$[\w.]+/i
 const escape = (text) => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 const patternOf = (title) => new RegExp(title.split(PLACEHOLDER).map(escape).join('.*'), 's')
 
+const LISTS = ['test/docs/defences.json', 'manager/test/docs/defences.json']
+  .map((path) => new URL(`../../${path}`, import.meta.url))
+  .filter((list) => existsSync(list))
+
 export default class DefencesRan {
-  constructor({ list = new URL('../../test/docs/defences.json', import.meta.url) } = {}) {
-    this.defences = Object.values(JSON.parse(readFileSync(list, 'utf8'))).flat()
+  constructor({ lists = LISTS } = {}) {
+    this.defences = lists.flatMap((list) => Object.values(JSON.parse(readFileSync(list, 'utf8'))).flat())
   }
 
   onTestRunEnd(modules, _errors, reason) {

@@ -1,31 +1,11 @@
-import { readFileSync } from 'node:fs'
-import { describe, expect, it } from 'vitest'
-import { readTests } from '../../../test/docs/defence-tests.ts'
-import areas from '../../../test/docs/defences.json' with { type: 'json' }
+import { expect, it } from 'vitest'
+import sdkAreas from '../../../test/docs/defences.json' with { type: 'json' }
+import { defencesIn, describeDefences } from '../../../test/docs/describe-defences.ts'
+import areas from './defences.json' with { type: 'json' }
 
-interface Defence {
-  readonly defence: string
-  /** The attackers of docs/reference/threat-model.md that it stops. */
-  readonly against: string
-  readonly how: string
-  /** The titles of the tests that prove it, by their file. */
-  readonly tests: Readonly<Record<string, readonly string[]>>
-}
+describeDefences(defencesIn(areas))
 
-const defences: readonly Defence[] = Object.values(areas).flat() as readonly Defence[]
-
-describe('the defences of the threat model', () => {
-  it.each(defences)('$defence: it names a test', ({ tests }) => {
-    expect(Object.values(tests).flat()).not.toEqual([])
-  })
-
-  it.each([...new Set(defences.flatMap(({ tests }) => Object.keys(tests)))])('%s: its tests run and assert', (file) => {
-    const flawOf = readTests(readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8'))
-    for (const { defence, tests } of defences)
-      for (const title of tests[file] ?? []) expect(flawOf(title), `"${defence}" needs "${title}"`).toBeNull()
-  })
-
-  it('are many', () => {
-    expect(defences.length).toBeGreaterThan(150)
-  })
+it("each defence without a description is in the SDK's list", () => {
+  const ofSdk = defencesIn(sdkAreas).map(({ defence }) => defence)
+  expect(defencesIn(areas).filter(({ defence, how }) => how === undefined && !ofSdk.includes(defence))).toEqual([])
 })

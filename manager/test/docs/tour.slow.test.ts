@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { EXECUTED } from '../../../test/docs/executed.ts'
 import { openPageShell } from '../../../test/docs/page-shell.ts'
 import { runPage } from '../../../test/docs/run-page.ts'
 import { freePort } from '../../../test/peers/support/free-port.ts'
+import { EXECUTED } from './executed.ts'
 
 const read = (page: string): string => readFileSync(resolve(import.meta.dirname, '../../..', page), 'utf8')
 
