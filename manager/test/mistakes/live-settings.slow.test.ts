@@ -13,7 +13,6 @@ import { URL_1 } from '../../../test/identity/support/external-support.ts'
 import { ca, manager, ports, random, root, worker } from '../../../test/mistakes/support/cluster.ts'
 import { describeKeptCommands } from '../../../test/mistakes/support/kept-commands.ts'
 import { pass, refuse } from '../../../test/mistakes/support/mistakes.ts'
-import { listen } from '../../../test/mistakes/support/network.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { createIdentityFile, readIdentityFile } from '../../packages/operator/src/identity-file.ts'
 
