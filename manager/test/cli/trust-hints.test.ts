@@ -31,7 +31,7 @@ it.each([
 
 it('no message and no error code of trust names a command of the manager', () => {
   // The table of the roles stands in the manager's manual.
-  const lines = source.split('\n').filter((line) => !/^\/\/ - `/.test(line))
+  const lines = source.split('\n').filter((line) => !line.startsWith('// - `'))
   const command =
     /(?<!docker )\btrust (delegate|init|policy|reader|renew|rotate|sign|status|zone)\b|secret seal\b|node pin/
   expect(lines.filter((line) => command.test(line))).toEqual([])
