@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage } from 'node:http'
 import { Agent, get } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import type { TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
 import { createCsr } from '@leastwise/identity'
 import { createNodeKey, exportPrivateKey, memoryStore, openCa } from '@leastwise/identity/node'
 import { expect, it, onTestFinished } from 'vitest'
@@ -81,7 +81,7 @@ async function openSite({ sessions = SESSIONS['a shared cache'], recipe = RECIPE
   /** Each request makes a new connection, and offers the last session, as Node's agents do. */
   async function ask(agent: Agent): Promise<{ readonly status: number | undefined; readonly isResumed: boolean }> {
     const response = await request(agent)
-    const isResumed = (response.socket as TLSSocket).isSessionReused()
+    const isResumed = response.socket instanceof TLSSocket && response.socket.isSessionReused()
     await once(response.resume(), 'end')
     return { status: response.statusCode, isResumed }
   }
