@@ -42,7 +42,22 @@ async function repeat(from: number, to: number, call: (at: number) => Promise<un
 }
 
 const newCsr = async (): Promise<string> => (await createCsr(createNodeKey())).pem
-const refused = async (call: Promise<unknown>, code: string): Promise<void> => await assert.rejects(call, { code })
+
+/** The CPU time of each refusal since the last rows, by its description. */
+const refusalMs = new Map<string, number>()
+
+async function refused(call: () => Promise<unknown>, code: string, description = `the refusal ${code}`): Promise<void> {
+  const began = process.cpuUsage()
+  await assert.rejects(call, { code })
+  const { user, system } = process.cpuUsage(began)
+  refusalMs.set(description, (user + system) / 1000)
+}
+
+/** The first refusal after a change measures all strings of the state. Clients then repeat their requests. */
+async function refusedByJournal(append: () => Promise<unknown>): Promise<void> {
+  await refused(append, 'STATE_TOO_LARGE', 'the first refusal')
+  await refused(append, 'STATE_TOO_LARGE', 'a further refusal')
+}
 
 const nodes: Limit = async (home) => {
   await using ca = await openCa(home)
@@ -63,7 +78,7 @@ const evictions: Limit = async (home) => {
   const machine = await openIdentity({ store: memoryStore(), trustBundle: ca.trustBundle, join: sign, renew: sign })
   // The machine takes two entries: its id, and its certificate.
   await repeat(0, 2 ** 20 - 1, async (at) => await ca.evict(idOf(at)))
-  await refused(ca.evict(idOf(2 ** 20)), 'EVICTIONS_FULL')
+  await refused(async () => await ca.evict(idOf(2 ** 20)), 'EVICTIONS_FULL')
   return async () => {
     await using again = await openCa(home)
     await using evicted = machine
@@ -79,13 +94,13 @@ const crl: Limit = async (home) => {
   const sign = async (at: number, csr: string) => await ca.sign(csr, { nodeId: idOf(at), role: 'worker' })
   await repeat(0, 250_000 / 16, async (at) => {
     for (const csr of csrs.slice(1)) await sign(at, csr)
-    if (at === 0) await refused(sign(at, csrs[0]!), 'RENEWALS_TOO_MANY')
+    if (at === 0) await refused(async () => await sign(at, csrs[0]!), 'RENEWALS_TOO_MANY')
     await ca.evict(idOf(at))
   })
   assert.ok((await ca.crl()).length > 250_000 * 50)
   await sign(2 ** 20, csrs[0]!)
   assert.deepEqual(await ca.evict(idOf(2 ** 20)), { revoked: 1 })
-  await refused(ca.crl(), 'CRL_TOO_LARGE')
+  await refused(async () => await ca.crl(), 'CRL_TOO_LARGE')
   return async () => {
     await using again = await openCa(home)
     assert.equal((await again.evictedNodes()).length, 250_000 / 16 + 1)
@@ -102,14 +117,14 @@ const tokens =
     const terms = { role: 'worker', lifetimeMs: 86_400_000, uses } as const
     const { token, id } = await first.create(terms)
     await repeat(1, count, async () => await first.create(terms))
-    if (count === MAX_TOKENS) await refused(first.create(terms), 'TOKEN_LIMIT')
+    if (count === MAX_TOKENS) await refused(async () => await first.create(terms), 'TOKEN_LIMIT')
     await repeat(0, uses, async () => await first.redeem(token))
-    await refused(first.redeem(token), 'TOKEN_EXHAUSTED')
+    await refused(async () => await first.redeem(token), 'TOKEN_EXHAUSTED')
     await first.revoke(id)
     return async () => {
       await using again = await openJoinTokens(options)
       assert.equal(again.list().length, count)
-      await refused(again.redeem(token), 'TOKEN_REVOKED')
+      await refused(async () => await again.redeem(token), 'TOKEN_REVOKED')
       await again.create(terms)
     }
   }
@@ -119,15 +134,15 @@ const secrets: Limit = async (home) => {
   await using first = await openSecrets({ ...home, ca })
   const peer = { nodeId: idOf(0), clusterId: ca.clusterId }
   await ca.sign(await newCsr(), { nodeId: peer.nodeId, role: 'worker' })
-  await refused(first.put('large', 'v'.repeat(512_000)), 'SECRET_VALUE_SIZE')
+  await refused(async () => await first.put('large', 'v'.repeat(512_000)), 'SECRET_VALUE_SIZE')
   await first.put('large', 'v'.repeat(511_999))
   const [count, restBytes] = [256, 64 * MIB - 511_999]
   const sizeOf = (at: number): number => Math.floor(restBytes / count) + (at < restBytes % count ? 1 : 0)
   for (let at = 0; at < count; at += 1) await first.put(`s${at}`, 'v'.repeat(sizeOf(at)))
-  await refused(first.put('more', 'v'), 'STATE_TOO_LARGE')
+  await refused(async () => await first.put('more', 'v'), 'STATE_TOO_LARGE')
   const files = Object.fromEntries(Array.from({ length: count }, (_, at) => [`f${at}`, `s${at}`]))
   const task = { taskId: 'all', nodeId: peer.nodeId, files }
-  await refused(first.grant({ ...task, files: { ...files, more: 'large' } }), 'REFERENCE_INVALID')
+  await refused(async () => await first.grant({ ...task, files: { ...files, more: 'large' } }), 'REFERENCE_INVALID')
   await first.grant(task)
   return async () => {
     await using caAgain = await openCa(home)
@@ -146,7 +161,7 @@ const journal: Limit = async (home) => {
   // The limit counts the bytes around each note too.
   const note = 'v'.repeat(MIB - 256)
   for (let at = 0; at < 256; at += 1) await first.append(note)
-  await refused(first.append(note), 'STATE_TOO_LARGE')
+  await refusedByJournal(async () => await first.append(note))
   return async () => {
     await using again = await openJournal(options)
     assert.equal(again.state.length, 256)
@@ -155,9 +170,29 @@ const journal: Limit = async (home) => {
   }
 }
 
+const journalOfObjects: Limit = async (home) => {
+  const count = 100_000
+  const evolve = (jobs: object[], added: readonly object[]): object[] => {
+    jobs.push(...added)
+    return jobs
+  }
+  const jobAt = (id: number) => ({ id, zone: 'ci', exitCode: 0, output: String(id).padEnd(2620, 'v') })
+  const jobsFrom = (from: number) => Array.from({ length: 1000 }, (_, at) => jobAt(from + at))
+  const options = { ...home, initial: [] as object[], evolve }
+  await using first = await openJournal(options)
+  for (let at = 0; at < count; at += 1000) await first.append(jobsFrom(at))
+  const tooMany = jobsFrom(count)
+  await refusedByJournal(async () => await first.append(tooMany))
+  return async () => {
+    await using again = await openJournal(options)
+    assert.equal(again.state.length, count)
+  }
+}
+
 const LIMITS: Readonly<Record<string, Limit>> = {
   '64 MiB of secrets, 256 of a task': secrets,
   '256 MiB in a journal': journal,
+  '256 MiB in 100,000 objects of a journal': journalOfObjects,
   '65,536 nodes': nodes,
   '1,048,576 evictions': evictions,
   '16,384 join tokens': tokens(MAX_TOKENS, 1),
@@ -179,5 +214,8 @@ export const limits: Area = async function* () {
     yield row('reaching the limit')
     await reopen()
     yield row('reopening, and the next calls')
+    for (const [versus, value] of refusalMs)
+      yield { job, versus, value, unit: 'ms of CPU time', median: value, spread: 0 }
+    refusalMs.clear()
   }
 }
