@@ -107,6 +107,7 @@ describe('metadata of TUF', () => {
 describe('metadata of Notary', () => {
   it.each<[string, Changes, string]>([
     ['a key under another id', { delegations: { keys: { id: KEYS.notary.written } } }, 'the id of another one'],
+    ['padding inside a digest', { target: { hashes: { sha256: `=${'A'.repeat(42)}=` } } }, 'a SHA-256 that is none'],
     ['a role below another one', { role: { name: 'builder/ci' } }, 'not right below'],
     ['a role two levels down', { role: { name: 'targets/ci/nightly' } }, 'not right below'],
   ])('is refused with %s', (_, changes, words) => expectRefusal('notary', changes, words))

@@ -77,6 +77,12 @@ describe('strict JSON', () => {
     expect(() => readObject(bytes(wrong))).toThrowCode('METADATA_MALFORMED')
   })
 
+  it('has at most 32 levels', () => {
+    const withLevels = (count: number) => bytes(`{"a":${'['.repeat(count - 1)}${']'.repeat(count - 1)}}`)
+    expect(readObject(withLevels(32)).members.size).toBe(1)
+    expect(() => readObject(withLevels(33))).toThrow('nested too deep')
+  })
+
   it('takes the name of a prototype for a name', () => {
     const { members } = readObject(bytes('{"__proto__":{"admin":true},"constructor":1}'))
     expect([...members.keys()]).toEqual(['__proto__', 'constructor'])
