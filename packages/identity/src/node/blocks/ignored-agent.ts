@@ -21,6 +21,7 @@ export async function warnOfIgnoredAgent<Result>(
   join: () => Promise<Result>,
   hasVerified: () => boolean,
 ): Promise<Result> {
+  // The channels report the requests of the whole process. This context marks those that come from `join`.
   const inJoin = new AsyncLocalStorage<true>()
   const seen = { hasRequest: false, hasSigning: false }
   const noteRequest = (): void => {

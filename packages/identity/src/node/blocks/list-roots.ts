@@ -29,10 +29,10 @@ export const listSignerId = (clusterId: string): NodeId =>
 
 export function encodeListRoots(pem: string): readonly Eviction[] {
   const bytes = Buffer.from(pem)
-  return Array.from({ length: Math.ceil(bytes.length / CHUNK_BYTES) }, (_, at) => ({
+  return Array.from({ length: Math.ceil(bytes.length / CHUNK_BYTES) }, (_, index) => ({
     ...EXPIRED,
-    serial: `01${at.toString(16).padStart(4, '0')}`,
-    issuerKeyId: formatHex(bytes.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES)),
+    serial: `01${index.toString(16).padStart(4, '0')}`,
+    issuerKeyId: formatHex(bytes.subarray(index * CHUNK_BYTES, (index + 1) * CHUNK_BYTES)),
   }))
 }
 

@@ -32,5 +32,6 @@ export function returnClaimOf(csr: Csr): ReturnClaim | null {
   const [, nodeId, at, links = ''] = RETURN_CLAIM.exec(Buffer.from(csr.tbs).toString('latin1')) ?? []
   if (nodeId === undefined) return null
   const claim = { nodeId, at: Number(at), keyLinks: Buffer.from(links, 'base64') }
+  // The pattern has only searched the bytes. The claim counts if it encodes to exactly the subject that is there.
   return hasSubject(csr, subjectFor(claim)) ? claim : null
 }

@@ -55,11 +55,12 @@ export async function openEvictionFile(
   options: EvictionFileOptions,
 ): Promise<EvictionFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
   const { clusterId, files = systemFiles, random = systemRandom } = options
+  // The directory is held open, so that a rename cannot redirect the file. `place.guard` refuses calls after `close`.
   const place = heldPlace(files, path)
   await place
     .path()
-    .then(async (opened) => {
-      await removeLeftovers(files, opened)
+    .then(async (heldPath) => {
+      await removeLeftovers(files, heldPath)
     })
     .catch(async (error: unknown) => {
       await place.close()

@@ -67,7 +67,7 @@ const DESCRIPTORS = '/proc/self/fd'
 /** Whether `error` is an error of the operating system with this `code`, such as `ENOENT`. */
 export const isSystemError = (error: unknown, code: string): boolean => errorCodeOf(error) === code
 
-async function orNull<Value>(work: Promise<Value>): Promise<Value | null> {
+async function nullIfMissing<Value>(work: Promise<Value>): Promise<Value | null> {
   try {
     return await work
   } catch (error) {
@@ -83,42 +83,43 @@ function factsOf(stats: Stats): FileFacts & { readonly size: number } {
 
 async function readAll(handle: FileHandle, size: number): Promise<Uint8Array<ArrayBuffer>> {
   const bytes = new Uint8Array(size)
-  let at = 0
-  while (at < size) {
-    const { bytesRead } = await handle.read(bytes, at, size - at, at)
+  let offset = 0
+  while (offset < size) {
+    const { bytesRead } = await handle.read(bytes, offset, size - offset, offset)
     if (bytesRead === 0) break
-    at += bytesRead
+    offset += bytesRead
   }
-  return bytes.subarray(0, at)
+  return bytes.subarray(0, offset)
 }
 
-const unused = new FinalizationRegistry<number>(closeSync)
+const closeWhenCollected = new FinalizationRegistry<number>(closeSync)
 
 /** The real file system. */
 export const systemFiles: Files = {
   user: () => process.geteuid?.() ?? null,
   hold: async (directory) => {
     if (!hasProcFile(DESCRIPTORS)) return null
-    const descriptor = await orNull(
+    const descriptor = await nullIfMissing(
       Promise.resolve().then(() => openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)),
     )
     if (descriptor === null) return null
     const heldDirectory: HeldDirectory = {
       path: `${DESCRIPTORS}/${descriptor}`,
       close: () => {
-        if (unused.unregister(heldDirectory)) closeSync(descriptor)
+        // `unregister` is true only once, so a second `close` cannot hit a descriptor that was reused.
+        if (closeWhenCollected.unregister(heldDirectory)) closeSync(descriptor)
       },
     }
-    unused.register(heldDirectory, descriptor, heldDirectory)
+    closeWhenCollected.register(heldDirectory, descriptor, heldDirectory)
     return heldDirectory
   },
   facts: async (path) => {
-    const stats = await orNull(stat(path))
+    const stats = await nullIfMissing(stat(path))
     return stats === null ? null : factsOf(stats)
   },
   read: async (path, maxBytes) => {
     // With `O_NONBLOCK`, a named pipe at this path cannot hang the reader.
-    const handle = await orNull(open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
+    const handle = await nullIfMissing(open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK))
     if (handle === null) return null
     try {
       const { size, ...facts } = factsOf(await handle.stat())

@@ -1,3 +1,5 @@
+// Keeps the directory of a key file or an eviction file open, so that a rename cannot redirect later reads and writes.
+
 import { basename, dirname, join } from 'node:path'
 import { createGate, type Gate } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
@@ -19,17 +21,18 @@ interface HeldPlace {
  */
 export function heldPlace(files: Files, path: string): HeldPlace {
   const gate = createGate(() => new IdentityError('ALREADY_CLOSED', 'the file was closed; open it again'))
-  let held: HeldDirectory | null = null
+  let heldDirectory: HeldDirectory | null = null
   return {
     path: async () => {
-      held ??= (await files.hold?.(dirname(path))) ?? null
-      return held === null ? path : join(held.path, basename(path))
+      heldDirectory ??= (await files.hold?.(dirname(path))) ?? null
+      // The plain path remains if the directory does not exist yet, or if the system cannot hold one.
+      return heldDirectory === null ? path : join(heldDirectory.path, basename(path))
     },
     guard: gate.guard,
     close: async () => {
       await gate.close()
-      held?.close?.()
-      held = null
+      heldDirectory?.close?.()
+      heldDirectory = null
     },
   }
 }

@@ -1,3 +1,5 @@
+// Builds the client of an external CA from the host's options: the protocol of cfssl, over HTTPS.
+
 import { checkNotPolluted, copySettings } from '@leastwise/base'
 import { followRenewals } from '@leastwise/base/node'
 import type { Certificate } from '../../certificate/certificate.ts'
@@ -32,6 +34,7 @@ export const connectExternalCa = (
   intermediates: readonly Certificate[] = [],
 ): ExternalAuthority => {
   checkNotPolluted('serverRoots')
+  // The options are copied, but the copy follows a host that renews its `client` certificate in place.
   const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')
   return openExternalAuthority({
     urls: urls.map(parseCfsslUrl),

@@ -1,3 +1,5 @@
+// Authenticates the requests to an external CA of cfssl with a shared key.
+
 import { createHmac, createSecretKey } from 'node:crypto'
 import type { RequestAuthenticator } from '../../external/ports.ts'
 

@@ -59,7 +59,7 @@ type Header = Omit<SealedKeyFile, 'nonce' | 'sealedKey'>
 const toBase64 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64')
 
-const copied = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => Uint8Array.from(bytes)
+const copyOf = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => Uint8Array.from(bytes)
 
 function headerOf(file: Header): Record<string, unknown> {
   const names = Object.keys(file.companion).sort()
@@ -79,7 +79,7 @@ const associatedData = (file: Header): Buffer => Buffer.from(JSON.stringify(head
 /** Encodes a key file as one line of JSON. */
 export function encodeKeyFile(file: SealedKeyFile): Uint8Array<ArrayBuffer> {
   const members = { ...headerOf(file), nonce: toBase64(file.nonce), sealedKey: toBase64(file.sealedKey) }
-  return copied(Buffer.from(`${JSON.stringify(members)}\n`, 'utf8'))
+  return copyOf(Buffer.from(`${JSON.stringify(members)}\n`, 'utf8'))
 }
 
 const malformed = (): IdentityError =>
@@ -90,7 +90,7 @@ const malformed = (): IdentityError =>
 
 function bytesOf(value: unknown): Uint8Array<ArrayBuffer> {
   if (typeof value !== 'string') throw malformed()
-  return copied(Buffer.from(value, 'base64'))
+  return copyOf(Buffer.from(value, 'base64'))
 }
 
 function parsed(text: string): Record<string, unknown> {
@@ -188,7 +188,7 @@ export interface FileKey {
 export function sealKeyFile(content: KeyFileContent, key: FileKey, random: RandomSource): Uint8Array<ArrayBuffer> {
   checkContent(content, key.wrapperId)
   const { certificateChain, trustBundle } = content
-  const companion = Object.fromEntries(Object.entries(content.companion).map(([name, bytes]) => [name, copied(bytes)]))
+  const companion = Object.fromEntries(Object.entries(content.companion).map(([name, bytes]) => [name, copyOf(bytes)]))
   const header: Header = {
     wrapperId: key.wrapperId,
     wrappedFileKey: key.wrapped,
@@ -199,9 +199,9 @@ export function sealKeyFile(content: KeyFileContent, key: FileKey, random: Rando
   const associated = associatedData(header)
   // A restored virtual machine repeats the file key and the random bytes, so the nonce also depends on the content.
   const hash = createHmac('sha256', random.bytes(NONCE_BYTES)).update(associated).update(content.privateKey)
-  const nonce = copied(hash.digest().subarray(0, NONCE_BYTES))
+  const nonce = copyOf(hash.digest().subarray(0, NONCE_BYTES))
   const cipher = createCipheriv(CIPHER, key.clear, nonce, { authTagLength: TAG_BYTES }).setAAD(associated)
-  const sealedKey = copied(Buffer.concat([cipher.update(content.privateKey), cipher.final(), cipher.getAuthTag()]))
+  const sealedKey = copyOf(Buffer.concat([cipher.update(content.privateKey), cipher.final(), cipher.getAuthTag()]))
   const bytes = encodeKeyFile({ ...header, nonce, sealedKey })
   if (bytes.length > MAX_KEY_FILE_BYTES)
     throw new RangeError(
@@ -221,7 +221,7 @@ export function openSealedKeyFile(file: SealedKeyFile, clear: Uint8Array): KeyFi
   const plain = decipher.update(body)
   try {
     decipher.final()
-    return { privateKey: copied(plain), certificateChain, trustBundle, companion }
+    return { privateKey: copyOf(plain), certificateChain, trustBundle, companion }
   } catch {
     return null
   } finally {

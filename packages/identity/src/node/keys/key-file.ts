@@ -1,5 +1,8 @@
 // Reads and writes the file with a node's private key. It refuses a file or a directory that other users could change.
 // `key-file-codec.ts` has the format.
+//
+// Each save encrypts the private key with a new random file key. A wrapper encrypts that file key in turn, for example
+// with an unlock key. A file is locked unless its wrapper is `clearWrapper`, and "sealed" means still encrypted.
 
 import { dirname } from 'node:path'
 import {
@@ -149,12 +152,14 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
   try {
     return decodeKeyFile(storedFile.bytes)
   } catch (error) {
+    // If a tool has converted the file, such as its line ends, the message says so.
     const problem = errorCodeOf(error) === 'KEY_FILE_MALFORMED' ? describeConversion(storedFile.bytes) : null
     throw problem === null ? error : new IdentityError('KEY_FILE_MALFORMED', `the key file ${problem}`)
   }
 }
 
 async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
+  // `clear` means that the caller has no key, and expects a file without a lock.
   const clear = wrapper.id === CLEAR_WRAPPER_ID
   if (clear && file.wrapperId !== CLEAR_WRAPPER_ID) {
     throw new IdentityError(
@@ -163,8 +168,8 @@ async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileCo
     )
   }
   // A caller that supplies a key expects a file that this key protects, so an unencrypted file is refused.
-  const wrapped = clear === (file.wrapperId === CLEAR_WRAPPER_ID)
-  const key = wrapped ? await wrapper.unwrap(file.wrappedFileKey) : null
+  const fitsWrapper = clear === (file.wrapperId === CLEAR_WRAPPER_ID)
+  const key = fitsWrapper ? await wrapper.unwrap(file.wrappedFileKey) : null
   const content = key?.length === FILE_KEY_BYTES ? openSealedKeyFile(file, key) : null
   key?.fill(0)
   if (content !== null) return content
@@ -191,7 +196,7 @@ function checkKeyPair({ privateKey, certificateChain }: KeyFileContent): void {
   }
 }
 
-async function sealed(content: KeyFileContent, wrapper: KeyWrapper, random: RandomSource): Promise<Uint8Array> {
+async function encrypt(content: KeyFileContent, wrapper: KeyWrapper, random: RandomSource): Promise<Uint8Array> {
   const clear = random.bytes(FILE_KEY_BYTES)
   try {
     const wrapped = await wrapper.wrap(clear)
@@ -250,8 +255,8 @@ export async function openKeyFile(
   }
   const save = async (content: KeyFileContent, wrapper: KeyWrapper, isNewLock = false): Promise<void> => {
     checkKeyPair(content)
-    const bytes = await sealed(content, wrapper, random)
-    // A KMS may allow encryption only. Neither key would then open the file.
+    const bytes = await encrypt(content, wrapper, random)
+    // A new lock is tried before it replaces the file. A KMS may allow encryption only, and no key would then open it.
     if (isNewLock && wrapper.isPublic !== true) (await open(decodeKeyFile(bytes), wrapper)).privateKey.fill(0)
     await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
       throw writeFailed(error)

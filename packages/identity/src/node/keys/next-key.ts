@@ -73,6 +73,7 @@ export function createPendingKeyStore({
   own: currentCredentials,
 }: PendingKeyStoreOptions): PendingKeyStore {
   let currentKey = copyData(savedKey)
+  // Callers get only copies of the key, through `lend`. The caller's own object serves as the first copy.
   if (currentKey !== null && savedKey !== null) lend(currentKey, savedKey)
   let mustKeepKey = false
   const drop = (): void => {

@@ -21,10 +21,11 @@ export function publicKeyInput({ keyType, publicKey }: VerificationKey): KeyObje
     const x = base64url(publicKey.subarray(publicKey.length - ED25519_BYTES))
     return { key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' }
   }
-  const [crv, size] = CURVES[keyType]
-  const at = publicKey.length - 2 * size
-  const x = base64url(publicKey.subarray(at, at + size))
-  const y = base64url(publicKey.subarray(at + size))
+  const [crv, coordinateBytes] = CURVES[keyType]
+  // The DER of an ECDSA key ends with its two coordinates.
+  const xOffset = publicKey.length - 2 * coordinateBytes
+  const x = base64url(publicKey.subarray(xOffset, xOffset + coordinateBytes))
+  const y = base64url(publicKey.subarray(xOffset + coordinateBytes))
   return { key: { kty: 'EC', crv, x, y }, format: 'jwk' }
 }
 
@@ -44,9 +45,9 @@ const VERIFYING: webcrypto.KeyUsage[] = ['verify']
  * @returns A promise that needs no background work, because Web Crypto imports the key synchronously.
  */
 export async function importPoint(keyType: keyof typeof CURVES, publicKey: Uint8Array): Promise<KeyObject> {
-  const [namedCurve, size] = CURVES[keyType]
+  const [namedCurve, coordinateBytes] = CURVES[keyType]
   // The point is copied, because Web Crypto does not accept shared memory.
-  const point = publicKey.slice(publicKey.length - 2 * size - 1)
+  const point = publicKey.slice(publicKey.length - 2 * coordinateBytes - 1)
   const algorithm = { name: 'ECDSA', namedCurve }
   return KeyObject.from(await webcrypto.subtle.importKey('raw', point, algorithm, true, VERIFYING))
 }

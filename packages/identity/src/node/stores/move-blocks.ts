@@ -25,11 +25,12 @@ import type { MoveBlocksOptions } from '@leastwise/base/node'
  * ```
  */
 export async function moveBlocks(options: MoveBlocksOptions): Promise<void> {
-  const [own, wipe] = copyWithKeys(options)
+  // The unlock key is copied before the first `await`, and the copy is wiped at the end.
+  const [ownOptions, wipe] = copyWithKeys(options)
   try {
     const { runMove } = await import('@leastwise/base/node/move')
     const { IdentityError } = await import('../../internal.ts')
-    await runMove(own, IdentityError)
+    await runMove(ownOptions, IdentityError)
   } finally {
     wipe()
   }

@@ -1,3 +1,5 @@
+// Opens the TLS connections of a machine that has no valid certificate, for the clients of `fetch` and gRPC.
+
 import { connect, createSecureContext } from 'node:tls'
 import { HANDSHAKE_TIMEOUT_MS } from './hot-tls.ts'
 import type { Dialer } from './hot-tls-types.ts'
@@ -11,19 +13,22 @@ import { anonymousContextOptions, clientChecks } from './tls-options.ts'
  * Its settings never change, so it drains no connection.
  */
 export function createAnonymousDialer(trustBundle: string, trust: ManagerTrust = {}): Dialer {
+  // A client without a certificate knows a manager by the name `swarm-ca`.
   const options = anonymousContextOptions(trustBundle, 'swarm-ca', trust)
   return {
-    dial: ({ servername, protocols, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS, ...where }) => {
+    dial: ({ servername, protocols, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS, ...target }) => {
       const socket = connect({
-        ...where,
+        ...target,
         ...clientChecks(servername, protocols),
-        secureContext: createSecureContext(withSettings(options, contextSettingsOf(where))),
+        secureContext: createSecureContext(withSettings(options, contextSettingsOf(target))),
+        // The caller's check runs after ours, and cannot replace it.
         checkServerIdentity: (host, certificate) =>
-          options.checkServerIdentity?.(host, certificate) ?? where.checkServerIdentity?.(host, certificate),
+          options.checkServerIdentity?.(host, certificate) ?? target.checkServerIdentity?.(host, certificate),
       })
       return secureWithin(handshakeTimeoutMs, socket)
     },
     clientOptions: (servername, protocols) => ({ ...options, ...clientChecks(servername, protocols) }),
+    // These two would report a new certificate, which this client never gets.
     finishWith: () => undefined,
     follow: () => () => undefined,
   }

@@ -13,6 +13,7 @@ export interface Attendance {
    * connection.
    */
   readonly arrived: (socket: TLSSocket) => boolean
+  /** Registers the function that closes this connection after its requests. A later call replaces it. */
   readonly finishWith: (socket: TLSSocket, finish: () => void) => void
 }
 
@@ -41,7 +42,7 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
     finishWith(socket, () => {
       drainingSockets.add(socket)
       const response = responses.get(socket)
-      if (response !== undefined) lastResponse(response)
+      if (response !== undefined) closeAfter(response)
     })
   }
   // Node emits `session` during `secureConnection`, so the session belongs to the latest socket. `session.socket`
@@ -62,7 +63,7 @@ export function attendServer(server: Server, { arrived, finishWith }: Attendance
     const { socket, headers } = request
     mendHost(headers, 'host')
     responses.set(socket, response)
-    if (drainingSockets.has(socket)) lastResponse(response)
+    if (drainingSockets.has(socket)) closeAfter(response)
   }
 
   server.prependListener('secureConnection', onConnection)
@@ -94,6 +95,6 @@ function mendHost(headers: IncomingHttpHeaders, name: ':authority' | 'host'): vo
 }
 
 /** Closes the connection after this response (`Connection: close`). It has no effect if the headers were sent. */
-const lastResponse = (response: ServerResponse): void => {
+const closeAfter = (response: ServerResponse): void => {
   if (!response.headersSent) response.shouldKeepAlive = false
 }

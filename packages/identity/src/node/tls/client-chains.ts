@@ -18,10 +18,12 @@ export function keepClientChains(roots: () => readonly Certificate[]): ClientCha
   const watchSocket: ClientChains['watchSocket'] = (socket) => {
     if (watched.has(socket)) return
     watched.add(socket)
-    socket.prependOnceListener('secure', () => readClientChain(socket, roots().length === 1 ? roots()[0] : undefined))
+    // Node emits `secure` just before `secureConnection`. With only one root, the chain can be read more quickly.
+    const onlyRoot = (): Certificate | undefined => (roots().length === 1 ? roots()[0] : undefined)
+    socket.prependOnceListener('secure', () => readClientChain(socket, onlyRoot()))
   }
   function onKeyLine(this: Server, line: Buffer, socket: TLSSocket): void {
-    // The line has a session key. The host may log it, with a listener of its own or with `--tls-keylog`.
+    // The line has a session key, so it is wiped, unless the host logs it with a listener or with `--tls-keylog`.
     if (this.listenerCount('keylog') === 1 && socket.listenerCount('keylog') <= 1) line.fill(0)
     watchSocket(socket)
   }

@@ -15,14 +15,17 @@ const MAX_ROUNDS = 4
 /** Holds back the events of an emitter for which `isHeld` is true. Returns a function that emits the held events. */
 function holdEvents(emitter: EventEmitter, isHeld: (event: string | symbol, first: unknown) => boolean): () => void {
   const emit = emitter.emit.bind(emitter)
-  const held: [string | symbol, ...unknown[]][] = []
-  emitter.emit = (event: string | symbol, ...facts: unknown[]) =>
-    isHeld(event, facts[0]) ? held.push([event, ...facts]) > 0 : emit(event, ...facts)
+  const heldEvents: [string | symbol, ...unknown[]][] = []
+  emitter.emit = (event: string | symbol, ...values: unknown[]) => {
+    if (!isHeld(event, values[0])) return emit(event, ...values)
+    heldEvents.push([event, ...values])
+    return true
+  }
   return () => {
     emitter.emit = emit
     // The client may have reset the stream meanwhile, and a handler cannot answer it then.
-    for (const [event, ...facts] of held.splice(0))
-      if (event !== 'stream' || !(facts[0] as ServerHttp2Stream).destroyed) emit(event, ...facts)
+    for (const [event, ...values] of heldEvents.splice(0))
+      if (event !== 'stream' || !(values[0] as ServerHttp2Stream).destroyed) emit(event, ...values)
   }
 }
 
@@ -36,34 +39,36 @@ function holdEvents(emitter: EventEmitter, isHeld: (event: string | symbol, firs
  */
 export function drainSession(session: ServerHttp2Session): void {
   if (session.destroyed || session.closed) return
-  const streams: (() => void)[] = []
+  const releasesOfStreams: (() => void)[] = []
+  // Each new request is hidden from the server's handlers, with all its own events, until `close` releases it.
   const releaseSession = holdEvents(session, (event, stream) => {
     if (event !== 'stream') return false
-    streams.push(holdEvents((stream as ServerHttp2Stream).on('error', ignore), () => true))
-    if (streams.length === 1) {
-      late.refresh()
+    releasesOfStreams.push(holdEvents((stream as ServerHttp2Stream).on('error', ignore), () => true))
+    if (releasesOfStreams.length === 1) {
+      waitTimer.refresh()
       awaitQuiet(1)
     }
     return true
   })
   const close = (): void => {
-    clearTimeout(late)
+    clearTimeout(waitTimer)
     session.close()
     releaseSession()
-    for (const release of streams.splice(0)) release()
+    for (const release of releasesOfStreams.splice(0)) release()
   }
+  /** Closes the session after a ping during which no further request has arrived. */
   const awaitQuiet = (round: number): void => {
     if (session.destroyed || session.closed) return
-    const before = streams.length
+    const countBeforePing = releasesOfStreams.length
     session.ping(NOTICE, () => {
       // The check is deferred, because requests may follow the ping's answer in the same packet.
       setImmediate(() => {
-        if (streams.length === before || round === MAX_ROUNDS) close()
+        if (releasesOfStreams.length === countBeforePing || round === MAX_ROUNDS) close()
         else awaitQuiet(round + 1)
       })
     })
   }
-  const late = setTimeout(close, LONGEST_WAIT_MS).unref()
+  const waitTimer = setTimeout(close, LONGEST_WAIT_MS).unref()
   session.once('close', close)
   session.ping(NOTICE, ignore)
 }

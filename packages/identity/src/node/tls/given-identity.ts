@@ -14,6 +14,7 @@ export interface TlsIdentityInput {
   readonly trustBundle: CertificatesInput
 }
 
+/** Certificates that are in canonical PEM already. */
 const TIDY = /^(?:-----BEGIN CERTIFICATE-----\n(?:[A-Za-z0-9+/=]{1,64}\n){1,256}-----END CERTIFICATE-----\n){1,16}$/
 
 /** TLS reads a block with trust settings, and skips one that is commented out. `pemInFile` would do the opposite. */
@@ -29,6 +30,7 @@ export function pemForTls(certificates: CertificatesInput): string {
   const file = fileOf(input)
   const text = typeof file === 'string' ? file : decodeText(file)
   try {
+    // Such a text goes to TLS unchanged, and so does one that cannot be read, so that TLS decides what it trusts.
     return READ_DIFFERENTLY.test(text) && !isLongDer(file) ? text : pemInFile('certificate', file)
   } catch {
     return text

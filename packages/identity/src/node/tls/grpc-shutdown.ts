@@ -27,18 +27,18 @@ async function waitForClose(sockets: readonly TLSSocket[]): Promise<void> {
 export function followShutdown(service: GrpcShutdown, server: Server): void {
   const { tryShutdown, forceShutdown } = service
   if (tryShutdown === undefined || forceShutdown === undefined) return
-  const open = new Set<TLSSocket>()
+  const openSockets = new Set<TLSSocket>()
   let isShutDown = false
   server.on('listening', () => {
     isShutDown = false
   })
   server.on('secureConnection', (socket) => {
     if (isShutDown) socket.destroy()
-    else open.add(socket.once('close', () => open.delete(socket)))
+    else openSockets.add(socket.once('close', () => openSockets.delete(socket)))
   })
   service.tryShutdown = (done) => {
     isShutDown = true
-    const closed = waitForClose([...open])
+    const closed = waitForClose([...openSockets])
     tryShutdown.call(service, (error) => void closed.then(() => done(error)))
   }
   service.forceShutdown = () => {

@@ -1,4 +1,7 @@
 // A gRPC channel that follows the renewals of a certificate. A `HotTls` holds the current certificate and roots.
+//
+// The host gets one stable channel, which forwards each call to an inner channel. That one is replaced after a renewal,
+// and when one of its connections is asked to close.
 
 import type { Socket } from 'node:net'
 import { createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
@@ -20,7 +23,7 @@ export interface GrpcChannel {
 }
 
 /** A channel, and how many of its calls have not ended. */
-interface Opened<Channel extends GrpcChannel> {
+interface InnerChannel<Channel extends GrpcChannel> {
   readonly channel: Channel
   calls: number
 }
@@ -71,11 +74,13 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
   const { target, servername = 'swarm-manager', channel = {} } = copySettings(options)
   // Only the built-in handshake calls this check. That handshake would skip the checks of `hot`, so it has to fail.
   const verify = { checkServerIdentity: () => new Error('this version of @grpc/grpc-js is not supported') }
-  const open = (): Opened<Channel> => {
+  const open = (): InnerChannel<Channel> => {
     // Each channel has a context of its own, because equal credentials would share connections.
-    const made = grpc.credentials.createFromSecureContext(createSecureContext(hot.clientOptions(servername)), verify)
-    replaceGrpcHandshake(made, async (plain) => {
-      const socket = await secure(hot, plain, servername)
+    const context = createSecureContext(hot.clientOptions(servername))
+    const credentials = grpc.credentials.createFromSecureContext(context, verify)
+    // Our own handshake replaces that of gRPC, so that `hot` checks and tracks the connection.
+    replaceGrpcHandshake(credentials, async (tcpSocket) => {
+      const socket = await secure(hot, tcpSocket, servername)
       const replace = (): void => {
         if (isOpen && current === opened) swap()
       }
@@ -83,28 +88,28 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
       onGrpcSession(socket, (session) => onDrainNotice(session, replace))
       return { socket, secure: true }
     })
-    const opened = { channel: new grpc.Channel(target, made as never, channel as never), calls: 0 }
+    const opened = { channel: new grpc.Channel(target, credentials as never, channel as never), calls: 0 }
     return opened
   }
   let isOpen = true
   let current = open()
-  const former = new Set<Opened<Channel>>()
+  const formerChannels = new Set<InnerChannel<Channel>>()
   // A former channel is closed only after its last call, because closing would fail calls that wait for a connection.
-  const closeFormer = (opened: Opened<Channel>): void => {
-    if (former.delete(opened)) closeChannel(opened)
+  const closeFormer = (opened: InnerChannel<Channel>): void => {
+    if (formerChannels.delete(opened)) closeChannel(opened)
   }
   const swap = (): void => {
-    const before = current
+    const replaced = current
     current = open()
-    former.add(before)
-    if (before.calls === 0) closeFormer(before)
+    formerChannels.add(replaced)
+    if (replaced.calls === 0) closeFormer(replaced)
   }
-  const leave = hot.follow({ swap })
-  const followed: GrpcChannel = {
+  const stopFollowing = hot.follow({ swap })
+  const stableChannel: GrpcChannel = {
     close: () => {
       isOpen = false
-      leave()
-      for (const opened of former) closeFormer(opened)
+      stopFollowing()
+      for (const opened of formerChannels) closeFormer(opened)
       closeChannel(current)
     },
     getTarget: () => current.channel.getTarget(),
@@ -124,20 +129,20 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
       return call
     },
   }
-  return followed as Channel
+  return stableChannel as Channel
 }
 
 /** A channel that closes in the turn of its first call still connects in the next turn, and would stay connected. */
-function closeChannel({ channel }: Opened<GrpcChannel>): void {
+function closeChannel({ channel }: InnerChannel<GrpcChannel>): void {
   channel.close()
   setImmediate(() => channel.close())
 }
 
 const secure = async (hot: Dialer, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
   await new Promise((resolve, reject) => {
-    const made = hot.dial({ socket, servername })
-    whenAdmitted(made, (error) => {
-      if (error === null) resolve(made)
+    const tlsSocket = hot.dial({ socket, servername })
+    whenAdmitted(tlsSocket, (error) => {
+      if (error === null) resolve(tlsSocket)
       else reject(error)
     })
   })

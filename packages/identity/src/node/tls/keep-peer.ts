@@ -14,8 +14,8 @@ export function keepPeer<Peer>(peer: Peer): () => Peer {
   const provenValues = PROVEN.map((name) => fields[name])
   return () => {
     let provenPeer = peer
-    for (const [at, name] of PROVEN.entries())
-      if (fields[name] !== provenValues[at]) provenPeer = { ...provenPeer, [name]: provenValues[at] }
+    for (const [index, name] of PROVEN.entries())
+      if (fields[name] !== provenValues[index]) provenPeer = { ...provenPeer, [name]: provenValues[index] }
     // A host may demote its peer in place.
     return provenPeer !== peer && fields['role'] === 'worker' ? { ...provenPeer, role: 'worker' } : provenPeer
   }

@@ -16,15 +16,15 @@ export function withCurrentCertificate<Options extends object>(
   options: Options,
   current: () => { readonly cert?: unknown; readonly key?: unknown } | null,
 ): Options & Readonly<Record<Part, string>> {
-  const visible = { enumerable: true, configurable: true }
+  const enumerableField = { enumerable: true, configurable: true }
   const read = (part: Part): unknown => current()?.[part] ?? ''
-  const getterOf = (part: Part): PropertyDescriptor => ({ ...visible, get: () => read(part) })
+  const getterOf = (part: Part): PropertyDescriptor => ({ ...enumerableField, get: () => read(part) })
   const setterOf = (part: Part): PropertyDescriptor => ({
     set(this: object, value: unknown) {
-      // A program may put another certificate into its clone.
-      const next =
-        value === read(part) ? { ...getterOf(part), ...setterOf(part) } : { ...visible, value, writable: true }
-      Object.defineProperty(this, part, next)
+      // A clone that gets the current value becomes live too. Any other value is the program's own, and stays fixed.
+      const descriptor =
+        value === read(part) ? { ...getterOf(part), ...setterOf(part) } : { ...enumerableField, value, writable: true }
+      Object.defineProperty(this, part, descriptor)
     },
   })
   const prototype = Object.defineProperties(

@@ -1,3 +1,5 @@
+// The time limit for the TLS handshake of a client.
+
 import type { TLSSocket } from 'node:tls'
 import { LONGEST_TIMER_MS } from '@leastwise/base/node'
 
@@ -6,12 +8,12 @@ import { LONGEST_TIMER_MS } from '@leastwise/base/node'
  * for clients. So a server that accepts the connection and stays silent would block its requests for ever.
  */
 export function secureWithin(limitMs: number, socket: TLSSocket): TLSSocket {
-  const end = (): void => {
+  const timeOut = (): void => {
     socket.destroy(Object.assign(new Error(`no TLS handshake within ${limitMs} ms`), { code: 'ETIMEDOUT' }))
   }
-  const late = setTimeout(end, Math.min(limitMs, LONGEST_TIMER_MS)).unref()
-  const settled = (): void => {
-    clearTimeout(late)
+  const timer = setTimeout(timeOut, Math.min(limitMs, LONGEST_TIMER_MS)).unref()
+  const stopTimer = (): void => {
+    clearTimeout(timer)
   }
-  return socket.once('secureConnect', settled).once('close', settled)
+  return socket.once('secureConnect', stopTimer).once('close', stopTimer)
 }

@@ -1,4 +1,6 @@
 // Creates the agents of `undici` with which `fetch` uses the current certificate of an identity.
+//
+// `hot` opens the TLS connections with that certificate.
 
 import { checkClientSettings, copySettings } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
@@ -57,7 +59,7 @@ export function createUndiciAgents(
   servername: ManagerServerName,
   ended: () => Error | null = () => null,
 ): UndiciAgents {
-  const shared = new WeakMap<object, SharedDispatcher>()
+  const sharedByModule = new WeakMap<object, SharedDispatcher>()
 
   const create = <Dispatcher extends ClosableDispatcher>(
     undici: UndiciModule<Dispatcher>,
@@ -89,10 +91,10 @@ export function createUndiciAgents(
       checkClientSettings(call, 'options', options)
       return create(undici, copySettings(options))
     }
-    const known = shared.get(undici)
-    const isUsable = known !== undefined && known.closed !== true && known.destroyed !== true
-    const dispatcher = isUsable ? known : create(undici, {})
-    shared.set(undici, dispatcher)
+    const sharedAgent = sharedByModule.get(undici)
+    const isUsable = sharedAgent !== undefined && sharedAgent.closed !== true && sharedAgent.destroyed !== true
+    const dispatcher = isUsable ? sharedAgent : create(undici, {})
+    sharedByModule.set(undici, dispatcher)
     return dispatcher as InstanceType<typeof undici.Agent>
   }
 }

@@ -1,3 +1,5 @@
+// Waits for the outcome of a client's TLS handshake. The checks of the server run inside that handshake.
+
 import type { TLSSocket } from 'node:tls'
 import { IdentityError } from '../../errors.ts'
 
@@ -6,10 +8,10 @@ import { IdentityError } from '../../errors.ts'
  * the connection fails first.
  */
 export function whenAdmitted(socket: TLSSocket, callback: (error: Error | null) => void): void {
-  let done = false
+  let hasSettled = false
   const settle = (error: Error | null): void => {
-    if (!done) callback(error)
-    done = true
+    if (!hasSettled) callback(error)
+    hasSettled = true
   }
   socket.once('secureConnect', () => {
     settle(null)

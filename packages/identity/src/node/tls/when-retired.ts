@@ -9,5 +9,6 @@ import type { Dialer } from './hot-tls-types.ts'
  */
 export function whenRetired(hot: Dialer, socket: TLSSocket, retire: () => void): void {
   hot.finishWith(socket, retire)
+  // `follow` calls `swap` after each new certificate. It returns the function that ends this, which runs at `close`.
   socket.once('close', hot.follow({ swap: retire }))
 }

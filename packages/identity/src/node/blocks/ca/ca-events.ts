@@ -1,6 +1,9 @@
 // The stored events of `openCa`. They feed the state machines that a manager has too: `clusterAuthority`, `membership`
 // and `evictionBook`. `evolveCa` applies one event, and must never refuse it, because it is stored already.
 // `snapshotOfCa` drops the nodes that expired long ago, but never an evicted id.
+//
+// The book holds the evictions that the signed lists still name. An event keeps its stored field names for ever, so
+// some comments say what an older release does with a field.
 
 import { parseCertificate } from '../../../certificate/certificate.ts'
 import type { ClusterId, NodeId, Role } from '../../../certificate/node-identity.ts'
@@ -134,6 +137,7 @@ export const isNeedless = ({ reason, at, until }: Eviction): boolean =>
 
 /** Applies an event of the membership, and evicts the certificates that the event withdraws. */
 function withMembership(state: CaState, event: MembershipEvent, at: number): CaState {
+  // An eviction lasts a margin beyond its certificate. A certificate that has already expired needs none.
   const withdrawals = evictionsFrom(state.members, event, at).filter(
     ({ until }) => until - EVICTION_MARGIN_MS >= state.storedTime,
   )
@@ -142,6 +146,7 @@ function withMembership(state: CaState, event: MembershipEvent, at: number): CaS
   return addBeyondLimit(nextState.book, withdrawals).reduce(evolveCa, nextState)
 }
 
+/** `membership` expects two events, a request and then its certificate. Both follow from this one stored event. */
 function withCertificate(state: CaState, event: CertificateIssued): CaState {
   const { nodeId, role, serial, notAfter, at, request: summary = '', chain: certificate = '' } = event
   const origin = { at: event.admittedAt ?? at, ...(event.tokenId === undefined ? {} : { tokenId: event.tokenId }) }
@@ -150,6 +155,7 @@ function withCertificate(state: CaState, event: CertificateIssued): CaState {
   return withMembership({ ...state, members }, recorded, at)
 }
 
+/** The eviction list carries the roots. So it gets a new number at the start and at the end of a rotation. */
 function withRotationEvent(state: CaState, event: RotationEvent): CaState {
   const nextState = { ...state, authority: clusterAuthority.evolve(state.authority, event) }
   if (event.type === 'rotation-started') return { ...nextState, listNumber: state.listNumber + 1 }
@@ -216,6 +222,7 @@ function eventsOfNode(node: NodeRecord, storedTime: number): readonly CaEvent[] 
     ({ serial, notAfter }) => serial === node.serial || notAfter + EVICTION_MARGIN_MS >= storedTime,
   )
   if ((node.latestNotAfter ?? 0) + EVICTION_MARGIN_MS < storedTime) return []
+  // After a `setRole`, the certificates alone would lose the role, so the whole record is stored.
   if (node.roleEpoch > 0) return [{ type: 'node-restored', node }]
   return certificates.map(({ serial, notAfter, at = admittedAt }, index) => ({
     ...({ type: 'certificate-issued', nodeId, role, serial, notAfter, at } as const),

@@ -1,4 +1,5 @@
-// Certificates for host names. The CA stores nothing about them, so they cannot be revoked.
+// Signs TLS server certificates for DNS names and IP addresses: for the host program (`ca.signHost`), and for a node
+// that the option `hosts` gives names to. The CA stores nothing about them, so they cannot be revoked.
 
 import { checkOption, checkOptions } from '@leastwise/base'
 import { type Emit, systemDigest, systemRandom } from '@leastwise/base/node'
@@ -39,6 +40,7 @@ export interface HostSigning extends Pick<OpenCa, 'signHost'> {
 /** Refuses an evicted node, a certificate with a former role, and one that the thief of a root may have made. */
 function checkRequester(state: CaState, requester: Requester, csr: Csr, times: CaTimes): void {
   const { role } = knownNode(state.members, requester.nodeId)
+  // Only a peer has a serial number. The identity of this process needs no proof.
   if ('serial' in requester) checkExposedPeer(state, requester, csr, times)
   // `peerOf()` admits a certificate that a change of role has withdrawn, so that its node can renew.
   if (role !== requester.role)
@@ -48,7 +50,9 @@ function checkRequester(state: CaState, requester: Requester, csr: Csr, times: C
 /** A node's chain has the cross-signed root until its next renewal. Clients with the old root get that time too. */
 function crossSignedFor(state: CaState, requester?: Requester): string {
   const chain = (requester && knownNode(state.members, requester.nodeId).certificate) ?? ''
-  return targetOf(state)?.crossSigned ?? (chain && formatCertificateChain(parseCertificateChain(chain).slice(1)))
+  const ofRunningRotation = targetOf(state)?.crossSigned
+  // Without a rotation, these are the certificates behind the node's own, if there are any.
+  return ofRunningRotation ?? (chain && formatCertificateChain(parseCertificateChain(chain).slice(1)))
 }
 
 export function createHostSigning(
@@ -57,6 +61,7 @@ export function createHostSigning(
   options: Pick<CaOptions, 'hosts' | 'rsa'>,
   emit: Emit | undefined,
 ): HostSigning {
+  /** The certificate ends with the root and at `endsBy` at the latest, but has at least the shortest lifetime. */
   const issue = async (state: CaState, csr: Csr, grant: HostGrant, endsBy = Infinity): Promise<Certificate> => {
     const { local } = await issuers.forRoot(state, issuingRootOf(state))
     if (local === null)

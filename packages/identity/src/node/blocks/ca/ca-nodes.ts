@@ -1,5 +1,7 @@
 // The decisions of `openCa` about its nodes: who gets a certificate, with which role and zone, and what an eviction or
 // a change of role revokes. An evicted id never gets a certificate again. These functions store nothing.
+//
+// A node's `roleEpoch` counts its changes of role. The book holds the evictions that the signed lists still name.
 
 import { withoutPrototype } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
@@ -90,6 +92,7 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   const { nodeId, role, summary } = wanted
   const { now } = times
   if (isEvicted(state.members, nodeId)) throw evictedNode()
+  // A renewal and a join each bring a further check of their own.
   const mustRepeat = wanted.check?.(state, times)
   const node = nodeOf(state.members, nodeId)
   if (node === null || !isRemembered(node, times)) return { role, zone: wanted.zone, repeated: null }
@@ -117,6 +120,8 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
   return { ...roleAndZone, repeated: null }
 }
 
+/** With this added, `wholeSeconds` rounds up. */
+const ROUND_UP_MS = 999
 const wholeSeconds = (ms: number): number => Math.floor(ms / 1000) * 1000
 
 /**
@@ -139,8 +144,9 @@ export function decideEviction(
   const at = wholeSeconds(now)
   const reason = 'privilege-withdrawn'
   // The eviction must outlast each certificate of the node, also one that was just issued and is missing here.
-  const unrecordedExpiry = Math.max(now, state.storedTime) + lifetimeMs + 999
+  const unrecordedExpiry = Math.max(now, state.storedTime) + lifetimeMs + ROUND_UP_MS
   const lastExpiry = wholeSeconds(Math.max(unrecordedExpiry, node?.latestNotAfter ?? 0))
+  // The entry for the node refuses it at each machine. The entries for its certificates are for the CRL.
   const evictions: Eviction[] = [
     { kind: 'node', nodeId, reason, at, until: lastExpiry + EVICTION_MARGIN_MS },
     ...ofCertificates(certificates, reason, at),

@@ -40,6 +40,7 @@ export interface CaPublisher {
   readonly crl: (lifetimeMs: number) => Promise<string>
 }
 
+/** Returns what the list says in this state. It has roots only from the first rotation on. */
 function listedIn(state: CaState): Listed {
   const target = targetOf(state)
   const hasRotated = target !== null || state.formerRoots.length > 0
@@ -49,6 +50,7 @@ function listedIn(state: CaState): Listed {
 
 /** Returns `ca.crl`. During a rotation, its result has a CRL of each root. */
 function createCrlSigning(log: CaLog, issuers: Issuers): CaPublisher['crl'] {
+  // Each CRL needs a higher number than the last, also if that number could not be stored.
   let lastNumber = 0
   return async (lifetimeMs) => {
     let number = 0
@@ -68,6 +70,7 @@ function createCrlSigning(log: CaLog, issuers: Issuers): CaPublisher['crl'] {
     const terms = { number, thisUpdate: now - SKEW_TOLERANCE_MS, nextUpdate: now + lifetimeMs }
     const crls = state.roots.map(async ({ certificate }) => {
       const { local: authority } = await issuers.forRoot(state, certificate)
+      // An external CA has the key of this root, and publishes its own CRL.
       if (authority === null) return ''
       return (await createCrl(authority, evictionsIn(state.book), terms)).pem
     })
@@ -96,12 +99,14 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
     const signer = await signers.signerFor(state, now)
     return Buffer.from(await signList(head, entries, signer)).toString('base64')
   }
+  /** Returns the list for the holder of a mark, and the new mark. The empty mark gets the whole list. */
   const listSince: CaPublisher['since'] = async (heldMark) => {
     const { now } = log.times()
     const step = currentStep()
     if (recentLists?.step !== step || !isReusable(recentLists, now)) recentLists = { step, at: now, byBase: new Map() }
     const { at: signedAt, byBase } = recentLists
     const base = history.baseOf(heldMark, now)
+    // The promise is kept, so that concurrent requests share one signature.
     const list = byBase.get(base) ?? signCurrentList(now, base)
     if (base === undefined || byBase.size < MAX_REUSED) byBase.set(base, list)
     try {

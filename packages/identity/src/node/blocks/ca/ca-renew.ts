@@ -1,6 +1,8 @@
 // `ca.renew` has two kinds of caller. A peer has a valid certificate, which TLS has verified. A returning worker has none,
 // usually because it has expired. It proves by signatures that it holds the key of its last recorded certificate.
 // A manager never returns that way, and a worker only within the grace period.
+//
+// The signatures are key links: with each, a former key of the node has named its next key.
 
 import { checkOption, equalBytes } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
@@ -32,6 +34,7 @@ const MAX_RETURN_SKEW_MS = 3_600_000
 
 /** Returns the grace period, after the check that a manager makes too. */
 export function graceOf({ graceMs = recoveries.initial.graceMs }: Pick<CaOptions, 'graceMs'>): number {
+  // The decider throws for a period that is out of range. Its events are not needed.
   recoveries.decide(recoveries.initial, { type: 'set-recovery-grace', graceMs })
   return graceMs
 }
@@ -54,6 +57,7 @@ interface RenewOptions extends Pick<CaOptions, 'rsa'> {
 export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, options: RenewOptions): Ca['renew'] {
   const { clusterId } = authorityOf(log.state())
 
+  /** Signs for a returning worker, if its key links lead from its last recorded key to the key of the request. */
   const admitReturn = async (csr: Csr, { nodeId, at, keyLinks }: ReturnClaim): Promise<string> => {
     // The sender has no certificate, so the cheapest checks come first.
     if (Math.abs(log.times().now - at) > MAX_RETURN_SKEW_MS)
@@ -95,6 +99,7 @@ export function createRenew(log: CaLog, sign: Sign, restored: RestoreWarning, op
   return async (givenCsr, peerOf) => {
     checkOption('ca.renew', 'peerOf', peerOf, 'a function', TYPES)
     const csr = await parseRequest(givenCsr, options)
+    // A returning worker names itself in the subject of its request. Any other caller must be a peer.
     const claim = returnClaimOf(csr)
     if (claim !== null) return await admitReturn(csr, claim)
     const peer = await copyAnswer(peerOf(), copyGrant)

@@ -22,7 +22,10 @@ export interface RestoreWarning {
   readonly warn: (nodeId: string) => void
 }
 
-/** Returns when a certificate was issued, at the latest. Its times are whole seconds. */
+/**
+ * Returns when a certificate was issued, at the latest. `notBefore` is backdated by up to a fifth of the validity
+ * period, and rounded down to a whole second.
+ */
 const issuedAt = ({ notBefore, notAfter }: ShownToCa): number =>
   notBefore + Math.min(MAX_BACKDATE_MS, (notAfter - notBefore) / 5) + 1000
 

@@ -73,6 +73,9 @@ export function copyRootOptions<Options extends CaRootOptions>(givenOptions: Opt
   return options
 }
 
+/**
+ * Returns a signer for the option `key`, in any of its forms. A private `CryptoKey` takes its public key from `root`.
+ */
 export async function openGivenKey({ key, crypto }: CaRootOptions, root: Certificate | null): Promise<Signer | null> {
   if (key === undefined) return null
   if (isKeyFile(key)) return openSigner(key)
@@ -112,6 +115,7 @@ export function readIntermediates(givenFiles: X509Input | readonly X509Input[]):
       'AUTHORITY_CHAIN_INVALID',
       `external.intermediates has more than ${MAX_CHAIN_CERTIFICATES - 1} intermediates; give only those above the signing key`,
     )
+  // At most two are left. If the first has issued the second, the second is the signing one.
   const [first, second] = chain
   return first && second && equalBytes(second.issuer.der, first.subject.der) ? [second, first] : chain
 }
@@ -138,6 +142,7 @@ export async function prepareRoot(
   }
   const signer = (await openGivenKey(options, givenRoot)) ?? createNodeKey()
   const { pem } = givenRoot ?? (await selfSignedRoot(signer, { now, random: systemRandom, verifier, ...naming }))
+  // This call only checks that the root and the key can issue. Its result is not needed.
   await importAuthority({ chain: [pem], signer, privateKey: null, now, lifetimeMs, verifier })
   const isStored = options.key === undefined || isKeyFile(options.key)
   return {

@@ -2,6 +2,9 @@
 // list, and then confirms the new root. The rotation ends with the last confirmation.
 //
 // A rotation is exposed if the old root's key has leaked, so that its thief can forge certificates.
+//
+// The target is the new root. The old root cross-signs it, so that machines with only the old root accept the new
+// certificates. Each chain that is issued during the rotation ends with that cross-signed copy.
 
 import type { Certificate } from '../../../certificate/certificate.ts'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -61,7 +64,7 @@ export function decideConfirmation(state: CaState, nodeId: string, now: number):
   return decideRotation(authorityOf(state), observeNode(nodeId, rootId, Math.floor(now)))
 }
 
-/** Whether the node's last certificate is from the root that issues now. */
+/** Whether the node's last certificate is from the root that issues now. Without a rotation, each stored one is. */
 export const hasCurrentIssuer = (state: CaState, { certificate }: NodeRecord): boolean =>
   certificate?.endsWith(targetOf(state)?.crossSigned ?? '') === true
 
@@ -69,7 +72,8 @@ export const hasCurrentIssuer = (state: CaState, { certificate }: NodeRecord): b
 export function delaysRotation(state: CaState, node: NodeRecord, { trustedTime }: CaTimes): boolean {
   const { rotation } = authorityOf(state)
   if (!rotation?.target || (node.latestNotAfter ?? 0) < trustedTime) return false
-  return !hasCome(rotation, rotation.target.rootId, progressOf(rotation, node.nodeId))
+  const hasConfirmed = hasCome(rotation, rotation.target.rootId, progressOf(rotation, node.nodeId))
+  return !hasConfirmed
 }
 
 const eventsOfEnd = (state: CaState, at: number): readonly CaEvent[] => [

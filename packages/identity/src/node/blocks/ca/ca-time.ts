@@ -3,6 +3,9 @@
 //
 // A long outage looks like such a jump, so the trusted time then falls behind, and catches up later. The lead is the
 // amount by which the clock is ahead of it. Stored events call the trusted time `past`.
+//
+// For example, a CA stores the time, and starts again after 30 days. Its trusted time goes on from the stored one, with
+// a lead of 30 days. When the CA has run for longer than its longest entry lasts, it adds the lead to the trusted time.
 
 import type { Clock } from '@leastwise/base'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -24,9 +27,12 @@ export function createCaTimes(clock: Clock, readState: () => CaState): () => CaT
     const uptime = performance.now()
     const formerStoredTime = storedTime
     storedTime = readState().storedTime
+    // The uptime does not jump with the clock, so this much time has certainly passed.
     const timeByUptime = lastReading.time + uptime - lastReading.uptime
+    // Only `decideEarlierTime` lowers the stored time. The last reading was then wrong too.
     const wasTakenBack = storedTime < formerStoredTime
     const provenTime = wasTakenBack ? storedTime : Math.max(storedTime, timeByUptime)
+    // This is the clock's time, unless that is twelve hours or more ahead of the proven time.
     const trustedTime = chooseTrustedTime(provenTime, now)
     lastReading = { time: Math.max(trustedTime, provenTime), uptime }
     return { now, trustedTime: Math.floor(trustedTime) }
@@ -53,6 +59,7 @@ export function decideStoredTime(state: CaState, { now, trustedTime }: CaTimes):
   const type = 'counters-raised'
   const leadMs = Math.floor(now) - trustedTime
   if (leadMs < STORE_TIME_EVERY_MS) return { type, past: trustedTime }
+  // `ms` is the lead that was first seen, and `since` is the trusted time at that moment.
   const { ms, since } = state.lead ?? { ms: leadMs, since: trustedTime }
   const hasRunFor = (spanMs: number): boolean => trustedTime - since >= spanMs
   const hasKeptLead = leadMs > ms - STORE_TIME_EVERY_MS

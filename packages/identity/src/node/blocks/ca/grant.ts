@@ -61,6 +61,7 @@ export function copyGrant<Grant>(grant: Grant, knownFields: object = GRANT_FIELD
 export function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
   checkNoInheritedZone()
   checkObject('grant', grant)
+  // `tokens.redeem` gives such an id to the request of an expired node, so that this call refuses it.
   if (typeof grant.nodeId === 'string' && grant.nodeId.startsWith(RENEWAL_ID_PREFIX))
     throw new IdentityError(
       'TOKEN_NOT_FOR_RENEWAL',

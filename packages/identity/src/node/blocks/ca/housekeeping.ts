@@ -1,5 +1,8 @@
-// The events that the CA adds to each commit by itself: it stores the time, drops expired evictions, and ends a root
-// rotation that waits for nobody.
+// The events that the CA adds to each commit by itself. They store the trusted time, drop expired evictions, and end a
+// root rotation that waits for nobody.
+//
+// The book is the CA's record of the evictions that its lists still name. The lead is the amount by which the clock is
+// ahead of the trusted time. A stored lead is shortened here as soon as the clock is set back.
 
 import { evictionBook, evictionsIn, MAX_EVICTIONS } from '../../../eviction/eviction-book.ts'
 import { type CaEvent, type CaState, type CaTimes, evolveCa, isNeedless } from './ca-events.ts'
@@ -14,18 +17,19 @@ const CLEANUP_STEP = MAX_EVICTIONS / 16
 
 /** Returns a decision that drops the needless entries of a large book, such as release 0.7 may have left. */
 function createCleanup(): Decide {
-  let cleanSize = 0
+  // The size of the book when a search last found nothing. It follows a book that shrinks.
+  let sizeAtLastSearch = 0
   return ({ book }, { trustedTime }) => {
-    cleanSize = Math.min(cleanSize, book.size)
-    if (book.size < cleanSize + CLEANUP_STEP) return []
+    sizeAtLastSearch = Math.min(sizeAtLastSearch, book.size)
+    if (book.size < sizeAtLastSearch + CLEANUP_STEP) return []
     for (const eviction of evictionsIn(book))
       if (isNeedless(eviction)) return [{ type: 'ended-forgotten', now: trustedTime, dropsNeedless: true }]
-    cleanSize = book.size
+    sizeAtLastSearch = book.size
     return []
   }
 }
 
-/** Returns a function that adds the due housekeeping to a decision. */
+/** Returns a function that adds the due housekeeping to a decision. `openedAt` is the start time of this CA. */
 export function createHousekeeping(
   openedAt: number,
   readTimes: () => CaTimes,
@@ -44,11 +48,13 @@ export function createHousekeeping(
   }
   return (decide) => (storedState) => {
     const times = readTimes()
-    const chores = decideChores(storedState, times)
-    const state = chores.reduce(evolveCa, storedState)
+    const choreEvents = decideChores(storedState, times)
+    // The caller decides on the state after the chores, because its events are stored after them.
+    const state = choreEvents.reduce(evolveCa, storedState)
     const events = decide(state, times)
+    // The caller's own events may end the wait of a rotation, such as the eviction of the last late node.
     const isRotating = state.authority.phase === 'rotating' || events.some(({ type }) => type === 'rotation-started')
     const rotationEnd = isRotating ? decideRotationEnd(events.reduce(evolveCa, state), times) : []
-    return [...chores, ...events, ...rotationEnd]
+    return [...choreEvents, ...events, ...rotationEnd]
   }
 }

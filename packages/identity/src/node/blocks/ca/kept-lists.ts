@@ -2,8 +2,12 @@
 // its signed eviction lists, but only while they lack no eviction and no root. Without such a list, a failure of the
 // signer fails the request.
 //
-// A step is one version of the list. A machine names its step by a mark, which also has the hour of signing. That step
-// is the base of a continuation, which is a list with only the later entries.
+// The terms, for a machine that holds version 7 of the list while the CA is at version 9:
+// - A step is one version, such as 7.
+// - A mark is the text by which the machine names step 7. It also has the hour in which that list was signed.
+// - The base is the step that the mark names. The machine gets a continuation: only the entries of steps 8 and 9.
+// - Without a known base, it gets the whole list. So the base `undefined` stands for the whole list.
+// - A kept list of either kind is up to date if the CA has added no entry since it was signed.
 
 import { asError } from '@leastwise/base'
 import { emitWarning, waitAtMost } from '@leastwise/base/node'
@@ -18,6 +22,8 @@ const WAIT_MS = 10_000
 const REST_MS = { withList: 60_000, without: 1000 }
 /** A machine chooses the list that it wants continued, so only this many continuations stay in memory. */
 export const MAX_REUSED = 64
+/** This mark names no step, so it asks for the whole list. */
+const NO_MARK = ''
 
 interface MarkedList {
   readonly mark: string
@@ -63,7 +69,7 @@ export function keepLists(
   let lastFailure = { error: undefined as unknown, at: -Infinity }
 
   /** Returns the kept list for this base, if its holder would lack no eviction and no root. */
-  const completeList = (base?: ListStep): MarkedList | undefined => {
+  const upToDateList = (base?: ListStep): MarkedList | undefined => {
     const { now } = current()
     const list = listsByBase.get(base)
     if (list === undefined) return undefined
@@ -73,9 +79,10 @@ export function keepLists(
     const lacksNothing = step !== undefined && history.entries(step).length === 0
     return lacksNothing ? list : undefined
   }
+  /** Returns the kept list if signing again would give the same mark: the same step, in the same hour. */
   const listOfThisHour = (base?: ListStep): MarkedList | undefined => {
     const { step, now } = current()
-    const list = completeList(base)
+    const list = upToDateList(base)
     return list?.mark === markOf(step, now) ? list : undefined
   }
   const dropContinuations = (): void => {
@@ -91,13 +98,14 @@ export function keepLists(
     if (listsByBase.size >= MAX_REUSED) dropContinuations()
     listsByBase.set(base, { ...list, at, turn })
     // A machine that restarts during an outage needs the whole list.
-    if (base !== undefined && listOfThisHour() === undefined) signAndKeep('').catch(() => undefined)
+    if (base !== undefined && listOfThisHour() === undefined) signAndKeep(NO_MARK).catch(() => undefined)
     return list
   }
 
   const since: Since = async (heldMark) => {
     const base = history.baseOf(heldMark, current().now)
-    const fallbackList = (): MarkedList | undefined => completeList(base) ?? completeList()
+    const fallbackList = (): MarkedList | undefined => upToDateList(base) ?? upToDateList()
+    /** Whether the last failure is so recent that the signer is not asked again yet. */
     const isSignerResting = (): boolean => {
       const restMs = fallbackList() === undefined ? REST_MS.without : REST_MS.withList
       return performance.now() - lastFailure.at < restMs
@@ -114,9 +122,10 @@ export function keepLists(
     } catch (error) {
       noteFailure(error)
     }
+    // The signer is resting, or has just failed.
     const list = fallbackList()
     if (list === undefined) throw lastFailure.error
     return list
   }
-  return { since, signWhole: async () => await signAndKeep('') }
+  return { since, signWhole: async () => await signAndKeep(NO_MARK) }
 }

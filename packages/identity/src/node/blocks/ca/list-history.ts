@@ -56,6 +56,7 @@ export const isSignedSince = (mark: string, at: number): boolean => hourIn(mark)
 /** A change replaces one row of the book, so only that row is hashed again. */
 const rowDigests = new WeakMap<object, Uint8Array>()
 
+/** Hashes all that a list says. The book keeps its encoded entries in buckets, which are grouped into rows. */
 function hashOf({ number, book, roots }: Listed): string {
   const listHash = createHash('sha256').update(`${number} ${roots}`)
   for (const row of book.details.rows) {
@@ -89,10 +90,12 @@ function addedEntries(formerBook: EvictionBook, newBook: EvictionBook): readonly
 /** Keeps the newest steps, within both limits. The oldest of them serves only as a base. */
 function withoutOldSteps(steps: readonly ListStep[]): ListStep[] {
   let entryCount = 0
+  // This counts from the newest step back, and stops at the step that exceeds the limit.
   const oldestIndex = steps.findLastIndex((step) => {
     entryCount += step.added.length
     return entryCount > KEPT_ENTRIES
   })
+  // The index is -1 if all steps fit. One step more than `KEPT_LISTS` stays, as the base of the others.
   return steps.slice(Math.max(0, oldestIndex)).slice(-KEPT_LISTS - 1)
 }
 
@@ -111,11 +114,13 @@ export function createListHistory(first: Listed): ListHistory {
       const formerBook = book
       const { number, roots } = listed
       book = listed.book
+      // The book is immutable, so the same object with the same number needs no new hash.
       const hash = book === formerBook && number === currentStep.number ? currentStep.hash : hashOf(listed)
       if (hash === currentStep.hash) return currentStep
       // A number that has not risen belongs to another history.
       const added = number > currentStep.number ? addedEntries(formerBook, book) : null
       currentStep = { number, roots, hash, added: added ?? [] }
+      // If the difference is unknown or too large, no earlier step can be continued, and the history begins again.
       steps = added === null ? [currentStep] : withoutOldSteps([...steps, currentStep])
       return currentStep
     },
@@ -128,6 +133,7 @@ export function createListHistory(first: Listed): ListHistory {
     },
     entries: (base) => {
       const evictions = base === undefined ? allEntriesOf(book) : entriesAfter(base)
+      // The roots travel as entries too. A machine whose base has the same roots needs none.
       const changedRoots =
         base?.roots === currentStep.roots ? [] : encodeListRoots(currentStep.roots).map(encodeEviction)
       return [...evictions, ...changedRoots]

@@ -30,6 +30,7 @@ async function chooseListKey(storedKey: ListKey | null, renew: () => Promise<Lis
   if (isInFirstHalf) return storedKey
   if (now > notAfter) return await renew()
 
+  // The stored key is in its second half, or not valid yet. It stays in use if the renewal fails.
   let newestKey = storedKey
   const renewal = renew().then(
     (newKey) => {
@@ -37,6 +38,7 @@ async function chooseListKey(storedKey: ListKey | null, renew: () => Promise<Lis
     },
     () => undefined,
   )
+  // No machine accepts a key that is not valid yet, so the wait for a new one then has no limit of its own.
   if (now < notBefore) await renewal
   else await waitAtMost(renewal, LIST_KEY_WAIT_MS)
   return newestKey
@@ -44,6 +46,7 @@ async function chooseListKey(storedKey: ListKey | null, renew: () => Promise<Lis
 
 export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
   const { clusterId } = authorityOf(log.state())
+  // The last root that has turned out to be at an external CA. Its lists are signed here, with the list key.
   let rootWithListKey = ''
 
   const renewListKey = async (issuer: Issuer, root: string): Promise<ListKey> => {

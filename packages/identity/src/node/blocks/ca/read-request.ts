@@ -64,6 +64,7 @@ export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loa
   checkOption('ca.sign', 'csr', isX509Input(input) ? input : csr, 'PEM, DER or an object of @peculiar/x509', TYPES)
   const pem = readPem('certificate request', input, 'csr')
   try {
+    // If the host has passed a parsed request, `agreeingCsr` refuses one whose fields contradict its bytes.
     const request = agreeingCsr(csr, parseCsr(pem))
     parsedRequests.add(request)
     return request

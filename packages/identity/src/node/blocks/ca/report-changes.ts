@@ -20,6 +20,7 @@ export function reportChanges(log: CaLog, emit: Emit): void {
     seenState = newState
     for (const nodeId of changedKeys(formerState.members.evictions, newState.members.evictions))
       if (!isEvicted(formerState.members, nodeId)) emit({ event: 'node-removed', nodeId })
+    // An even count means that no rotation was running, so the next change is a start.
     for (let count = countPhases(formerState); count < countPhases(newState); count += 1)
       emit({ event: 'root-rotation', phase: count % 2 === 0 ? 'reissuing' : 'idle' })
   }

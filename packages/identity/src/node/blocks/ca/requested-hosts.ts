@@ -17,9 +17,11 @@ const HOST_NAME = /^(?:localhost|[\w*-]+(?:\.[\w-]+)+)$/
 
 const readText = (reader: DerReader): string => Buffer.from(readContent(reader, peekTag(reader))).toString('latin1')
 
+/** Reads the extension after its identifier: an optional flag `critical`, and then the list of names. */
 function hasAlternativeHost(extension: DerReader): boolean {
   if (peekTag(extension) === BOOLEAN) skipAny(extension)
   const names = enter(enter(extension, OCTET_STRING), SEQUENCE)
+  // `peekTag` returns -1 at the end of the list.
   for (let tag = peekTag(names); tag !== -1; tag = peekTag(names)) {
     const name = readText(names)
     if (tag === IP_ADDRESS || (tag === DNS_NAME && !NODE_NAME.test(name))) return true
@@ -29,7 +31,8 @@ function hasAlternativeHost(extension: DerReader): boolean {
 
 /** Whether a request asks for a host name or an IP address. This decides only a warning, so it never throws. */
 export function hasHostName({ tbs }: Csr): boolean {
-  const isAfter = (oid: Buffer, test: (reader: DerReader) => boolean): boolean => {
+  /** Applies `test` to the DER that follows this identifier. A byte search is exact enough for a warning. */
+  const testValueOf = (oid: Buffer, test: (reader: DerReader) => boolean): boolean => {
     const at = Buffer.from(tbs).indexOf(oid)
     try {
       return at >= 0 && test(openDer(tbs.subarray(at + oid.length), CSR_DOCUMENT.refusal))
@@ -37,5 +40,8 @@ export function hasHostName({ tbs }: Csr): boolean {
       return false
     }
   }
-  return isAfter(SUBJECT_ALT_NAME, hasAlternativeHost) || isAfter(COMMON_NAME, (name) => HOST_NAME.test(readText(name)))
+  return (
+    testValueOf(SUBJECT_ALT_NAME, hasAlternativeHost) ||
+    testValueOf(COMMON_NAME, (name) => HOST_NAME.test(readText(name)))
+  )
 }

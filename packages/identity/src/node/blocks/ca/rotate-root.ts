@@ -36,6 +36,7 @@ export async function rotateRoot(
   const { exposed = false } = givenRotation
   const wantedRoot = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
   const state = await log.sync()
+  // First come the calls that start nothing: a rotation is running, or the wanted root is the current one.
   const { roots, aims: rotationCount } = authorityOf(state)
   const runningTarget = targetOf(state)?.root.certificate ?? null
   const wantsCurrentRoot = wantedRoot === roots[0].certificate
@@ -68,10 +69,12 @@ export async function rotateRoot(
   const { now, trustedTime } = log.times()
   // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
   const backdatedTime = trustedTime - EVICTION_MARGIN_MS
+  // The options of `openCa` name the old root and key. Only the others, such as `external`, apply to the new root.
   const { root: _root, key: _key, ...providers } = caOptions
   const newRootTerms = {
     now: wantedRoot === null ? backdatedTime : now,
     lifetimeMs: issuers.lifetimeMs,
+    // The first root counts as number 1, so the first rotation makes number 2.
     commonName: `swarm-ca-${rotationCount + 2}`,
   }
   const { signer, ...root } = await prepareRoot({ ...providers, ...givenRotation }, newRootTerms)
@@ -84,6 +87,7 @@ export async function rotateRoot(
     currentIssuer.local === null
       ? Math.floor(now)
       : Math.max(backdatedTime, parseCertificate(root.certificate).notBefore)
+  // With this copy, a machine that trusts only the current root accepts the certificates of the new one.
   const crossSigned = await currentIssuer.crossSign({ ...root, signer }, startedAt)
   const nextIssuer = await issuers.add({ ...root, signer })
   if (nextIssuer.local !== null) checkPermitsRoles(state, nextIssuer.local)
@@ -96,6 +100,7 @@ export async function rotateRoot(
 
   let hasStarted = false as boolean
   const stateAfter = await log.commit((newestState) => {
+    // `aims` rises with each rotation. If it has changed, another process has started one meanwhile.
     hasStarted = authorityOf(newestState).aims === rotationCount
     if (!hasStarted) return []
     return [

@@ -76,6 +76,7 @@ async function checksAfterHostRedeem(blocks: readonly OpenTokens[], tokenId: str
 }
 
 async function checksFor(blocks: readonly OpenTokens[], { redeem, tokenId }: RedeemedJoin): Promise<TokenChecks> {
+  // If no block has this very function, the host has passed its own `redeem` or a wrapper.
   const tokens = blocks.find((block) => block.redeem === redeem)
   if (tokens === undefined) return await checksAfterHostRedeem(blocks, tokenId)
   return { checkToken: () => checkNotRevoked(tokens, tokenId), syncTokens: tokens.sync }

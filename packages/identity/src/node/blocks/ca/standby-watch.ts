@@ -29,8 +29,10 @@ function nextRecordDue(state: CaState): number {
 export function watchForStandby(clock: Pick<Clock, 'now'>, readState: () => CaState): StandbyWatch {
   // It is held weakly, because a state may be large.
   const stateAtStart = new WeakSet([readState()])
+  // The first failed write, and the state at that time. Each new record replaces the state object.
   let firstFailure: { readonly state: CaState; readonly at: number } | null = null
   const staleSince = (): number => {
+    // A record has arrived since the start, so the store was alive in this run.
     if (!stateAtStart.has(readState())) return clock.now()
     // A restart must not give a stale standby another day.
     return Math.min(clock.now(), nextRecordDue(readState()))

@@ -63,9 +63,12 @@ export function decideCertificate(
       certificate: { ...lastCertificate, role, zone, isNew: false },
     }
   }
+  // Nothing was signed, because the older state could repeat the last certificate. The newest state cannot.
   if (draft === null) return SIGN_AGAIN
   const stillFits = draft.event.role === role && draft.zone === zone && draft.issuingPath === issuingPathOf(state)
   if (!stillFits) return SIGN_AGAIN
+  // Two events may have to come first: one corrects a stored time that is far ahead, and one makes room in the node's
+  // record, which lists only its last few certificates.
   const events = [
     ...decideEarlierTime(state, times),
     ...decideRoom(state, request.nodeId, times),

@@ -1,5 +1,7 @@
 // Lets a server that the host has created from `identity.serverOptions()` follow each renewal. Node offers no way from
 // the options to the server, so this file recognizes the server when it begins to listen.
+//
+// `hot` holds the current certificate and roots. `hot.serve` gives each later certificate to a server.
 
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
@@ -26,21 +28,23 @@ const HIDES_SERVERS = 'bun' in process.versions || 'deno' in process.versions
  * So the options carry a random marker, by which the server is recognized when it begins to listen. A server that never
  * listens, because it gets its connections from another server, is recognized in its first handshake with a server
  * name.
+ *
+ * @param chains - Keeps the issuers that each client sends, which some releases of Node discard after the handshake.
  */
 export function followingServerOptions(hot: HotTls, chains: ClientChains): FollowingServerOptions {
-  // Sessions are never resumed, so this setting has no other effect.
+  // This is the marker. Sessions are never resumed, so the setting has no other effect.
   const sessionIdContext = randomBytes(16).toString('hex')
-  const served = new WeakSet<Server>()
+  const adoptedServers = new WeakSet<Server>()
   /** Passes a server with the marker to `hot.serve`. Returns false for any other server, or if it is served already. */
   const adopt = (server: unknown): boolean => {
-    if (!(server instanceof Server) || served.has(server)) return false
+    if (!(server instanceof Server) || adoptedServers.has(server)) return false
     if (sessionIdContextOf(server) !== sessionIdContext) return false
-    served.add(server)
+    adoptedServers.add(server)
     chains.watchServer(server)
-    const leave = hot.serve(server)
+    const detachServer = hot.serve(server)
     server.once('close', () => {
-      served.delete(server)
-      leave()
+      adoptedServers.delete(server)
+      detachServer()
     })
     return true
   }
@@ -56,7 +60,10 @@ export function followingServerOptions(hot: HotTls, chains: ClientChains): Follo
         const server = serverOf(this ?? {})
         // Bun and Deno may hide the server. Each handshake then gets the present certificate from here.
         const isHidden = !(server instanceof Server) || sessionIdContextOf(server) === undefined
-        done(null, adopt(server) || (isHidden && HIDES_SERVERS) ? createSecureContext(hot.serverOptions()) : undefined)
+        const wasJustAdopted = adopt(server)
+        // A server that was adopted only now has begun this handshake with the certificate of its options.
+        const needsCurrentCertificate = wasJustAdopted || (isHidden && HIDES_SERVERS)
+        done(null, needsCurrentCertificate ? createSecureContext(hot.serverOptions()) : undefined)
       },
     }),
     [Symbol.dispose]: () => void unsubscribe(LISTEN_CHANNEL, onListen),

@@ -1,4 +1,5 @@
-// Keeps the host certificate of an identity current. It has its own key, because a web server holds that key.
+// Keeps the host certificate of an identity current. That is a TLS server certificate for the machine's DNS names, for
+// clients such as browsers. It has its own key, because a web server holds that key. A pair is the chain with that key.
 
 import { awaitUnlessAborted, checkOption, createDeadline, equalBytes, errorCodeOf, OPTION_TYPES } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
@@ -36,7 +37,7 @@ interface HostRenewal {
   readonly watch: (ask: AskHost, listener: Listener) => Promise<void>
   /** Does nothing without a listener. */
   readonly renewSoon: () => void
-  /** Renews if the count has risen, because the certificate may be from such a server. */
+  /** Takes the number of called servers that were evicted. A rise renews, because the pair may be from one of them. */
   readonly followEvictedServers: (count: number) => void
 }
 
@@ -46,6 +47,7 @@ const START_TIMEOUT_MS = 5000
 /** Renews just after half of the lifetime, so that a certificate of a week outlasts an outage of three days. */
 const jitter = (): number => Math.random() / 5
 const leafIn = (chain: string): Certificate => leafOf(parseCertificateChain(chain))
+/** Whether the CA has withdrawn the node's host names. Any other failure may pass. */
 const isDenied = (error: unknown): boolean => ['NODE_EVICTED', 'NODE_HAS_NO_HOSTS'].includes(errorCodeOf(error) ?? '')
 
 /** A wrong answer must not replace a certificate that works. */
@@ -92,20 +94,22 @@ async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): P
 /** Renews the host certificate of an identity: in time, at each start, and after each renewal of the node. */
 export function createHostRenewal(parts: HostParts): HostRenewal {
   const { file, clock, closed, report } = parts
-  const { request, wake } = createTrigger()
+  const { request: requestRenewal, wake } = createTrigger()
   let isWatched = false
   let evictedServers = 0
 
+  /** Asks for a new pair. With a valid stored one, it waits only briefly, and then uses that and renews later. */
   const firstPair = async (ask: AskHost): Promise<HostPair> => {
     const { host } = file.record()
     if (!host || !isWithin(leafIn(host.cert), clock.now())) return await requestPair(parts, ask, REQUEST_TIMEOUT_MS)
     return await requestPair(parts, ask, START_TIMEOUT_MS).catch((error: unknown) => {
       if (isDenied(error)) throw error
       report(error)
-      request()
+      requestRenewal()
       return host
     })
   }
+  /** Gives the pair to the host's listener, and returns its validity, by which the next renewal is planned. */
   const deliver = async (listener: Listener, pair: HostPair): Promise<Validity> => {
     closed.throwIfAborted()
     using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)
@@ -137,10 +141,10 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
 
   return {
     renewSoon: () => {
-      if (isWatched) request()
+      if (isWatched) requestRenewal()
     },
     followEvictedServers: (count) => {
-      if (isWatched && count > evictedServers) request()
+      if (isWatched && count > evictedServers) requestRenewal()
       evictedServers = count
     },
     watch: async (ask, listener) => {

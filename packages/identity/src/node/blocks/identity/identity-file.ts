@@ -1,5 +1,8 @@
 // Stores the keys and certificates of an identity, in a directory or a store. Each change replaces the whole record at
 // once. A directory has a lock. A store has none, so a worker refuses to overwrite a key of another process there.
+//
+// A key wrapper encrypts the stored keys with the host's unlock key. Without an unlock key, `clearWrapper` leaves them
+// as they are.
 
 import { errorCodeOf } from '@leastwise/base'
 import { type Block, openBlockState, systemDigest } from '@leastwise/base/node'
@@ -141,6 +144,7 @@ async function openInDirectory(block: Block): Promise<IdentityFile> {
       return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
     // Release 0.4 changes the lock without this companion, which is then lost.
     const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
+    // Without usable JSON, the other fields start empty. The key and the certificate are still there.
     const isJson = more?.[0] === OPENING_BRACE
     const otherFields = isJson ? decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord) : EMPTY
     return { ...otherFields, credentials: credentialsOf({ ...stored, certificateChain }) }
@@ -224,6 +228,7 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
         const next = { ...record, ...change(record) }
         const keysBefore = keysIn(record)
         const keysAfter = keysIn(next)
+        // This change replaces a key. A worker may replace only keys that its own process has seen.
         if (keysBefore !== keysAfter) {
           if (!hasCa && !knownKeys.includes(keysBefore)) throw storeIsShared()
           knownKeys = [keysBefore, keysAfter]

@@ -64,6 +64,7 @@ export async function rootsInList(listedPem: string, credentials: Credentials, n
   const trustBundle = (root?.pem ?? '') + (newRoot?.pem ?? '')
   const listedRoots = { trustBundle, nextRoot: newRoot?.pem ?? null }
   if (trustBundle === credentials.trustBundle) return listedRoots
+  // The listed current root must already be trusted, and the machine's certificate must stay valid.
   if (root === undefined || !rootsOf(credentials.trustBundle).includes(root.pem) || !leadsTo(credentials, trustBundle))
     return unchangedRoots
   if (newRoot !== undefined)

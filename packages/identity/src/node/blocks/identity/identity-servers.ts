@@ -1,4 +1,5 @@
-// Finds the TLS connection behind a request or a gRPC call, because only its certificate says who has called.
+// The server's side of an identity. It builds `identity.serveGrpc`. It also finds the TLS connection behind a request
+// or a gRPC call, because only its certificate says who has called.
 
 import { Http2ServerRequest } from 'node:http2'
 import { TLSSocket, type TlsOptions } from 'node:tls'
@@ -33,6 +34,7 @@ export function socketOf(givenRequest: unknown): TLSSocket {
       'the call has no client certificate; it must be open, and come through identity.serveGrpc',
     )
   }
+  // A request of HTTP/2 shows only a proxy of its socket.
   const socket = socketBehind(request instanceof TLSSocket ? request : Reflect.get(request, 'socket'))
   if (socket instanceof TLSSocket) return socket
   if (request instanceof Http2ServerRequest && request.stream.destroyed)

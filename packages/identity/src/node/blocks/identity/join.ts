@@ -28,6 +28,7 @@ export interface Joining extends Pick<JoiningIdentityOptions, 'connect' | 'token
 /** The options of a machine may still name a root that it has seen replaced. The key of that root may be stolen. */
 function withoutFormerRoots(givenRoots: string, file: IdentityFile): string {
   const { credentials, formerRoots } = file.record()
+  // A former root that the machine trusts again is not removed.
   const retiredRoots = formerRoots.filter((pem) => credentials?.trustBundle.includes(pem) !== true)
   const remainingRoots = retiredRoots.reduce((bundle, pem) => bundle.replaceAll(pem, ''), givenRoots)
   if (remainingRoots !== '') return remainingRoots

@@ -42,9 +42,11 @@ export function createLiveCredentials(
   let current = first
   let nextRoot: string | null = null
   let hasNewestRoot = true
+  // False while the roots in use differ from the stored ones. `followRoots` then tries to store them.
   let isRootStored = true
 
   const adoptedRoot = (): string | null => (hasNewestRoot ? nextRoot : null)
+  /** Puts these credentials to use in TLS, and wakes the job that confirms a new root to the CA. */
   const switchTo = (credentials: Credentials, listedNextRoot: string | null): void => {
     const formerAdoptedRoot = adoptedRoot()
     if (credentials !== current) tls.update(credentials)

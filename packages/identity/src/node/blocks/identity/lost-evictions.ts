@@ -22,6 +22,7 @@ export interface LostEvictions extends Pick<Trigger, 'wake'> {
 
 export function watchLostEvictions(): LostEvictions {
   const { request, wake } = createTrigger()
+  // The evictions that the next whole list should have, and those that a list has already lacked.
   let newestEvictions: NodeEvictions = []
   let losses: NodeEvictions = []
   return {
@@ -35,6 +36,7 @@ export function watchLostEvictions(): LostEvictions {
       // A continued list repeats no earlier eviction, so only a whole list can show a loss.
       const newLosses = isWhole ? notListed(newestEvictions) : []
       const carriedOver = isWhole ? [] : notListed(newestEvictions)
+      // An earlier loss ends when it expires, or when the operator has repeated the eviction.
       losses = [...newLosses, ...notListed(losses)].slice(0, MAX_LOST)
       newestEvictions = [...listedEvictions, ...carriedOver].sort((a, b) => b.at - a.at).slice(0, MAX_LOST)
       if (newLosses.length === 0) return

@@ -28,6 +28,7 @@ export type ChooseKey = (nextKey: NextKey, now: number) => Promise<{ key: Pendin
 /** No server accepts a certificate from a time at which the clocks were ahead. The previous one may still be valid. */
 export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: number): void {
   const { credentials: lastIssued, previous } = file.record()
+  // Normally the choice is the last certificate. So a node that has gone back returns to it once it is valid.
   const isLastTooNew = lastIssued !== null && now < lastIssued.notBefore
   const choice = isLastTooNew ? previous : lastIssued
   if (choice === null || choice.serial === credentials.current().serial) return
@@ -35,6 +36,7 @@ export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: n
 }
 
 export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): ChooseKey {
+  // A server that already has a pending key for these roots keeps it for each retry.
   let rootsAtLastChoice = ''
   let keyOfThisProcess = file.record().pendingKey
 

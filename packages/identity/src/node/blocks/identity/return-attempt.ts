@@ -21,6 +21,7 @@ function storedRequests(file: IdentityFile, { publicKey }: PendingKey, now: numb
   const requests = file.record().pendingKey?.returns ?? []
   if (requests[0] === undefined) return null
   const csr = parseCsr(requests[0])
+  // A request without a claim gets a negative age, and so does not count as recent.
   const ageMs = now - (returnClaimOf(csr)?.at ?? Infinity)
   const isRecent = ageMs >= 0 && ageMs < REPEAT_MS
   return equalBytes(csr.publicKey, publicKey) && isRecent ? requests : null

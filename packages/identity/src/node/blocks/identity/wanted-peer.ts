@@ -1,3 +1,5 @@
+// Checks the role and the zone that a host requires of a client in `identity.peerOf(request, wanted)`.
+
 import { checkOptions } from '@leastwise/base'
 import type { Role } from '../../../certificate/node-identity.ts'
 import { IdentityError } from '../../../errors.ts'
@@ -18,6 +20,7 @@ interface WantedPeer {
 export function allowPeer(wanted: Role | WantedPeer): Authorizer {
   if (typeof wanted !== 'object') return allowRoles(wanted)
   const { role, zone } = checkOptions('identity.peerOf', wanted, { role: 'anything?', zone: 'anything?' }, TYPES)
+  // The role may be left out only if a zone is given.
   if ('role' in wanted || !('zone' in wanted)) checkRole('role', role)
   if ('zone' in wanted) checkZone('zone', zone)
   return (peer) => {

@@ -52,6 +52,7 @@ export async function openWithCa(
   // If the CA has no record of the server's own certificate, it was probably restored from a backup.
   if (storedCredentials !== null) await warnIfUnrecorded(storedCredentials)
 
+  // This is both the join and the renewal. The CA replaces the role if `setRole` has changed it.
   const sign = async (csr: string): Promise<string> =>
     await ca.sign(csr, { nodeId, role: file.record().credentials?.role ?? 'manager' })
   const joining = { trustBundle: ca.trustBundle, join: sign, isOwn: true }
@@ -66,6 +67,7 @@ export async function openWithCa(
     upstream: caInProcess(ca),
     renew: sign,
     onPeer: (peer) => void warnIfUnrecorded(peer),
+    // It refuses the nodes whose eviction this server has seen, but a restored CA has forgotten.
     checkNotLost: await openSeenEvictions(block, ca),
   })
 }

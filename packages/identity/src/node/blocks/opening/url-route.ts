@@ -1,5 +1,7 @@
 // How an identity with `url` joins and renews at the routes of `serveHttps`. Only the request for the root goes to an
 // unverified server, and the digest in the join token proves that root.
+//
+// `servers` runs a request at one of the URLs, and turns to the next if that server fails.
 
 import { type Clock, findCredential, joinSignals } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'

@@ -49,10 +49,12 @@ export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void
       const ask = async (message: Message, signal: AbortSignal): Promise<Message> => {
         const { response } = await asMember(identity, signal, async (server, via) => {
           lastOrigin = server.origin
+          // Each response has the field `held`, the server's name for the current version of the list.
           return await askFor('held', server, 'evictions', message, via)
         })
         return response
       }
+      // A machine whose list has become stale leaves the server that it has asked last.
       const moveOn = (): void => servers.leave(lastOrigin)
       await followEvictions({ identity, evictions, clock, ask, moveOn, onAttempt: onList }, closed).finally(onList)
     },

@@ -37,6 +37,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
   const { identity, clock } = parts
   const { listedAt, lost } = parts.evictions
   const backoff = createBackoff({ firstMs: 1000, maxMs: LIST_PAUSE_MS })
+  // The empty mark names no list, so the server sends the whole one.
   let heldMark: unknown = ''
   let reportedIds = ''
   let lastWarning = ''
@@ -48,6 +49,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     reportedIds = lostIds.join()
     // After a refused list, the next one is whole.
     heldMark = ''
+    // The response has no list if this machine has the current one already.
     if (typeof evictions === 'string') await identity.updateEvictions(evictions)
     if (String(newMark).length <= MAX_MARK_LENGTH) heldMark = newMark
   }

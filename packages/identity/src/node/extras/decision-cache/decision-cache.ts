@@ -36,7 +36,7 @@ export interface DecisionCache<Decision> {
   readonly size: number
 }
 
-interface Kept<Decision> {
+interface CacheEntry<Decision> {
   readonly epoch: number
   /** `LRUCache` publishes its values on a diagnostics channel, and a host's decision may contain a secret. */
   readonly read: () => Decision
@@ -52,25 +52,25 @@ interface Kept<Decision> {
 export function createDecisionCache<Decision>(options: DecisionCacheOptions<Decision>): DecisionCache<Decision> {
   const { max, ttlMs, clock, expiresAt } = options
   // The cache's own expiry is not used, because it is based on a monotonic clock.
-  const kept = new LRUCache<string, Kept<Decision>>({ max })
+  const entries = new LRUCache<string, CacheEntry<Decision>>({ max })
   return {
     recall: (key, epoch, decide) => {
-      const found = kept.get(key)
+      const entry = entries.get(key)
       const now = clock.now()
-      if (found?.epoch === epoch && found.from <= now && now <= found.to) return found.read()
+      if (entry?.epoch === epoch && entry.from <= now && now <= entry.to) return entry.read()
       // The old entry is deleted first, so that it cannot be used again if `decide` throws.
-      if (found !== undefined) kept.delete(key)
+      if (entry !== undefined) entries.delete(key)
       const decision = decide()
       // `Math.min` also converts a `ttlMs` that is text, which `+` would append to the time.
       const leftMs = Math.min(ttlMs, expiresAt === undefined ? Infinity : expiresAt(decision) - now)
-      if (leftMs > 0) kept.set(key, { epoch, read: () => decision, from: now, to: now + leftMs })
+      if (leftMs > 0) entries.set(key, { epoch, read: () => decision, from: now, to: now + leftMs })
       return decision
     },
     clear: () => {
-      kept.clear()
+      entries.clear()
     },
     get size() {
-      return kept.size
+      return entries.size
     },
   }
 }

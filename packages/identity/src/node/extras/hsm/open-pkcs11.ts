@@ -124,7 +124,7 @@ function checkChoice({ label, id }: TokenKeyChoice): void {
 /**
  * Returns the key with this id in the current session. It is looked up once per session, because its handle changes.
  */
-async function resolve(crypto: P11Crypto, kind: TokenKeyKind, id: string, known: KnownKey): Promise<P11Key> {
+async function keyInSession(crypto: P11Crypto, kind: TokenKeyKind, id: string, known: KnownKey): Promise<P11Key> {
   if (known.in === crypto && known.key !== null) return known.key
   known.key = await findTokenKey(crypto, kind, { id })
   if (kind === 'wrapping')
@@ -133,6 +133,7 @@ async function resolve(crypto: P11Crypto, kind: TokenKeyKind, id: string, known:
   return known.key
 }
 
+/** The key as it was last found, and the session in which that handle is valid. */
 interface KnownKey {
   in: P11Crypto | null
   key: P11Key | null
@@ -144,7 +145,7 @@ function signerOf(turns: TokenTurns, facts: TokenKeyFacts, publicKey: Uint8Array
     sign: async (algorithm, { id }, data) =>
       await turns.use(
         'repeatable',
-        async (crypto) => await crypto.subtle.sign(algorithm, await resolve(crypto, 'signing', id, known), data),
+        async (crypto) => await crypto.subtle.sign(algorithm, await keyInSession(crypto, 'signing', id, known), data),
       ),
   }
   return { ...webCryptoSigner({ subtle, privateKey: { id: facts.id }, publicKey }), facts }
@@ -160,7 +161,7 @@ function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKe
         .use(
           'repeatable',
           async (crypto) =>
-            await crypto.subtle[operation](algorithm, await resolve(crypto, 'wrapping', id, known), data),
+            await crypto.subtle[operation](algorithm, await keyInSession(crypto, 'wrapping', id, known), data),
         )
         .finally(wipe)
     }
@@ -179,6 +180,7 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
   if (label === undefined && serialNumber === undefined && slot === undefined)
     throw new TypeError('give the label, the serial number or the slot of the token')
   const parts: TokenParts = { library: options.library, token: { ...options.token }, pin: options.pin }
+  // `turns.use` runs one operation at a time. It repeats a `repeatable` one after a lost session.
   const turns = await openTurns(parts, load)
 
   const open = async (kind: TokenKeyKind, given: TokenKeyChoice): Promise<TokenKeyFacts> => {
@@ -210,8 +212,8 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     checkLabel(algorithm.label)
     return await turns.use('once', async (crypto) => {
       await checkLabelFree(crypto, algorithm.label)
-      const made = await crypto.subtle.generateKey({ ...algorithm, token: true, sensitive: true }, false, usages)
-      const key = 'privateKey' in made ? made.privateKey : made
+      const generated = await crypto.subtle.generateKey({ ...algorithm, token: true, sensitive: true }, false, usages)
+      const key = 'privateKey' in generated ? generated.privateKey : generated
       await keepIfSafe(crypto, key)
       return factsOf(key).id
     })

@@ -24,13 +24,13 @@ interface Loader {
   readonly Module: { readonly load: (path: string, name: string) => P11Library }
 }
 
-let loaded: P11Package | null = null
+let loadedPackage: P11Package | null = null
 
 export const loadP11: LoadP11 = async () => {
   try {
     // The same object is returned each time, because it is the key under which open libraries and tokens are tracked.
-    loaded ??= withLocks((await import(PACKAGE)) as P11Package)
-    return loaded
+    loadedPackage ??= withLocks((await import(PACKAGE)) as P11Package)
+    return loadedPackage
   } catch {
     throw hsmError(
       'HSM_NOT_INSTALLED',
@@ -79,7 +79,7 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
   } catch {
     // The loop below loads the library again, and reports the error.
   }
-  let last: unknown
+  let lastError: unknown
   for (let slot = 0; slot < MAX_SLOTS; slot += 1) {
     try {
       // The package can load a library only by opening a session. Any slot will do, and the session is closed at once.
@@ -87,7 +87,9 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
       session.close()
       return opened.module
     } catch (error) {
+      // With this message, the package says that there is no further slot.
       if (isError(error) && error.message.startsWith('Slot by index')) break
+      // An error without a PKCS #11 code comes from the loading of the file.
       if (returnValueOf(error) === 0) {
         throw hsmError(
           'HSM_LIBRARY_INVALID',
@@ -96,12 +98,12 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
       }
       // The next slot is tried if this slot is empty, or if its token was never initialized.
       if (!isTokenGone(error)) throw tokenFailure(error)
-      last = error
+      lastError = error
     }
   }
-  throw last === undefined
+  throw lastError === undefined
     ? hsmError('HSM_TOKEN_ABSENT', 'no HSM token is present; insert or initialize one', { retryable: true })
-    : tokenFailure(last)
+    : tokenFailure(lastError)
 }
 
 /**
@@ -109,10 +111,10 @@ function loadLibrary(p11: P11Package, name: string): P11Library {
  * finalized it.
  */
 export function slotsOf(p11: P11Package, name: string): readonly P11Slot[] {
-  const known = libraries.get(p11) ?? new Map<string, P11Library>()
-  libraries.set(p11, known)
-  const library = known.get(name) ?? loadLibrary(p11, name)
-  known.set(name, library)
+  const librariesByName = libraries.get(p11) ?? new Map<string, P11Library>()
+  libraries.set(p11, librariesByName)
+  const library = librariesByName.get(name) ?? loadLibrary(p11, name)
+  librariesByName.set(name, library)
   try {
     library.initialize(WITH_LOCKS)
   } catch (error) {

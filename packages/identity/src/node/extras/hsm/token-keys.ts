@@ -30,7 +30,7 @@ const EXTRACTABLE = 'extractable'
 const SENSITIVE = 'sensitive'
 
 /** Returns an attribute of a key, or `undefined` if the token does not report it. */
-const says = (key: P11Key, attribute: string): unknown => {
+const attributeOf = (key: P11Key, attribute: string): unknown => {
   try {
     return key.p11Object.getAttribute(attribute)
   } catch {
@@ -44,11 +44,12 @@ const idOf = (key: P11Key): string => key.id.slice(key.id.lastIndexOf('-') + 1)
  * The token must report both CKA_SENSITIVE and not CKA_EXTRACTABLE. With only one of them, the key could be read or
  * exported in wrapped form.
  */
-const staysInside = (key: P11Key): boolean => says(key, SENSITIVE) === true && says(key, EXTRACTABLE) === false
+const staysInside = (key: P11Key): boolean =>
+  attributeOf(key, SENSITIVE) === true && attributeOf(key, EXTRACTABLE) === false
 
 const wasBornInside = (key: P11Key): boolean =>
   staysInside(key) &&
-  ['local', 'neverExtractable', 'alwaysSensitive'].every((attribute) => says(key, attribute) === true)
+  ['local', 'neverExtractable', 'alwaysSensitive'].every((attribute) => attributeOf(key, attribute) === true)
 
 const SIGNING: readonly string[] = ['ECDSA', 'RSASSA-PKCS1-v1_5']
 
@@ -75,7 +76,7 @@ export const factsOf = (key: P11Key): TokenKeyFacts => ({
   label: key.algorithm.label,
   id: idOf(key),
   kind: kindOf(key),
-  extractable: says(key, EXTRACTABLE) !== false,
+  extractable: attributeOf(key, EXTRACTABLE) !== false,
   bornInside: wasBornInside(key),
 })
 
@@ -90,6 +91,7 @@ export const listTokenKeys = async (crypto: P11Crypto): Promise<readonly TokenKe
  */
 export async function findTokenKey(crypto: P11Crypto, kind: TokenKeyKind, choice: TokenKeyChoice): Promise<P11Key> {
   const found = (await allKeys(crypto)).filter((key) => {
+    // A field that the choice leaves out matches each key.
     const { label = key.algorithm.label, id = idOf(key) } = choice
     return key.type !== 'public' && kindOf(key) === kind && key.algorithm.label === label && idOf(key) === id
   })

@@ -54,6 +54,7 @@ function tokenOf(slot: P11Slot): P11Token | null {
 export function findToken(p11: P11Package, library: string, choice: TokenChoice): FoundToken {
   const found = slotsOf(p11, library).flatMap((slot, index): readonly FoundToken[] => {
     const token = tokenOf(slot)
+    // A field that the choice leaves out matches each token.
     const { label = token?.label, serialNumber = token?.serialNumber, slot: place = index } = choice
     if (token === null || token.label !== label || token.serialNumber !== serialNumber || place !== index) return []
     return [{ slot, label: token.label, serialNumber: token.serialNumber, flags: token.flags }]

@@ -1,4 +1,5 @@
-// Runs the operations on an HSM token one at a time, and logs in again if the session is lost.
+// Runs the operations on a token one at a time, and logs in again if the session is lost. A token is the container of
+// keys in a hardware security module (HSM).
 
 import { createSerialQueue } from '@leastwise/base'
 import { hsmError, isSessionGone, tokenFailure } from './p11-failure.ts'
@@ -68,6 +69,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
     openSession(p11, found, { pin: pinText, time })
   // The token is marked as open before the PIN is requested, because that request may take a while.
   openNames.add(name)
+  // The current session. It is null after a loss, until the next operation reopens it.
   let crypto: P11Crypto | null
   try {
     crypto = logIn(foundToken, await readPin(parts.pin), typeof parts.pin === 'function' ? 'asked' : 'first')
@@ -76,6 +78,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
     throw error
   }
 
+  // After a refused PIN or `close`, each operation fails with this error.
   let finalError: Error | null = null
   let isClosed = false
   const inTurn = createSerialQueue()
@@ -113,6 +116,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
             throw tokenFailure(error)
           }
         }
+        // An older session was lost, and the work may be repeated.
         const newSession = await reopen()
         try {
           return await work(newSession)

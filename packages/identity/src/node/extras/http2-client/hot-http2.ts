@@ -43,7 +43,7 @@ export interface HotHttp2 {
   readonly close: () => void
 }
 
-interface Opened {
+interface CountedSession {
   readonly session: ClientHttp2Session
   /** Closes the session when its last request is done. */
   readonly finish: () => void
@@ -55,23 +55,25 @@ interface Opened {
  *
  * @param giveUp - Called if the last request is aborted before the connection is established.
  */
-function counted(session: ClientHttp2Session, authority: string, giveUp: () => void): Opened {
-  let open = 0
-  let leaving = false
+function countRequests(session: ClientHttp2Session, authority: string, giveUp: () => void): CountedSession {
+  let openRequests = 0
+  let isRetired = false
   const request = session.request.bind(session)
-  session.request = (headers = {}, sent) => {
+  session.request = (headers = {}, requestOptions) => {
     // Node itself omits the brackets of an IPv6 address, which some servers refuse.
-    const named = Array.isArray(headers) || 'host' in headers ? headers : { ':authority': authority, ...headers }
-    const stream = readableAfterClose(resetsApart(request(named, sent)))
-    open += 1
+    const headersWithAuthority =
+      Array.isArray(headers) || 'host' in headers ? headers : { ':authority': authority, ...headers }
+    // Both wrappers avoid faults of Node: a reset that hangs the process, and an error after a complete response.
+    const stream = readableAfterClose(resetsApart(request(headersWithAuthority, requestOptions)))
+    openRequests += 1
     let isOver = false
     const end = (): void => {
       if (isOver) return
       isOver = true
-      open -= 1
-      if (open > 0) return
+      openRequests -= 1
+      if (openRequests > 0) return
       if (session.connecting) giveUp()
-      else if (leaving) session.close()
+      else if (isRetired) session.close()
     }
     stream.once('close', end)
     const destroy = stream.destroy.bind(stream)
@@ -92,8 +94,8 @@ function counted(session: ClientHttp2Session, authority: string, giveUp: () => v
   return {
     session,
     finish: () => {
-      leaving = true
-      if (open === 0) session.close()
+      isRetired = true
+      if (openRequests === 0) session.close()
     },
   }
 }
@@ -108,7 +110,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
   const url = new URL(authority)
   checkNotPolluted('servername')
   const { servername, session: settings } = copySettings(options)
-  let current: Opened | null = null
+  let current: CountedSession | null = null
 
   const dial = () => {
     // An IPv6 address has brackets in a URL.
@@ -116,9 +118,9 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
     const where = { host, port: url.port === '' ? 443 : Number(url.port) }
     return hot.dial(servername === undefined ? where : { ...where, servername })
   }
-  const open = (): Opened => {
+  const open = (): CountedSession => {
     const socket = dial()
-    const opened = counted(connect(url, { ...settings, createConnection: () => socket }), url.host, () => {
+    const opened = countRequests(connect(url, { ...settings, createConnection: () => socket }), url.host, () => {
       if (current === opened) current = null
       socket.destroy()
     })
@@ -142,7 +144,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
     current?.finish()
     current = null
   }
-  const leave = hot.follow({ swap: retire })
+  const stopFollowing = hot.follow({ swap: retire })
   return {
     authority: url.origin,
     session,
@@ -150,7 +152,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
       await Promise.resolve(session().request({ ...headers, ':method': method, ':path': path }, requestOptions)),
     notifyResponseByteRead: () => undefined,
     close: () => {
-      leave()
+      stopFollowing()
       retire()
     },
   }

@@ -1,5 +1,8 @@
 // A chunk is the group of requests that the main thread of an issue pool sends to a worker thread in one message. This
 // file packs a chunk, issues its certificates, and unpacks the answer.
+//
+// A share is a range of the requests of one call. An answer has all certificates in one buffer, and `each` has the
+// length of each certificate, or the error of that request.
 
 import { concatBytes } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
@@ -46,28 +49,28 @@ export function chunkOf(id: number, shares: readonly Share[]): IssueChunk {
 /** Issues the certificates of one message from the main thread, in order. */
 export async function issueChunk(authority: Authority, { items, serials }: IssueChunk): Promise<IssueOutcomes> {
   const each: IssueOutcome[] = []
-  const issued: Uint8Array[] = []
+  const certificatesInDer: Uint8Array[] = []
   for (const [index, { csr, grant, short, now }] of items.entries()) {
     const serial = new Uint8Array(serials.subarray(index * SERIAL_BYTES, (index + 1) * SERIAL_BYTES))
     const granted = short ? ({ ...grant, [allowShortLifetime]: true } as const) : grant
     try {
       const { der } = await issueRequest(authority, { csr, grant: granted }, serial, now)
-      issued.push(der)
+      certificatesInDer.push(der)
       each.push(der.length)
     } catch (error) {
       each.push(refusalOf(error))
     }
   }
-  return { each, certificates: concatBytes(issued) }
+  return { each, certificates: concatBytes(certificatesInDer) }
 }
 
 /** Converts the answer of a worker thread into one {@link BatchResult} for each request. */
 export function* resultsOf({ each, certificates }: IssueOutcomes): Generator<BatchResult, void, void> {
-  let at = 0
+  let offset = 0
   for (const outcome of each) {
     if (typeof outcome === 'number') {
-      yield { certificate: ownCertificate(certificates.subarray(at, at + outcome)) }
-      at += outcome
+      yield { certificate: ownCertificate(certificates.subarray(offset, offset + outcome)) }
+      offset += outcome
     } else if ('mistake' in outcome) {
       yield { error: outcome.mistake }
     } else {

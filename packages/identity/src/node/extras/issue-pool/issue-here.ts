@@ -1,4 +1,6 @@
 // Issues the certificates of a pool on the main thread, if the pool has no worker threads.
+//
+// A share is a range of the requests of one call, here always a single request. `settle` delivers its result.
 
 import { setImmediate as turn } from 'node:timers/promises'
 import type { Authority } from '../../../issuing/authority.ts'
@@ -28,14 +30,16 @@ async function resultOf(authority: Authority, request: BatchRequest, share: Shar
  */
 export async function issueHere(authority: Authority, queue: IssueQueue): Promise<void> {
   for (;;) {
-    const end = performance.now() + TURN_MS
+    const turnEndsAt = performance.now() + TURN_MS
     const settled: (readonly [Share, BatchResult])[] = []
     do {
       const [share] = queue.take(1)
       const request = share?.batch.requests[share.from]
       if (share === undefined || request === undefined) break
-      settled.push([share, await share.batch.caller.runInAsyncScope(resultOf, null, authority, request, share)])
-    } while (settled.length < MOST_IN_TURN && performance.now() < end)
+      // A signer of the host runs in the async context of the call that has asked for this certificate.
+      const result = await share.batch.caller.runInAsyncScope(resultOf, null, authority, request, share)
+      settled.push([share, result])
+    } while (settled.length < MOST_IN_TURN && performance.now() < turnEndsAt)
     for (const [share, result] of settled) settle(share, [result])
     if (queue.size === 0) return
     // Yields to the event loop, so that other work can run.

@@ -1,4 +1,7 @@
 // Implements `createIssuePool`, which spreads the signing of many certificates over worker threads.
+//
+// A batch is the requests of one call, and a share is a range of them. A chunk is the shares that a thread gets in one
+// message.
 
 import { IdentityError } from '../../../errors.ts'
 import type { Authority } from '../../../issuing/authority.ts'
@@ -77,10 +80,10 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
   const threads = new Set<IssueThread>()
   const queue = createIssueQueue()
   let queued = 0
-  let alone: Promise<void> | null = null
-  let awaitsTurn = false
+  let issuingOnThisThread: Promise<void> | null = null
+  let isDispatchPlanned = false
 
-  const freest = (): IssueThread | undefined => {
+  const leastBusyThread = (): IssueThread | undefined => {
     let found: IssueThread | undefined
     for (const thread of threads) if (thread.inHand < (found?.inHand ?? CHUNKS_IN_HAND)) found = thread
     return found
@@ -88,30 +91,31 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
   /** Returns the size of the next chunk. Chunks shrink with the queue, so that all threads finish together. */
   const chunkSize = (): number =>
     Math.min(LARGEST_CHUNK, Math.max(SMALLEST_CHUNK, Math.ceil(queue.size / (threads.size * 4))))
-  const pump = (): void => {
+  /** Hands the waiting requests to the threads that have room. Without any thread, this thread issues them. */
+  const dispatch = (): void => {
     if (threads.size === 0 && queue.size > 0) {
-      alone ??= issueHere(authority, queue).finally(() => {
-        alone = null
-        pump()
+      issuingOnThisThread ??= issueHere(authority, queue).finally(() => {
+        issuingOnThisThread = null
+        dispatch()
       })
     }
-    for (let thread = freest(); thread !== undefined && queue.size > 0; thread = freest()) {
+    for (let thread = leastBusyThread(); thread !== undefined && queue.size > 0; thread = leastBusyThread()) {
       const shares = queue.take(chunkSize())
       if (shares.length > 0) thread.issue(shares)
     }
   }
   // All requests from one turn of the event loop are issued together.
-  const pumpNextTurn = (): void => {
-    if (awaitsTurn) return
-    awaitsTurn = true
+  const dispatchNextTurn = (): void => {
+    if (isDispatchPlanned) return
+    isDispatchPlanned = true
     setImmediate(() => {
-      awaitsTurn = false
-      pump()
+      isDispatchPlanned = false
+      dispatch()
     })
   }
   const takeBack = (shares: readonly Share[]): void => {
     queue.putBack(shares)
-    pump()
+    dispatch()
   }
 
   if (key !== null) {
@@ -123,7 +127,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
     for (let index = 0; index < workers; index += 1) {
       const thread: IssueThread = startIssueThread({
         authority: parts,
-        onRoom: pump,
+        onRoom: dispatch,
         onEnd: (unfinished) => {
           threads.delete(thread)
           takeBack(unfinished)
@@ -134,9 +138,9 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
   }
 
   const close = async (): Promise<void> => {
-    const ending = [...threads]
+    const closingThreads = [...threads]
     threads.clear()
-    const unfinished = await Promise.all(ending.map(async (thread) => await thread.close()))
+    const unfinished = await Promise.all(closingThreads.map(async (thread) => await thread.close()))
     takeBack(unfinished.flat())
   }
 
@@ -163,7 +167,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
       try {
         await new Promise<void>((done) => {
           queue.add({ batch: { ...batch, now, signal, done }, from: 0, to: count })
-          pumpNextTurn()
+          dispatchNextTurn()
         })
         signal.throwIfAborted()
         return batch.results

@@ -1,4 +1,6 @@
 // The queue of the requests that wait for a thread of an issue pool.
+//
+// A batch is the requests of one call. A share is a range of them, from the index `from` up to but not including `to`.
 
 import { type Share, settle } from './batch.ts'
 
@@ -39,6 +41,7 @@ export function createIssueQueue(): IssueQueue {
       for (let share = waiting[0]; share !== undefined && room > 0; share = waiting[0]) {
         const { batch, from, to } = share
         const aborted = batch.signal.aborted
+        // An aborted share leaves as a whole. Any other is split if it does not fit, and its rest stays in front.
         const end = aborted ? to : Math.min(to, from + room)
         if (end === to) waiting.shift()
         else waiting[0] = { batch, from: end, to }

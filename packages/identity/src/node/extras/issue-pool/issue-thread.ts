@@ -1,5 +1,7 @@
 // The main thread's side of one worker thread of an issue pool. It sends chunks of requests, and receives their
 // results.
+//
+// A share is a range of the requests of one call, and a chunk is the shares in one message.
 
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
@@ -53,12 +55,13 @@ export function startIssueThread({ authority, onRoom, onEnd }: IssueThreadOption
     if (inHand.size === 0) worker.unref()
     // The worker gets new work first, so that it does not wait for this thread.
     onRoom()
+    // The results come in the order of the requests, so each share takes the next ones.
     const results = [...resultsOf(outcomes)]
-    let at = 0
+    let start = 0
     for (const share of shares) {
-      const end = at + share.to - share.from
-      settle(share, results.slice(at, end))
-      at = end
+      const end = start + share.to - share.from
+      settle(share, results.slice(start, end))
+      start = end
     }
   })
   // The event `exit` follows an error, and is handled below.

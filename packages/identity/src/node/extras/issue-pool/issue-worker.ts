@@ -7,7 +7,6 @@ import { signerOfKey, systemVerifier } from '../../keys/signer.ts'
 import { issueChunk } from './issue-chunk.ts'
 import type { IssueAnswer, IssueChunk, ThreadAuthority } from './issue-message.ts'
 
-// The entry point of a worker thread. It opens the CA with `openAuthority`, and then answers each chunk of requests.
 const { key, certificate, intermediates } = workerData as ThreadAuthority
 const authority = await openAuthority(
   {

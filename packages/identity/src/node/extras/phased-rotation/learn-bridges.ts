@@ -1,3 +1,6 @@
+// Helps a machine that has missed a root rotation to reach its manager. A bridge is a cross-signed root: a copy of the
+// new root that the old root has signed.
+
 import { once } from 'node:events'
 import { connect } from 'node:tls'
 import type { Certificate } from '../../../certificate/certificate.ts'
@@ -55,6 +58,7 @@ export async function learnBridges(options: LearnBridgesOptions): Promise<readon
     const presented = certificateOf(socket)
     if (presented === null)
       throw new IdentityError('PEER_CHAIN_INVALID', 'the peer presents no certificate; connect to a manager')
+    // This throws unless the chain leads to a trusted root, and belongs to a manager.
     managerBehind(presented, { roots, clusterId, now })
     return selfIssuedBridges(presentedChain(presented), { roots, now, verifier: systemVerifier })
   } catch (error) {

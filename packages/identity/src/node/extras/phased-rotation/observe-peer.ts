@@ -1,3 +1,5 @@
+// Tells a root rotation whether the peer of a connection already has a certificate from the new root.
+
 import type { TLSSocket } from 'node:tls'
 import { observePresented } from '../../../extras/phased-rotation/observe.ts'
 import type { RootObservation } from '../../../rotation/rotation-messages.ts'
@@ -18,8 +20,8 @@ export function observePeer(
   socket: TLSSocket,
   { roots, clusterId, now, verifier = systemVerifier }: PeerTrust,
 ): RootObservation | null {
-  const first = certificateOf(socket)
-  if (first === null) return null
-  const chain = provenChainOf(socket) ?? presentedChain(first)
+  const presentedLeaf = certificateOf(socket)
+  if (presentedLeaf === null) return null
+  const chain = provenChainOf(socket) ?? presentedChain(presentedLeaf)
   return observePresented(chain, { roots, clusterId, now, verifier })
 }
