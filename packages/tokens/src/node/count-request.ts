@@ -33,6 +33,7 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
   }
   const request = readRequest(csr)
   const textHash = formatHex(systemDigest.sha256(Buffer.from(csr)))
+  // A renewal says so in its subject. If the request cannot be parsed, all of its bytes are searched for that claim.
   const subject = request?.subject ?? decodeFirstBlock(csr)
   const isRenewal = RETURN_CLAIM.test(subject.toString('latin1'))
   if (request === null) return { isRenewal, hashFor: () => textHash }

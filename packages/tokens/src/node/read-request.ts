@@ -20,6 +20,7 @@ interface RequestParts {
 
 /** Returns where the content of the first element lies. Its length must have the shortest form, of up to two bytes. */
 function boundsOf([, first = 0, second = 0, third = 0]: Buffer): readonly [start: number, end: number] | null {
+  // A length below 0x80 is one byte. Otherwise 0x81 or 0x82 says that one or two bytes of length follow.
   if (first < 0x80) return [2, 2 + first]
   if (first === 0x81 && second >= 0x80) return [3, 3 + second]
   return first === 0x82 && second > 0 ? [4, 4 + second * 256 + third] : null
@@ -49,6 +50,8 @@ function derOf(csr: string | Uint8Array): Buffer {
 /** Reads exactly one request in PEM, base64 or DER. Returns null for any other input. */
 export function readRequest(csr: string | Uint8Array): RequestParts | null {
   const der = derOf(csr)
+  // A request is the signed part, an algorithm and a signature. The signed part is a version, the subject, the key and
+  // the attributes.
   const [request] = contentsOf(der, SEQUENCE)
   const [signed] = contentsOf(request, SEQUENCE, SEQUENCE, BIT_STRING)
   const [, subject, key] = contentsOf(signed, INTEGER, SEQUENCE, SEQUENCE, ATTRIBUTES)

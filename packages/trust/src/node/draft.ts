@@ -1,4 +1,6 @@
 // Stores a draft, which is a change of the signed metadata that still waits for the signatures of other operators.
+//
+// The metadata has one file for each role, such as `root` or `targets`. A draft is a folder with the changed files.
 
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'

@@ -1,4 +1,7 @@
 // Logs in to a container registry or a Notary server, as Docker's clients do. No other server gets the credentials.
+//
+// A server that wants a login answers 401 with a challenge. That asks for the password, or for a token from a token
+// service, which the challenge names as its `realm`.
 
 import { isIP } from 'node:net'
 import { unescape } from 'node:querystring'

@@ -1,4 +1,7 @@
 // Implements `createPublisher` and `openPublisher`. A publisher is the operator's tool that signs work.
+//
+// Its directory has the private keys in `keys`, and the signed metadata in `public`. The file `keys/seen` remembers the
+// root and the versions that this operator has seen.
 
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
@@ -48,6 +51,7 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
 
   const keys = signingKeys(join(directory, 'keys'), wrapper, signers)
   const holder = async (): Promise<Keyholders> => ({ keys: [await keys.create()], threshold: 1 })
+  // The root and the list of work each get a key. The two roles that a timer may renew share a third one.
   const [people, top, machine] = [await holder(), await holder(), await holder()]
   let root = emptyBody('root', { consistent_snapshot: true, keys: {}, roles: {} })
   for (const [role, holders] of [

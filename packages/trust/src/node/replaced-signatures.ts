@@ -1,5 +1,8 @@
 // Lets a node restart an image that it has run before, although a newer image has taken its name. A replaced signature
 // stays good for that, and a revoked one does not.
+//
+// A role signs a list of targets, each with the name and the digest of an image. A target's `custom` holds our own
+// fields: the statement of what is allowed, and the ids of the signatures that it has replaced.
 
 import { createHash } from 'node:crypto'
 import { statementOf } from '../admit/signed-work.ts'

@@ -1,4 +1,7 @@
 // Implements `signTags`, which signs the tags of an image on a Notary server for Docker Content Trust.
+//
+// A collection is the signed metadata of one image name. Each of its roles signs a list of tags with their digests. The
+// owner delegates to a role by naming its keys, and the tags that it covers.
 
 import { copyArgument } from '@leastwise/base'
 import type { Signer } from '@leastwise/identity/internal'
@@ -51,6 +54,7 @@ function* rolesOf(fingerprint: string, { metadata, delegated }: Role): Generator
   for (const { role, signers, covers } of metadata.delegations) {
     const found = lists.get(role)
     const [keyId] = [...signers.keys].find(([, key]) => key.fingerprint === fingerprint) ?? []
+    // A string is the code with which the role's list was refused.
     if (typeof found === 'string') {
       if (keyId !== undefined) throw new TrustError(found, 'the list of a role that this key signs for is refused')
     } else {
@@ -178,6 +182,7 @@ export async function signTags(
     if (own.length > 0) lists.set(role.role, await listWith(own, role, copied))
   }
   if (lists.size > 0) await upload(lists, copied)
+  // This fetches the result from the server, and throws if a node would refuse it.
   await ownRoles()
   return [...lists.keys()]
 }

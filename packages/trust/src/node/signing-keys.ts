@@ -107,6 +107,7 @@ export function signingKeys(directory: string, wrapper: KeyWrapper, others: read
     },
     find: async (id) => {
       const known = elsewhere.get(id) ?? opened.get(id)
+      // The id comes from the metadata, and becomes a file name. So it must be a plain digest.
       if (known !== undefined || !/^[0-9a-f]{64}$/.test(id)) return known ?? null
       await using file = await openKeyFile(fileOf(id))
       const content = await file.load(wrapper)

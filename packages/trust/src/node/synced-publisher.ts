@@ -35,6 +35,7 @@ export function withManager(
   manager: NonNullable<PublisherOptions['manager']>,
   warn: (warning: string) => void,
 ): WholePublisher {
+  /** The end of the queue. Calls run one at a time, each between its two comparisons with the manager. */
   let last: Promise<unknown> = Promise.resolve()
   const synced =
     (call: (...given: never[]) => Promise<unknown>) =>

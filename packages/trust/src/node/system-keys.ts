@@ -3,6 +3,7 @@
 import { constants, createHash, createPublicKey, type KeyObject, verify, X509Certificate } from 'node:crypto'
 import type { KeyReader, WrittenKey } from '../ports.ts'
 
+/** The DER prefix that turns a raw Ed25519 key into a SubjectPublicKeyInfo. */
 const ED25519_HEAD = Buffer.from('302a300506032b6570032100', 'hex')
 const ED25519_BYTES = 32
 const MIN_RSA_BITS = 2048

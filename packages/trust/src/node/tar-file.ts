@@ -1,4 +1,8 @@
 // Reads one file from an uncompressed tar archive of signed metadata, without unpacking the archive.
+//
+// Each entry is a header of 512 bytes, and then its content in whole blocks. A header has the name at offset 0, the
+// size at 124, a checksum at 148, the type at 156, and a prefix of the name at 345. The type `0` is a file. An entry of
+// the type `L` or `x` holds a long name for the next entry.
 
 import { type FileHandle, open } from 'node:fs/promises'
 
@@ -47,7 +51,7 @@ interface Place {
  */
 async function list(file: FileHandle): Promise<ReadonlyMap<string, Place>> {
   const files = new Map<string, Place>()
-  let given: string | null = null
+  let longName: string | null = null
   let at = 0
   for (let entry = 0; entry < MAX_ENTRIES; entry += 1) {
     const block = await readAt(file, at, BLOCK)
@@ -55,11 +59,12 @@ async function list(file: FileHandle): Promise<ReadonlyMap<string, Place>> {
     const size = sizeIn(block)
     const type = String.fromCharCode(block[156] ?? 0)
     if (type === 'L' || type === 'x') {
-      given = extendedName((await readAt(file, at + BLOCK, Math.min(size, MAX_NAME_BYTES))).toString(), type) ?? given
+      longName =
+        extendedName((await readAt(file, at + BLOCK, Math.min(size, MAX_NAME_BYTES))).toString(), type) ?? longName
     } else {
       const prefix = block.toString('latin1', 257, 263) === 'ustar\0' ? textIn(block, 345, 500) : ''
-      const own = given ?? `${prefix === '' ? '' : `${prefix}/`}${textIn(block, 0, 100)}`
-      given = null
+      const own = longName ?? `${prefix === '' ? '' : `${prefix}/`}${textIn(block, 0, 100)}`
+      longName = null
       if (type === '0' || type === '\0') files.set(own.replace(/^\.\//, ''), { at: at + BLOCK, size })
     }
     at += BLOCK + Math.ceil(size / BLOCK) * BLOCK
@@ -75,6 +80,7 @@ export async function readFromTar(path: string, name: string, maxBytes: number):
   const file = await open(path)
   try {
     const files = await list(file)
+    // Each publication has `timestamp.json`, so that file shows in which folder the metadata is.
     const timestamp = [...files.keys()].find((each) => /(^|\/)timestamp\.json$/.test(each)) ?? ''
     const folder = timestamp.slice(0, timestamp.lastIndexOf('/') + 1)
     const found = files.get(`${folder}${name}`)

@@ -1,5 +1,8 @@
 // Turns the work that an operator wants to sign into a target, which is an entry of the signed list, and lists the
 // signed work.
+//
+// A target has a length, a digest, and our own fields in `custom`. For an image, the digest is that of its manifest.
+// For other work, it is that of the description itself.
 
 import { createHash } from 'node:crypto'
 import { warnUnchecked } from '@leastwise/base'

@@ -44,6 +44,7 @@ interface StoreCalls extends BlockStore {
 export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
   // A store without `trim` is read back too, because the host discards the former key after a `lock`.
   const store = withVerifiedTrim(outsideCallersContext(hostStore))
+  /** It is shorter after one timeout, so that the waiting calls soon learn that the store is down. */
   let nextLimitMs = STORE_TIMEOUT_MS
   /** The error of the last call that was the second in a row without a response. */
   let silenceError: Error | null = null

@@ -1,6 +1,9 @@
 // Splits a large record into parts that any database takes, and joins them again. The caller sees only whole records.
 // Several processes may write parts for the same record. The first attempt that is complete counts, and the others are
 // ignored. The parts are not authenticated: the caller authenticates the whole record.
+//
+// With a mark, a store may begin with whole records, which have no header. After its first part, it has only parts. An
+// append stores one part after the other, and gives up if another process completes a record with its index first.
 
 import { randomFillSync } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -143,6 +146,7 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
   /** The unfinished attempts at the next whole record, by their id. */
   const attempts = new Map<string, Attempt>()
   let lastPart: StoredRecord | null = null
+  /** Whether the store has lost a known part. Reads are then empty for good, so the caller notices the rollback. */
   let hasGoneBack = false
   /** A lost `append` has just read the store. With a second read, the next attempt would come too late again. */
   let hasJustRead = false

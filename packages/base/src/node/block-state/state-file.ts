@@ -109,6 +109,7 @@ async function writeSnapshot<State, Event>(
 }
 
 async function appendRecord<State, Event>(file: StateFile<State, Event>, end: FileEnd, json: string): Promise<FileEnd> {
+  // The end is unknown until the append has succeeded.
   file.end = null
   const line = encodeRecord(end.header, end.records, json)
   try {
@@ -204,6 +205,7 @@ export async function openStateFile<State, Event>(
     state: durable,
     rewrite: createGroupCommit({ ...queueOptions, write: rewrite, isRewrite: true }),
     listen: file.changed.listen,
+    // No other process writes the file, so the state in memory is always current.
     currentUntil: () => Infinity,
     isInDoubt,
     rewrap: async (wrapper) => await writeSnapshot(file, file.state, wrapper),

@@ -9,6 +9,7 @@ import type { Store, StoredRecord } from '../stores/store.ts'
 /** An ORM refuses a query in an ended transaction at once. A slower failure is one of the database. */
 const MAX_REFUSAL_MS = 1000
 
+/** Runs a function in the async context in which this package was loaded, and so outside any request. */
 const inLoadingContext = keepLoadingContext()
 
 export type StoreMethods = Required<Omit<Store, 'pollMs'>>
@@ -38,15 +39,21 @@ export function outsideCallersContext(store: Store): StoreMethods {
     if (knownRecord === null || inFailingContext === inLoadingContext) return []
     const read = async (): Promise<unknown> => await store.read(name, knownRecord.index)
     const records = recordsIn(await inLoadingContext(read).catch(() => null))
-    // Without its tenant, the store may have read another database.
+    // Without its tenant, the store may have read another database. So the known record must be there.
     if (records[0] === undefined || digestOf(records[0]) !== knownRecord.digest) return []
+    // If the opening's context works again, the failure had another cause, and that context stays.
     const [secondTry] = await Promise.allSettled([inFailingContext(read)])
     if (secondTry.status === 'fulfilled') return []
     inContext = inLoadingContext
     return records
   }
 
-  /** @param appendIndex - The index of an append. It is not repeated if the store has a record there. */
+  /**
+   * Runs a call, and repeats it once after leaving an ended context.
+   *
+   * @param appendIndex - The index of an append. It is not repeated if the store has a record there. Other calls leave
+   *   it at `Infinity`, and so may always be repeated.
+   */
   const call = async <Result>(name: string, run: () => Promise<Result>, appendIndex = Infinity): Promise<Result> => {
     const beganAt = performance.now()
     try {

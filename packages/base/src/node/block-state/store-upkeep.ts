@@ -41,6 +41,7 @@ const TRIM_PAUSE_MS = 60_000
 
 /** Old records may hold a removed secret, or have a former unlock key. So a failed `trim` warns, and is repeated. */
 export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
+  /** It is set before each attempt, and cleared by a success. */
   let failedTrim: { readonly before: number; readonly at: number } | null = null
   let trimmedBefore = 0
   let damage: ReadBackError | null = null
@@ -86,6 +87,7 @@ interface Pacer {
  */
 export function createPacer(): Pacer {
   let streakBeganAt = 0
+  /** When the last write has ended. `-Infinity` makes the next write begin a new streak of writes without a gap. */
   let endedAt = -Infinity
   let restMs = 0
   return {

@@ -22,7 +22,9 @@ export interface WriteDoubt {
  * Emits `missed` when the index of a failed change gets a record that the store has not acknowledged to this process.
  */
 export function createWriteDoubt(reader: Pick<StoreReader<unknown>, 'last' | 'listen'>, emit?: Emit): WriteDoubt {
+  /** The index of the last change that has failed, or -1 if none has. */
   let doubtfulIndex = -1
+  /** Whether the callers of that change have got an error, so that nobody emits its events. */
   let owesMissedEvent = false
   const isOpen = (): boolean => doubtfulIndex > (reader.last()?.position.index ?? -1)
   // The event belongs to no caller, and any caller's read may find the record.
@@ -36,6 +38,7 @@ export function createWriteDoubt(reader: Pick<StoreReader<unknown>, 'last' | 'li
   return {
     isOpen,
     appendFailed: (index, error) => {
+      // A write that the database has clearly refused cannot arrive later.
       if (!isRefusedWrite(error)) doubtfulIndex = index
     },
     callFailed: (index) => {

@@ -37,6 +37,7 @@ function callListener(onEvent: Listener, clock: Pick<Clock, 'now'>): Emit {
 /** Creates the `emit` of a block. It limits equal events, and reports the number of the others as `missed`. */
 export function createEmit(onEvent: Listener, clock: Pick<Clock, 'now'>, closing: AbortSignal): Emit {
   const send = callListener(onEvent, clock)
+  /** How often each event has occurred in the present interval. The first event begins an interval. */
   const counts = new Map<string, number>()
   let startedAt = 0
   let missed = 0

@@ -240,10 +240,12 @@ export async function openBlock<Opened>(
   else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
   if (unlockKey === undefined && 'unlockKey' in options)
     emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
+  // The option is absent, one key, or the pair `[next, previous]`.
   let [wrapper = null, formerWrapper = null] = [unlockKey ?? []].flat().map((key) => wrapperFor(key, name, Refusal))
   const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
 
   const queue = createSerialQueue()
+  /** Runs the calls of `lock` one at a time, if the block has a store. */
   const locks = createSerialQueue()
   const { holdOpen, settled } = trackWork()
   const ending = new AbortController()
@@ -316,6 +318,7 @@ export async function openBlock<Opened>(
       settled,
       methods,
     })
+    // A file now has the first key of the pair, and no other process can change that.
     if (store === null) formerWrapper = null
     return opened
   } catch (error) {

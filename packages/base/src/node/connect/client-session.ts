@@ -54,7 +54,9 @@ export class ClientSession extends Http2SessionManager {
   }
 
   #watch(session: ClientHttp2Session | undefined): void {
-    if (session?.listeners('error').includes(ignoreError) !== false) return
+    if (session === undefined) return
+    const isWatched = session.listeners('error').includes(ignoreError)
+    if (isWatched) return
     session.on('error', ignoreError)
     this.#streamCounters.set(session, closeWhenIdle(session, this.#idleMs))
     if (this.windowBytes !== null) session.setLocalWindowSize(this.windowBytes)
@@ -74,6 +76,7 @@ export class ClientSession extends Http2SessionManager {
   ): ReturnType<Http2SessionManager['request']> {
     const stream = await super.request(method, path, { ...USER_AGENT_HEADER, ...headers }, options)
     this.#watch(stream.session as ClientHttp2Session | undefined)
+    // A destroyed stream has no session. `this` is never a key, so such a stream is not counted.
     this.#streamCounters.get(stream.session ?? this)?.(stream)
     return readableAfterClose(resetsApart(stream))
   }

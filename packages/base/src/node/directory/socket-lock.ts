@@ -68,6 +68,7 @@ async function claimSocketName(own: string, path: string): Promise<boolean> {
   const guard = temporaryPathBeside(path, hash('sha256', basename(path)))
   if (!(await claimSocketName(own, guard))) return false
   try {
+    // Another process may have replaced the dead socket before this one got the second lock. So it is probed again.
     const found = readFileIdentity(path)
     if (found !== null && !(await isSocketAlive(path)) && readFileIdentity(path) === found)
       rmSync(path, { force: true })

@@ -1,5 +1,7 @@
 // A request has two possible routes: directly to the server, or through a forward proxy. This file tries them with a
 // head start for the direct one, and remembers the servers that need the proxy.
+//
+// Each route has its own signal. A route wins by aborting the signal of the other one. The caller's abort ends both.
 
 import { createDeadline } from '../../async/deadline.ts'
 import { awaitUnlessAborted, joinSignals } from '../../async/signals.ts'
@@ -16,7 +18,10 @@ const MAX_REMEMBERED_ORIGINS = 256
 /** The HTTPS origins whose last response came through the proxy. Their direct attempts get no extra time. */
 const proxiedOrigins = new Set<string>()
 
-/** Sends a request by one route. `commit` aborts the attempt on the other route. */
+/**
+ * Sends a request by one route. `commit` aborts the attempt on the other route. The direct attempt calls it once it has
+ * reached the server. The attempt through the proxy calls it only before it sends a POST, which must not go out twice.
+ */
 type Attempt<Response> = (signal: AbortSignal, commit: () => void) => Promise<Response>
 
 /** An untrusted certificate, a TLS alert, or an answer that is not HTTP. */
@@ -41,6 +46,8 @@ export async function sendDirectlyOrThroughProxy<Response extends { readonly sta
 ): Promise<Response> {
   using direct = joinSignals(signal)
   using proxied = joinSignals(signal)
+  const hasDirectWon = (): boolean => proxied.signal.aborted
+  const hasProxyWon = (): boolean => direct.signal.aborted
   const isKnownAsProxied = proxiedOrigins.has(origin)
   const directResponse = sendDirectly(direct.signal, proxied.abort)
   const directEnd = directResponse.catch((error: unknown) => {
@@ -51,6 +58,7 @@ export async function sendDirectlyOrThroughProxy<Response extends { readonly sta
     await awaitUnlessAborted<unknown>(directEnd, limit.signal).catch(() => undefined)
   }
   try {
+    // If the direct route wins during a wait, the line after that wait throws. The `catch` then returns its response.
     await waitForDirect(DIRECT_HEAD_START_MS)
     proxied.signal.throwIfAborted()
     const response = await sendThroughProxy(proxied.signal, direct.abort)
@@ -64,9 +72,10 @@ export async function sendDirectlyOrThroughProxy<Response extends { readonly sta
     proxiedOrigins.delete(origin)
     // A proxy that inspects TLS shows its own certificate, so the direct route may still succeed.
     if (hasReachedServer(error)) await waitForDirect(DIRECT_GRACE_MS)
-    if (!proxied.signal.aborted && (direct.signal.aborted || hasReachedServer(error))) throw error
+    // If the proxy has sent a POST or has reached the server, its error counts. Otherwise the direct result counts.
+    if (!hasDirectWon() && (hasProxyWon() || hasReachedServer(error))) throw error
     return await directResponse.catch((directError: unknown) => {
-      throw error instanceof ProxyRefusal && error.needsLogin && !proxied.signal.aborted ? error : directError
+      throw error instanceof ProxyRefusal && error.needsLogin && !hasDirectWon() ? error : directError
     })
   } finally {
     direct.abort()

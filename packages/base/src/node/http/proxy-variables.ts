@@ -22,11 +22,13 @@ export const portOf = ({ port, protocol }: URL): number =>
 /** Whether `NO_PROXY` lists the URL's host. A name also covers its subdomains, as in curl and Go. */
 function isListedInNoProxy(url: URL): boolean {
   const labels = isIP(url.hostname) === 0 ? url.hostname.replace(/\.$/, '').split('.') : []
+  // For `a.example.com`, these are that name, `example.com` and `com`.
   const names = [url.hostname, ...labels.map((_, at) => labels.slice(at).join('.'))]
   return (readVariable('no_proxy')?.toLowerCase().split(/[,\s]/) ?? []).some((entry) => {
     const [, host = entry, port] = /^(.+):(\d+)$/.exec(entry) ?? []
     if (port !== undefined && Number(port) !== portOf(url)) return false
-    return names.some((name) => (/^[.*]/.test(host) ? name.endsWith(host.replace(/^\*/, '')) : name === host))
+    const isSuffix = /^[.*]/.test(host)
+    return names.some((name) => (isSuffix ? name.endsWith(host.replace(/^\*/, '')) : name === host))
   })
 }
 

@@ -22,7 +22,7 @@ export function readableAfterClose(stream: ClientHttp2Stream): ClientHttp2Stream
         if (chunk === null) await changed.wait(never)
         else yield chunk
       }
-      // Node's iterator throws the error that has destroyed the stream.
+      // If the stream was destroyed before its end, Node's iterator throws the error that has destroyed it.
       if (!stream.readableEnded) yield* iterate()
     } finally {
       if (!stream.readableEnded) stream.destroy()

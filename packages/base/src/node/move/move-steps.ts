@@ -4,6 +4,9 @@
 // 2. Reserve the target, so that no server creates a state there.
 // 3. Retire the source. In a store, this also fences the servers that still run.
 // 4. Fill the target with one snapshot, and read it back.
+//
+// A side is `empty`, has a state (`live`), or has a marker: `reserved` in a target, and `moved` in a retired source.
+// The id of `moved` begins with the id of the reservation, which ties the source to one target.
 
 import { randomUUID } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
@@ -87,11 +90,13 @@ async function checkStillRetired({ name, source, Refusal }: Move): Promise<void>
 
 /** Moves the blocks. The first one closes first, and opens last. */
 export async function moveAll(moves: readonly Move[]): Promise<void> {
+  // Step 1: check. An earlier call may have moved some blocks already.
   for (const move of moves) await catchUp(move)
   const arrived = moves.filter((move) => nextStep(move).step === 'done')
   for (const move of moves)
     if (arrived.includes(move)) await checkArrival(move, arrived.length === moves.length)
     else await checkSource(move)
+  // Step 2: reserve. The same move may have got further in another process.
   for (const move of moves) {
     await catchUp(move)
     const { step, id } = nextStep(move)
@@ -101,10 +106,12 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
   }
   // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA.
   for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
+  // Step 3: retire. A marker is written again if a running server has taken its index.
   // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is closed.
   for (const move of moves.filter((each) => nextStep(each).step === 'retire'))
     for (let next = nextStep(move); next.step === 'retire'; next = nextStep(move))
       await move.source.mark({ kind: 'moved', id: next.id })
+  // Step 4: fill.
   for (const move of moves.toReversed()) {
     if (!arrived.includes(move)) {
       await fillTarget(move)

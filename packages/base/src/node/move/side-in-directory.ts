@@ -36,6 +36,7 @@ export async function sideInDirectory(block: Block): Promise<Side> {
     status,
     read: async () => {
       const file = bytes ?? Buffer.of()
+      // The marker `moved` is one line before the unchanged content.
       const start = status().kind === 'moved' ? file.indexOf('\n') + 1 : 0
       return { records: (await decodeStateFile(block, file.subarray(start))).records, id: null }
     },

@@ -26,6 +26,7 @@ function statusOf({ name }: Block, records: readonly StoredRecord[]): ReturnType
 
 /** Servers may write the store at the same time. Each write is a conditional append, and nothing is trimmed. */
 export async function sideInStore(block: Block, given: Store): Promise<Side> {
+  // The secrets store each record in parts, so their parts need no mark that tells them from whole records.
   const partMark = block.name === 'secrets' ? '' : partMarkOf(block.name)
   const connect = (): PartedStore => storeInParts(callStore(block, given), () => damaged(block), partMark)
   let store = connect()
@@ -57,12 +58,14 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
     read: async () => {
       await refresh()
       const status = statusOf(block, known)
-      const isOwn = ({ record }: StoredRecord): boolean => !isDeepStrictEqual(markerIn(block.name, record), status)
-      const own = status.kind === 'moved' ? known.slice(0, known.findLastIndex(isOwn) + 1) : known
-      const start = own.findLastIndex(isSnapshot)
+      // The state ends before the marker `moved`, which a fence may have repeated.
+      const isStateRecord = ({ record }: StoredRecord): boolean =>
+        !isDeepStrictEqual(markerIn(block.name, record), status)
+      const stateRecords = status.kind === 'moved' ? known.slice(0, known.findLastIndex(isStateRecord) + 1) : known
+      const start = stateRecords.findLastIndex(isSnapshot)
       if (start === -1) throw damaged(block)
       const records: (readonly unknown[])[] = []
-      await inSlices(own.slice(start), async (stored) => {
+      await inSlices(stateRecords.slice(start), async (stored) => {
         const { events, position } = await openRecord(block, end, stored)
         records.push(events)
         end = position

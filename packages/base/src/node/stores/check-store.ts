@@ -24,6 +24,7 @@ function check(isTrue: boolean, rule: string): void {
 const sample = (seed: number, length = 300): Uint8Array =>
   Uint8Array.from({ length: length + 2 }, (_, at) => (seed + at) % 256).subarray(1, -1)
 
+/** @param rule - The rule by which the store must refuse this append, or null if it must store the record. */
 async function expectAppend(store: Store, name: string, index: number, record: Uint8Array, rule: string | null = null) {
   const result: unknown = await store.append(name, index, record)
   check(typeof result === 'boolean', 'append must resolve with true or false')

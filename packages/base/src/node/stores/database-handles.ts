@@ -127,5 +127,6 @@ export function recognizeSqlite(given: unknown): SqlDatabase {
 export function isSequelizeInMemory(handle: unknown): handle is object {
   if (!isSequelize(handle) || memberOf(handle, 'options', 'dialect') !== 'sqlite') return false
   const [storage, host] = ['storage', 'host'].map((name) => memberOf(handle, 'options', name))
+  // Sequelize takes the file's name from `storage`, or else from `host`. Without both, the database is in memory.
   return (storage ?? (host === '' ? null : host) ?? ':memory:') === ':memory:'
 }

@@ -96,6 +96,7 @@ async function findCommitted(documents: Collection, filter: object, newest: Head
 function storeIn(documents: Collection, findHead: (name: string, from: number) => Promise<Head | null>): ReadyStore {
   return {
     read: async (name, from) => {
+      // `tried` is the start of the last attempt. If that has not moved, no `trim` explains the gap, and the loop ends.
       for (let tried = -1; ; ) {
         const head = await findHead(name, from)
         if (head === null) return []
@@ -147,6 +148,7 @@ function openInDatabase(db: Database, name: string): ReadyStore {
     const filter = { _id, index: { $gte: from } }
     const known = confirmed.get(_id)
     const newest = await documents.findOne(filter, LOCAL)
+    // -1 means that the name was read, and has no record yet.
     if (newest === null && from === 0) confirmed.set(_id, -1)
     if (newest === null || newest.index === known) return newest
     const head = await findCommitted(documents, filter, newest)

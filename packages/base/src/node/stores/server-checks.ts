@@ -45,6 +45,7 @@ export function withServerChecks(call: string, inspect: () => Promise<Findings>,
     clearTimeout(timer)
     if (hiding !== undefined) throw new Error(hiding)
   }
+  /** The highest index that this process has read or written, for each name. -1 stands for no record. */
   const lastIndexes = new Map<string, number>()
   const note = (name: string, index: number): void => {
     if (index > (lastIndexes.get(name) ?? -1)) lastIndexes.set(name, index)
@@ -54,6 +55,7 @@ export function withServerChecks(call: string, inspect: () => Promise<Findings>,
       const known = lastIndexes.get(name) ?? -1
       const records = await store.read(name, from)
       const last = records.at(-1)?.index ?? -1
+      // The read lacks a record that this process has seen. If the server does not hide it, it is really lost.
       if (from <= known && last < known) {
         await failIfHidden()
         lastIndexes.delete(name)

@@ -68,6 +68,7 @@ export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix:
     quotePrefix(dialect, prefix),
   )
   const questions = Object.entries({ ...unsafe, ...hiding })
+  // Each question that applies gives one row with its own number.
   const union = questions.map(([, rest], at) => `SELECT 'finding ${at}' AS found ${rest}`).join(' UNION ALL ')
   const found = valuesIn(await run(query(`${union} LIMIT 100`)))
   const texts = questions.flatMap(([text], at) => (found.includes(`finding ${at}`) ? [text] : []))
@@ -88,6 +89,7 @@ export function createReadOnlyWarning(run: RunStatement, question: Statement | u
     const ask = async (): Promise<boolean> => rowsOf(await run(question)).length > 0
     const isReadOnly = await ask().catch(() => false)
     if (!isReadOnly) return
+    // One warning is enough, so no further check is ever due.
     nextCheckAt = Infinity
     emitWarning(
       'the database has read_only on; if this user can still write, a stale replica serves evicted nodes; connect to the primary, with a user that has privileges only on its own database',
@@ -132,6 +134,7 @@ export function createWriteChooser(run: RunStatement, statements: Statements): (
   return async () => {
     if (chosen !== null) return chosen
     const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(durable.ask))
+    // The question gets a second attempt. If that fails too, only a lost connection fails the write.
     const [answer] = await ask()
       .catch(ask)
       .catch((error: unknown) => {

@@ -49,6 +49,7 @@ export function withoutPileUp(runOnce: RunStatement, findLockWait: Statement): R
     for (;;) {
       const now = performance.now()
       const overdue = [...running].filter(({ sql, began }) => sql === statement.sql && now - began >= BUSY_MS)
+      // Without a lock, the overdue copies are forgotten, and the statement is sent.
       if (overdue.length === 0 || !(await isLocked().catch(() => false))) {
         for (const lost of overdue) running.delete(lost)
         break

@@ -55,6 +55,7 @@ function readPragma(db: SqliteConnection, pragma: string): string {
   return pragma.endsWith('.secure_delete') && value === '2' ? 'FAST' : value
 }
 
+/** Runs `sql` as a test. Returns whether it fails because another statement on the connection is still open. */
 function meetsOpenStatement(db: SqliteConnection, sql: string): boolean {
   try {
     db.exec(sql)
@@ -113,6 +114,7 @@ export function runOnConnection(db: SqliteConnection, statement: Statement): unk
       db.exec(`PRAGMA ${pragma} = ${value}`)
       undo.unshift(`PRAGMA ${pragma} = ${former}`)
     }
+    // Only `node:sqlite` has `createSession`.
     // This `VACUUM` always fails before it does anything. Its error tells whether another statement is open.
     const isIterating = 'createSession' in db && meetsOpenStatement(db, 'VACUUM INTO NULL')
     return isIterating ? runBesideIterator(db, statement) : runPrepared(db, statement)

@@ -1,5 +1,8 @@
 // The last step of an append: the system calls that write and flush an open file. A flush counts only if this process
 // still holds the directory, and the file still has a name. Otherwise the next start would not find the write.
+//
+// `ahead` writes zeros behind the end of the file in advance (preallocation), which makes later flushes faster. `cut`
+// removes them again.
 
 import { fstatSync, ftruncateSync, writeSync, writevSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'

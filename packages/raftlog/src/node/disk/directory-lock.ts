@@ -143,6 +143,7 @@ async function isAlive(directory: string, holder: Holder): Promise<boolean> {
     )
   }
   try {
+    // Signal 0 only tests whether the process exists. `EPERM` means that it does, under another user.
     process.kill(pid, 0)
   } catch (error) {
     return isError(error) && 'code' in error && error.code === 'EPERM'
@@ -187,11 +188,13 @@ async function takeLock(
   const path = join(directory, name)
   if (await linkIfFree(ownPath, path)) return 'free'
   const holder = await readHolder(path)
+  // The holder has released the lock since the first attempt.
   if (holder === null) return (await linkIfFree(ownPath, path)) ? 'free' : null
   if (levelsLeft === 0 || (await isAlive(directory, holder))) return null
   const breakerName = `${name}.break`
   if ((await takeLock(directory, ownPath, breakerName, levelsLeft - 1)) === null) return null
   try {
+    // Another process may have replaced the dead holder's file before this one got the breaker lock.
     if ((await readHolder(path))?.text !== holder.text) return (await linkIfFree(ownPath, path)) ? 'free' : null
     await replaceByLink(ownPath, path)
   } finally {
@@ -199,6 +202,7 @@ async function takeLock(
   }
   const socket = socketOf(holder)
   if (socket !== null) await unlink(join(directory, socket)).catch(() => undefined)
+  // After a reboot, no write of the dead holder is left in the page cache. So its lock counts as unused.
   return (await isOfThisBoot(holder)) ? 'left' : 'free'
 }
 

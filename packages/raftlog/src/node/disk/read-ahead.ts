@@ -82,6 +82,7 @@ export function readAhead(
     const prefetched = await prefetch
     prefetch = null
     const restBytes = endOf(heldStretch) - offset
+    // The prefetch helps if the read begins in the held bytes, their rest fits in front of it, and it covers the read.
     if (
       prefetched !== null &&
       offset >= heldStretch.offset &&

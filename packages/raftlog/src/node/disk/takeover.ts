@@ -1,5 +1,7 @@
 // A process in another sandbox cannot reach the socket of a lock, and takes the lock over. Its holder must notice that.
 // Two writers would lose each other's entries, so the former holder then refuses all further writes.
+//
+// A segment is one file of the log. The names of segments sort by age, and '' stands for no segment.
 
 import { lstatSync, readdirSync, readFileSync, type Stats } from 'node:fs'
 import { join } from 'node:path'

@@ -152,6 +152,7 @@ async function openWithKeys(
         )
       wasWritable = true
       hasNewKey ||= pendingKeys?.isLockedWithFormer() === true
+      // The opening has used a wrapper that knows both keys of a pair. From here on, only the new key locks the log.
       await pendingKeys?.lockWithNext(log).catch(async (error: unknown) => {
         await log.close().catch(() => undefined)
         throw error

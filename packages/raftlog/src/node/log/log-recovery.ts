@@ -64,13 +64,12 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
   }
   const toFailure = (error: unknown): Error => (isDiskFullError(error) ? diskFullError(error) : asError(error))
   const tryToRecover = async ({ testWrite, reopen }: NonNullable<typeof disk>): Promise<void> => {
-    if (
-      !(await testWrite().then(
-        () => true,
-        () => false,
-      ))
+    // An opening reads the whole log, so a small write first tests whether the disk works again.
+    const isDiskWritable = await testWrite().then(
+      () => true,
+      () => false,
     )
-      return
+    if (!isDiskWritable) return
     const began = performance.now()
     try {
       await reopen()
@@ -96,6 +95,7 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
         attempt = null
       })
     await attempt
+    // The attempt may have cleared the failure, which the compiler cannot see.
     const left = failure as Error | null
     if (left !== null) throw left
   }

@@ -103,6 +103,7 @@ export async function openReopenableLog(givenOptions: ReopenableLogOptions): Pro
     currentLog = nextLog
   }
   return {
+    // The owner keeps this one object, and each use of it reaches the newest opening.
     log: new Proxy(currentLog, { get: (_, name): unknown => Reflect.get(currentLog, name) }),
     startFailure,
     testWrite: async () => {

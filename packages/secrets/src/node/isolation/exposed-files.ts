@@ -36,6 +36,7 @@ const realPathsOf = (paths: readonly string[], test: (real: string) => boolean =
 /** Each problem warns once, because each task may have other paths. */
 const warned = new Set<string>()
 
+/** Warns of the first of these paths that is exposed, unless this problem has had its warning. */
 function warnOf(problem: string, paths: readonly string[], isExposed: (real: string) => boolean): void {
   const [exposed] = warned.has(problem) ? [] : realPathsOf(paths, isExposed)
   if (exposed === undefined) return
@@ -69,6 +70,7 @@ export function warnOfExposedFiles(
       statSync(real).isFile() &&
       (isRoot ? isOpenToOthers(real, shared[0]) : isWithin(real, [...shared, ...SYSTEM_DIRECTORIES])),
   )
+  // The programs of root have users of their own. The other problems need a program with the worker's user.
   if (isRoot) return
   warnOf(
     'read and change the keys of another block here; add it to hide',
@@ -78,6 +80,7 @@ export function warnOfExposedFiles(
   // A read-only file can be replaced through its directory.
   const code = [process.execPath, ...mainScript()].flatMap((path) => [path, dirname(path)])
   warnOf('change the code of the worker here; keep it out of cwd and share', code, (real) => {
+    // This throws for a path that the user cannot write, which then counts as not exposed.
     accessSync(real, constants.W_OK)
     return isWithin(real, shared) && !isWithin(real, hide)
   })

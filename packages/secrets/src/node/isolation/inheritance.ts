@@ -142,6 +142,7 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
     const words = [...plan.args]
     // A host may have changed the plan. Its own program could fork, and further options belong to `setpriv`.
     const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
+    // The check for a dead worker goes directly after `--pdeathsig KILL`.
     if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')
     const [command, ...args] = [...keyring, plan.command, ...words]
     return { command: command ?? plan.command, args, env: plan.env }
@@ -153,6 +154,8 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
       'setpriv is missing, which keeps a task from gaining root through setuid programs; install util-linux',
     )
   }
+  // The command line is a chain, in which each program starts the next: Perl for the keyring, `setpriv` for the limits,
+  // and a shell. The task's variables pass that chain under other names, and the shell restores them.
   const env = carried(plan.env)
   const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]
   const script = `${exitIfOrphaned()}\n${launchScript(Object.keys(env).length)}`

@@ -47,6 +47,7 @@ function remedyForPrograms(isRoot: boolean): string | undefined {
 }
 
 function remedyForRoot(): string {
+  // Outside a user namespace, the map covers all 4294967295 ids.
   if (readSetting('self/uid_map')?.endsWith(' 4294967295') === false)
     return 'a rootless container has too few user ids, so run the worker outside of it'
   const how = isContainer() ? ' (in Docker: --cap-add)' : ''

@@ -1,4 +1,6 @@
 // The directory for secret files on a system without a tmpfs. It does not stop an attacker who steals the disk.
+//
+// That directory is called a root. A socket beside it shows whether its process still lives.
 
 import { randomBytes } from 'node:crypto'
 import { accessSync, constants, realpathSync } from 'node:fs'

@@ -132,10 +132,11 @@ export async function probeLevels(
   const levels: IsolationLevel[] = []
   let runSecrets = false
   if (Object.values(programs).every((path) => path !== null)) {
-    for (const shown of root || existsSync('/run/secrets') ? [true, false] : [false]) {
-      if (!(await attempt(mount, assume(['namespace'], shown), 'namespace', run))) continue
+    // The files at `/run/secrets` are tried first. Only root can create that mount point.
+    for (const usesRunSecrets of root || existsSync('/run/secrets') ? [true, false] : [false]) {
+      if (!(await attempt(mount, assume(['namespace'], usesRunSecrets), 'namespace', run))) continue
       levels.push('namespace')
-      runSecrets = shown
+      runSecrets = usesRunSecrets
       break
     }
   }

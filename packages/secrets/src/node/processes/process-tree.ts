@@ -90,6 +90,7 @@ function treesOf(
 export function programsOf(processes: Processes, { pid, level }: TaskRoot): readonly TaskProcess[] {
   const trees = treesOf(processes, [pid], 0)
   if (level !== 'namespace') return trees
+  // The started process is `unshare`, and its child is the shell that is process 1 of the namespace.
   const first = trees[0]?.children[0]
   // The first process of the namespace sets its traps when the mounts are done. Until its child calls exec, that child
   // has the same traps and the same command line. It then ignores some signals, until `env` has reset them.

@@ -1,5 +1,8 @@
 // Tells the programs of a task that a secret has changed, with a signal such as SIGHUP. Such a signal kills a process
 // that does not handle it. So this file first finds the processes that would reload.
+//
+// A process is a program, a package manager or a shell. A shell reacts to a signal by a trap in its script, and
+// `trapOf` says whether that trap reloads, may end the shell, or ends it.
 
 import { basename } from 'node:path'
 import { flatten, type TaskProcess } from './process-tree.ts'
@@ -62,6 +65,7 @@ interface Audience {
   readonly unreached: readonly TaskProcess[]
 }
 
+/** Searches each tree from the top for the processes that should get the signal. */
 function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals, parent?: TaskProcess): Audience {
   const parts = trees.map((process): Audience => {
     // An inherited handler is about to be reset, and the signal would then kill the new command.
@@ -124,7 +128,9 @@ export function createReload(
   look: () => readonly TaskProcess[],
   signal: NodeJS.Signals,
 ): () => string | null {
+  /** The processes that have got the signal. */
   const told = new Set<number>()
+  /** For each shell among them, a check whether its trap still waits for a foreground command. */
   const deferrals = new Map<number, (later: TaskProcess) => boolean>()
   /** The processes that were running at the first call. A process that starts later reads the new files anyway. */
   let earlier: ReadonlySet<number> = new Set()

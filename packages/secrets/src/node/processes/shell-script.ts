@@ -9,6 +9,7 @@ import { flatten, type TaskProcess } from './process-tree.ts'
 const MAX_SCRIPT_BYTES = 65_536
 /** The file descriptors on which bash (255) and dash (10) keep their script open. */
 const SCRIPT_DESCRIPTORS = [255, 10]
+/** Matches `trap ACTION SIGNALS`. The third group matches if a variable follows the names of the signals. */
 const TRAP = /\btrap +(?:-- +)?('[^']*'|"[^"]*"|[^\s'";]+)([ \t\w]*)("?\$)?/g
 /** A trap with one of these names runs when the shell exits. */
 const EXIT_NAMES = ['0', 'EXIT']
@@ -46,10 +47,12 @@ function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
   const traps = [...script.matchAll(TRAP)]
   // A shell that does not catch SIGTERM does not catch all signals. So its handler already proves that it has a trap.
   if (!shell.handles('SIGTERM')) return traps
+  // A trap in the command line of a child shell, or directly after `(`, is not that of this shell.
   const lines = flatten(shell.children).map(({ words }) => words.join('\n'))
-  const handed = lines.filter((line) => line !== shell.words.join('\n')).join('\n')
+  const childCommands = lines.filter((line) => line !== shell.words.join('\n')).join('\n')
   return traps.filter(
-    ({ 0: trap, index }) => !handed.includes(trap) && !/\(\s*$/.test(script.slice(Math.max(0, index - 80), index)),
+    ({ 0: trap, index }) =>
+      !childCommands.includes(trap) && !/\(\s*$/.test(script.slice(Math.max(0, index - 80), index)),
   )
 }
 
@@ -76,14 +79,16 @@ export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may
     hasVariable: variable !== undefined,
   }))
   const actionsFor = (wanted: readonly string[]): ReadonlySet<string> =>
-    new Set(traps.flatMap(({ action, names }) => (wanted.some((one) => names.includes(one)) ? action : [])))
-  const own = [...actionsFor([signal.slice('SIG'.length), ...(signal === 'SIGHUP' ? ['1'] : [])])]
+    new Set(traps.flatMap(({ action, names }) => (wanted.some((name) => names.includes(name)) ? action : [])))
+  // A script may also name SIGHUP by its number.
+  const ownActions = [...actionsFor([signal.slice('SIG'.length), ...(signal === 'SIGHUP' ? ['1'] : [])])]
   // A trap whose signals are in a variable, as in a loop, may be for any signal.
-  const unknown = own.length > 0 ? [] : traps.flatMap(({ action, hasVariable }) => (hasVariable ? action : []))
-  if (own.length + unknown.length === 0) return null
+  const unknown = ownActions.length > 0 ? [] : traps.flatMap(({ action, hasVariable }) => (hasVariable ? action : []))
+  if (ownActions.length + unknown.length === 0) return null
   const atExit = actionsFor(EXIT_NAMES)
   const atStop = new Set([...actionsFor(STOP_NAMES), ...unknown])
-  const actions = [...own, ...unknown].filter((action) => !atExit.has(action) && !/^-?$/.test(action))
+  // An action that also runs at the exit is a clean-up. An empty action ignores the signal, and `-` resets it.
+  const actions = [...ownActions, ...unknown].filter((action) => !atExit.has(action) && !/^-?$/.test(action))
   const reloading = actions.filter((action) => !atStop.has(action))
   if (reloading.length === 0) return actions.some((action) => !cleansUp(shell, action)) ? 'may-end' : 'end'
   return reloading.some((action) => /(?:^|[;\n])\s*exit\b/.test(action)) ? 'may-end' : 'reload'
@@ -93,19 +98,24 @@ const wordsOf = (text: string): readonly string[] => text.split(/[\s"':]+/).map(
 
 /** Whether the script of a shell uses `wait`, and shows that the shell has started this child with `&`. */
 function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
+  // This removes line continuations, and each `&` that starts no background command, as in `&&` and `2>&1`.
   const script = scriptOf(shell).replace(/\\\n|&&|\|\||[<>]&|&>/g, ' ')
-  const commands = script.split(/(?<=[\n;&])/).filter((one) => !shell.words.includes(one.trim()))
-  const background = commands.filter((one) => one.endsWith('&'))
+  const commands = script.split(/(?<=[\n;&])/).filter((command) => !shell.words.includes(command.trim()))
+  const background = commands.filter((command) => command.endsWith('&'))
   if (background.length === 0 || !/\bwait\b/.test(script)) return false
   const isSubshell = child.words.join('\0') === shell.words.join('\0')
   const names = isSubshell ? [] : wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
-  const naming = background.filter((one) => names.length > 0 && names.every((name) => wordsOf(one).includes(name)))
+  const naming = background.filter(
+    (command) => names.length > 0 && names.every((name) => wordsOf(command).includes(name)),
+  )
+  // The script starts this program with `&` at least as often as it runs. So each such child is in the background.
   if (naming.length >= shell.children.filter(({ words }) => words[0] === child.words[0]).length) return true
   // The child's name may differ from its command. It then counts as background only if no foreground command matches.
-  const couldFit = (one: string): boolean => /^\s*"?\$/.test(one) || wordsOf(one).some((word) => names.includes(word))
+  const couldFit = (command: string): boolean =>
+    /^\s*"?\$/.test(command) || wordsOf(command).some((word) => names.includes(word))
   return (
     shell.children.length <= background.join('|').split('|').length &&
-    !commands.some((one) => !one.endsWith('&') && couldFit(one))
+    !commands.some((command) => !command.endsWith('&') && couldFit(command))
   )
 }
 

@@ -62,6 +62,7 @@ async function briefly({ processes, isOver }: Stop, most: number, isDone: () => 
   await until(processes, () => (looks += 1) > most || isOver() || isDone())
 }
 
+/** Stops a process, and waits until `/proc` shows the state `T` (stopped). */
 async function pause(stop: Stop, process: Handle): Promise<void> {
   process.send('SIGSTOP')
   await briefly(stop, MAX_LOOKS, () => !process.lives() || process.state() === 'T')
@@ -77,6 +78,7 @@ async function letRead(stop: Stop, wrapper: Handle, child: Handle): Promise<void
     await pause(stop, child)
     if (child.state() !== 'T') return
     wrapper.send('SIGCONT')
+    // The wrapper has emptied the pipe when it leaves the state `R` (running).
     await briefly(stop, MAX_LOOKS, () => wrapper.state() !== 'R')
     await pause(stop, wrapper)
   } finally {
@@ -143,14 +145,16 @@ async function keepReading(stop: Stop, pid: number, isReleased: () => boolean): 
  * does. A program dies of SIGPIPE if its reader has ended.
  */
 function firstOf(trees: readonly TaskProcess[]): readonly TaskProcess[] {
+  // Descriptor 0 is the input of a process, and 1 and 2 are its outputs.
   const all = trees.map((tree) => ({ tree, reads: pipesOf(tree, [0]), writes: pipesOf(tree, [1, 2]) }))
-  const read = new Set(all.flatMap(({ reads }) => reads))
+  const pipesWithReader = new Set(all.flatMap(({ reads }) => reads))
+  /** The pipes that carry the output of a program with a handler, also through further readers. */
   const needed = new Set<string>()
   // A shell starts a pipeline from left to right, so each writer comes before its reader in this list.
   const first = all.filter(({ tree, reads, writes }) => {
     const isReader = reads.some((pipe) => needed.has(pipe))
     if (isReader || hasHandler([tree])) for (const pipe of writes) needed.add(pipe)
-    return !isReader && (hasHandler([tree]) || (reads.length === 0 && writes.some((pipe) => read.has(pipe))))
+    return !isReader && (hasHandler([tree]) || (reads.length === 0 && writes.some((pipe) => pipesWithReader.has(pipe))))
   })
   return hasHandler(first.map(({ tree }) => tree)) ? first.map(({ tree }) => tree) : trees
 }
@@ -185,6 +189,7 @@ async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess
     if (kind !== 'package-manager') keepReading(stop, pid, () => isReleased).catch(() => undefined)
     await terminateSiblings(stop, children)
     const codes = all.filter(({ isAwaited }) => isAwaited).map(({ exitCode }) => exitCode())
+    // An unknown exit code makes the result NaN, so that no code is reported.
     const code = Math.max(...codes.map((one) => one ?? Number.NaN))
     // Report code 0 only if all children exited with 0. A helper can exit with 0 while the signal kills the program.
     if (code > 0 || all.every(({ exitCode }) => exitCode() === 0)) stop.onExit(code)
@@ -192,6 +197,7 @@ async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess
     isReleased = true
     await stop.inTurn(() => {
       own.send('SIGTERM')
+      // The paused wrapper gets the signal as soon as it runs again.
       own.send('SIGCONT')
     })
   }
@@ -235,6 +241,7 @@ async function terminateTrees(stop: Stop, trees: readonly TaskProcess[]): Promis
 export async function terminate(processes: Processes, root: TaskRoot, options: TerminateOptions): Promise<void> {
   try {
     let trees: readonly TaskProcess[] = []
+    // A task has no programs while its namespaces are being set up, so this waits for the first one.
     if (processes.read(root.pid, `task/${root.pid}/children`) !== null)
       await until(processes, () => options.isOver() || (trees = programsOf(processes, root)).length > 0)
     if (options.isOver()) return

@@ -12,6 +12,7 @@ export const orphaned = (task: Task): TaskEnd => ({ event: 'task-ended', ...task
 /** Reads one of a worker's `exitCodes`. A worker of release 0.8 sends none, and that is no success. */
 export function endedWith(task: Task, code: unknown): TaskEnd {
   const exitCode = typeof code === 'number' && Number.isSafeInteger(code) ? code : null
+  // A valid code is a whole number, or null for a task that has failed without one.
   const isValidCode = code === exitCode
   if (!isValidCode) return { event: 'task-ended', ...task, state: 'unknown', exitCode }
   return { event: 'task-ended', ...task, state: exitCode === 0 ? 'complete' : 'failed', exitCode }

@@ -41,6 +41,7 @@ export function listDirectoryOrEmpty(directory: string): readonly string[] {
  */
 function listDeliveryRootsWithSocket(moreParents: readonly string[]): readonly string[] {
   const effectiveUid = currentUid()
+  // Only the parents of the default paths are needed, so the name does not matter.
   const parents = tmpfsCandidates({ name: 'any' }, effectiveUid).map((path) => dirname(path))
   const userDirectories =
     effectiveUid === 0 ? listDirectoryOrEmpty('/run/user').map((name) => join('/run/user', name)) : []

@@ -2,6 +2,9 @@
 // This file tells file watchers of it. A watch on `..data` stays with the set to which that link pointed at its start.
 // If that set was reused, its events came before the new values could be read. So after the swap, each set gets an
 // event for each file.
+//
+// Former sets are kept for reuse, as `redirected` or `free`. `inTurns` works in batches, so each of its steps returns
+// the number of bytes that it has written. chokidar is a widely used library for watching files.
 
 import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'

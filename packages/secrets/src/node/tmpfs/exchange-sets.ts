@@ -1,4 +1,7 @@
 // Replaces the files of a task. One rename makes a complete new set current, so a reader never mixes old and new values.
+//
+// A set is a subdirectory with one version of all files, and the link `..data` points to the current one. A free set is
+// a former one whose values are wiped. `mayGoOn` throws if the work must stop.
 
 import { readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'
@@ -62,6 +65,7 @@ async function switchToNewSet(work: SetWork, files: readonly SecretFile[]): Prom
     return nextSet
   } catch (error) {
     for (const name of newLinks) removeIfPresent(`${directory}/${name}`)
+    // The new values must be wiped also if the work was stopped.
     const unstoppableWork = { ...work, mayGoOn: () => undefined }
     await freeSet(unstoppableWork, nextSet, { unlinkOnly: false }).catch(() => undefined)
     throw error

@@ -24,6 +24,7 @@ export function prepareRetirement(sets: TaskSets, formerSet: string, newFiles: r
   return async (work, { keepOpenFiles, unlinkOnly }) => {
     if (isWiped) return
     if (!isAnnounced) {
+      // Each exchange stores a new object in `names`, so this shows whether a later exchange has happened.
       const areNewFilesCurrent = sets.names === namesAfterExchange
       // Some watchers notice only a file that is written again. That unlinks its first copy without overwriting it, so
       // it is done only for a caller that accepts this.

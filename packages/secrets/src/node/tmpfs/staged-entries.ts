@@ -1,6 +1,8 @@
 // Adds files and sets to the directory of a running task. A new entry belongs to the worker for a moment, and a watcher
 // with another user would fail on it with `EACCES`. So such an entry gets its owner beside the task's directory, while
 // it is still empty, and is then moved in.
+//
+// A set is a subdirectory with one version of all files of a task. `COMING_FILE` is the temporary name of a new file.
 
 import { randomUUID } from 'node:crypto'
 import { closeSync, fchmodSync, mkdirSync, renameSync, rmdirSync } from 'node:fs'

@@ -22,6 +22,7 @@ export const COMING_FILE = '..file'
 /** The temporary name of a new link. */
 export const COMING_LINK = '..link'
 const FIRST_SET = '..1'
+/** The mode bits with which the owner of a directory can add and remove its entries. */
 export const OWNER_CHANGES = 0o300
 
 export const isReservedName = (name: string): boolean => /^\.\.(?:data|file|link|\d+)$/.test(name)

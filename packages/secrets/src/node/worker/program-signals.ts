@@ -19,6 +19,7 @@ export function routeSignals({ child, pid, signal }: RunningTask, level: Isolati
     if (programs.length === 0) signal(name)
     for (const program of programs) sendSignal(systemProcesses, program.pid, name)
   }
+  // A host may call `child.kill` in place of `signal`. Node's own method stays for a number, and for an ended process.
   const kill = child.kill.bind(child)
   child.kill = (name = 'SIGTERM') => {
     if (typeof name === 'number' || !isRunning()) return kill(name)

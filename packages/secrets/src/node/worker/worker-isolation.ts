@@ -1,5 +1,8 @@
 // Finds out how this machine can isolate programs. If it cannot keep one task from the files of another, `task.start`
 // fails: it never falls back to a program without isolation.
+//
+// A probe starts a small task at each level of isolation. A root is the directory in memory that holds the files of
+// tasks, and `restore` creates it again if it was removed.
 
 import { asError, errorCodeOf } from '@leastwise/base'
 import { type IsolationCapabilities, NO_ISOLATION_CAPABILITIES } from '../isolation/isolation-capabilities.ts'

@@ -24,6 +24,9 @@ export function decodeCbor(bytes: Uint8Array): Cbor {
   }
   const read = (depth: number): Cbor => {
     const [head = 0] = take(1)
+    // The major types are 0 and 1 for integers, 2 for bytes, 3 for text, 4 for a list, 5 for a map, 6 for a tag, and 7
+    // for simple values. An `info` below 24 is the value or the length itself. From 24 to 27, that follows in 1 to 8
+    // bytes.
     const [major, info] = [head >> 5, head & 31]
     if (depth > MAX_DEPTH || info > 27) throw new RangeError('CBOR is too deep, or has no definite length')
     const value = info < 24 ? info : take(2 ** (info - 24)).reduce((sum, byte) => sum * 256 + byte, 0)
@@ -47,6 +50,7 @@ export function decodeCbor(bytes: Uint8Array): Cbor {
 /** Encodes a byte string, with the shortest form of its length. */
 export function encodeCborBytes(bytes: Uint8Array): Buffer {
   const { length } = bytes
+  // 0x40 is the major type of bytes. From 0x58 on, the length follows in 1, 2 or 4 bytes.
   if (length < 24) return Buffer.concat([Buffer.of(0x40 + length), bytes])
   const width = length < 0x100 ? 1 : length < 0x1_0000 ? 2 : 4
   const head = Buffer.alloc(1 + width, 0x58 + Math.log2(width))

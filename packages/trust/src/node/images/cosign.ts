@@ -59,6 +59,7 @@ export function isSignedBundle(text: Uint8Array, digest: string, key: KeyObject)
   const bundle = bundleFromJSON(JSON.parse(Buffer.from(text).toString()))
   if (bundle.content.$case !== 'dsseEnvelope') return false
   const { payload, payloadType } = bundle.content.dsseEnvelope
+  // A DSSE envelope signs the type and the payload, each after its length.
   const signed = Buffer.concat([Buffer.from(`DSSEv1 ${STATEMENT.length} ${STATEMENT} ${payload.length} `), payload])
   if (payloadType !== STATEMENT || !isSignedWith(key, signed, toSignedEntity(bundle).signature.signature)) return false
   const { members } = readObject(payload)

@@ -103,12 +103,15 @@ export async function imageSignatures(
     return await findNotarySigners(source, reference, keys, now())
   }
   try {
+    // If a Notary server has a signature, that decides the digest. Otherwise the registry resolves the reference.
     const signed = await askNotary(rules.find(({ notary }) => notary !== undefined)?.notary)
+    // Credentials without a host go only to a registry that the policy names, because a task can name any registry.
     const isChosen = rules.some((rule) => namesRegistry(rule, name))
     const registry = registryOf(name, credentialsFor(host, credentials, isChosen), signal)
     const found = signed ?? (await resolve(registry, reference))
     if (found === null) return null
     const known = signed?.keys ?? []
+    // The registry may have signatures of further keys. Its failure does not undo those that Notary has shown.
     const others = keys.filter((key) => !known.includes(key))
     const more = await findRegistrySigners(registry, `sha256:${found.sha256}`, others, now()).catch(
       (error: unknown) => {

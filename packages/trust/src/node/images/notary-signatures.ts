@@ -1,4 +1,7 @@
 // Verifies the signatures of Docker Content Trust, which a Notary server keeps for each tag of an image.
+//
+// A collection is the signed metadata of one image name. Each of its roles signs a list of targets: tags with their
+// digests.
 
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { isOfCollection } from '../../admit/image-candidates.ts'
@@ -62,11 +65,13 @@ export async function findNotarySigners(
   for (const tag of tags) {
     const found = findTarget(repository, tag, now)
     const released = found.find(({ role }) => RELEASING.has(role))
+    /** Whether the key has signed this target: as the owner of the collection, or as a signer of the role's list. */
     const vouches = (key: ImageKey, target: SignedTarget): boolean => {
       const list = lists.get(target.role)
       return (target === released && owners.includes(key)) || (list !== undefined && hasSigned(key, list))
     }
     const sha256 = found.find((target) => keys.some((key) => vouches(key, target)))?.sha256
+    // If the reference names a digest, the signed one must equal it.
     if (sha256 === undefined || sha256 !== (image.sha256 ?? sha256)) continue
     const agreeing = found.filter((target) => target.sha256 === sha256)
     return { tag, sha256, keys: keys.filter((key) => agreeing.some((target) => vouches(key, target))) }

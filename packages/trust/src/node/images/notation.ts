@@ -59,13 +59,13 @@ function isValid(signature: Signature, digest: string, key: KeyObject, now: numb
 export function isSignedEnvelope(text: Uint8Array, digest: string, key: KeyObject, now: number): boolean {
   const { members } = readObject(text)
   const [head, payload] = [textIn(members, 'protected'), textIn(members, 'payload')]
-  const { members: said } = readObject(Buffer.from(head, 'base64url'))
+  const { members: protectedHeaders } = readObject(Buffer.from(head, 'base64url'))
   const signature = {
-    algorithm: said.get('alg'),
-    contentType: said.get('cty'),
-    scheme: said.get(SCHEME),
-    critical: namesIn(said, 'crit'),
-    expires: said.has(EXPIRY) ? Date.parse(textIn(said, EXPIRY)) : Infinity,
+    algorithm: protectedHeaders.get('alg'),
+    contentType: protectedHeaders.get('cty'),
+    scheme: protectedHeaders.get(SCHEME),
+    critical: namesIn(protectedHeaders, 'crit'),
+    expires: protectedHeaders.has(EXPIRY) ? Date.parse(textIn(protectedHeaders, EXPIRY)) : Infinity,
     payload: Buffer.from(payload, 'base64url'),
     signed: Buffer.from(`${head}.${payload}`),
     value: Buffer.from(textIn(members, 'signature'), 'base64url'),
@@ -80,15 +80,17 @@ export function isSignedCose(bytes: Uint8Array, digest: string, key: KeyObject, 
   if (!(head instanceof Uint8Array && payload instanceof Uint8Array && value instanceof Uint8Array)) return false
   const headers = decodeCbor(head)
   if (!(headers instanceof Map)) return false
-  const said = headers as ReadonlyMap<Cbor, Cbor>
-  const [critical, expiry = Infinity] = [said.get(2), said.get(EXPIRY)]
+  const protectedHeaders = headers as ReadonlyMap<Cbor, Cbor>
+  // COSE numbers its headers: 1 is the algorithm, 2 the critical headers, and 3 the content type. Without an expiry, a
+  // signature lasts for ever.
+  const [critical, expiry = Infinity] = [protectedHeaders.get(2), protectedHeaders.get(EXPIRY)]
   if (!Array.isArray(critical) || typeof expiry !== 'number') return false
   // An array of four: the context as text, the protected headers, no external data, and the payload.
   const context = Buffer.concat([Buffer.of(0x84, 0x6a), Buffer.from('Signature1')])
   const signature = {
-    algorithm: COSE_ALGORITHMS.get(said.get(1)),
-    contentType: said.get(3),
-    scheme: said.get(SCHEME),
+    algorithm: COSE_ALGORITHMS.get(protectedHeaders.get(1)),
+    contentType: protectedHeaders.get(3),
+    scheme: protectedHeaders.get(SCHEME),
     critical,
     expires: expiry * 1000,
     payload,

@@ -1,4 +1,7 @@
 // Fetches the signatures that a registry stores beside an image, and passes each to the verifier of its format.
+//
+// A referrer is a manifest that refers to the image, such as a signature or an SBOM. A descriptor names a manifest or a
+// layer by its digest and its type. The layers of a signature's manifest hold the signatures.
 
 import { BUNDLE_SIGNATURE, isSignedBundle, isSignedText } from './cosign.ts'
 import type { ImageKey } from './image-key.ts'
@@ -54,6 +57,7 @@ export async function findRegistrySigners(
   keys: readonly ImageKey[],
   now: number,
 ): Promise<readonly ImageKey[]> {
+  /** The keys whose signature is not found yet. */
   const missing = new Set(keys)
   const failures: unknown[] = []
   const seen = new Set<string>()

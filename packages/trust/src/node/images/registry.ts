@@ -103,6 +103,7 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
   const get = async (kind: string, reference: string): Promise<Uint8Array<ArrayBuffer> | null> => {
     const answer = await request(`${kind}/${reference}`)
     const bytes = read(answer, answer.status === 404)
+    // A tag has no colon. Content that was requested by its digest must match that digest.
     const [algorithm, hex] = reference.split(':')
     return bytes === null || hex === undefined || digestOf(bytes, algorithm) === reference ? bytes : null
   }
@@ -110,6 +111,7 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
     manifest: async (reference) => await get('manifests', reference),
     blob: async (digest) => await get('blobs', digest),
     async *referrers(digest) {
+      // The loop also visits the pages that it adds. A link to a known page adds nothing, and so ends it.
       const pages = new Set([`referrers/${digest}`])
       for (const page of pages) {
         const answer = await request(page)

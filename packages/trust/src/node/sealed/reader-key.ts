@@ -1,4 +1,7 @@
 // The text form of a reader key, with which a node opens the sealed secrets of its zone.
+//
+// Each value is encrypted with age for the key of its zone. The signed metadata has a copy of that zone key for each
+// reader, encrypted for the reader's key. In age, an identity is a private key, and a recipient is a public key.
 
 import { decodeText, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
@@ -58,6 +61,7 @@ export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKe
   const root = findPart(text, /#\s*root:[ \t]*([0-9a-f]{64})\b/gi, 'line with its root').toLowerCase()
   const key = await parseIdentity(identity)
   if (key === null) throw invalid('is damaged')
+  /** The last decrypted zone key, with the encrypted copy from which it came. */
   let zoneKey: { readonly copy: string; readonly identity: Promise<string> } | null = null
 
   const findOwnCopy = ({ targets }: Repository): ZoneKeyCopy => {

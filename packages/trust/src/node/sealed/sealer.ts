@@ -1,3 +1,6 @@
+// A sealed secret is encrypted for the key of one zone, so that only that zone's nodes can read it. Its file is saved
+// under a temporary name, and its digest is signed and published. To settle is then to give the file its final name.
+
 import { checkOptions } from '@leastwise/base'
 import { type KeyWrapper, parseZone } from '@leastwise/identity/internal'
 import { TrustError } from '../../errors.ts'

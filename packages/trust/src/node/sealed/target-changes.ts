@@ -37,6 +37,7 @@ export function toSecretTarget(
   name: string,
   { current, exposed, ...others }: SignedSecret,
 ): TargetChange {
+  // `exposed` lists the files that a removed reader could decrypt. It keeps only those that the secret still has.
   const digests = [current, others.next, others.former].map((file) => file?.sha256)
   const custom = customOf({ kind: 'sealed', ...others, exposed: exposed.filter((one) => digests.includes(one)) })
   return [secretTargetName(zone, name), { custom, length: current.length, hashes: { sha256: current.sha256 } }]

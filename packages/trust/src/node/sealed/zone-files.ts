@@ -1,4 +1,8 @@
 // The encrypted files of one zone in an operator's directory: the zone's key, and its sealed values.
+//
+// A secret has up to three values: `current`, `next` during a rotation, and `former` for a rollback. The signed
+// metadata names each by its `facts`, which are its digest and its length. The rescue key is a spare key of the
+// operators.
 
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -80,6 +84,7 @@ export function openZoneFiles(directory: string, zone: string, wrapper: KeyWrapp
     if ((await findValue(name, secret.current)) === null) return false
     for (const [slot, ending] of ENDINGS) {
       const [facts, path] = [secret[slot], join(values, name + ending)]
+      // Nothing is copied for an empty slot, or if the right file is in its place already.
       const file = facts === undefined || (await readIfSame(path, facts)) !== null ? null : await findValue(name, facts)
       if (file !== null) await replaceFile(path, file)
     }

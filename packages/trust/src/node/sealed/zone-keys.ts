@@ -1,5 +1,9 @@
 // The publisher's calls for the key of a zone. Each reader has an encrypted copy of that key, so the removal of a
 // reader needs a new key.
+//
+// In age, an identity is a private key, and a recipient is a public key. The rescue key is a spare key of the
+// operators, which also gets a copy. A secret with `sealedFor` is lost: its values are still sealed for that former
+// zone key.
 
 import { checkOptions, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
@@ -59,6 +63,7 @@ async function sealAgain(
       current === null || next === null
         ? { ...secret, sealedFor }
         : { ...secret, current, ...(next === undefined ? {} : { next }) }
+    // A holder of the former zone key could read these values. They count as exposed until they are replaced.
     const exposed = [kept.current, kept.next ?? []].flat().map(({ sha256 }) => sha256)
     changes.push(toSecretTarget(zone, name, { ...kept, exposed }))
   }
@@ -157,6 +162,8 @@ export function createZoneKeyCalls(
             published,
             forNewKey(files),
           )
+        // A repeated removal tries again to seal the lost secrets. Each has `sealedFor`, so it needs no former
+        // recipient.
         const lost = [...secretsOfZone(published.top.metadata, zone)].filter(([, one]) => one.sealedFor !== undefined)
         if (signed.removed === name) return await sealAgain({ zone, recipient: signed.recipient }, lost, '', files)
         throw new TrustError(

@@ -40,6 +40,7 @@ export function fileAnchor(path: string): RollbackAnchor {
       const after = copyArgument(last)
       options?.signal?.throwIfAborted()
       await inOrder(async () => {
+        // `planAdvance` refuses a head that does not follow the stored one, and says whether the file must change.
         // Read the file each time, because another process may have advanced the anchor.
         if (planAdvance(await load(), head, after).write) await file.save(encodeAnchorHead(head))
       })

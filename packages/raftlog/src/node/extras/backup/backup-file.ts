@@ -72,6 +72,7 @@ export async function writeBackupFile(
       await handle.close()
     }
   } finally {
+    // After a failure, this lets the generator release what it holds.
     await pieces.return(undefined as never)
   }
 }

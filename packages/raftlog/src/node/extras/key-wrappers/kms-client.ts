@@ -1,4 +1,6 @@
 // This file imports Connect, so it is loaded only at the first call to a key service.
+//
+// It calls a KMS plug-in over gRPC on a Unix socket. Connect is the library for gRPC.
 
 import { connect } from 'node:net'
 import { type Client, ConnectError, createClient } from '@connectrpc/connect'
@@ -108,6 +110,7 @@ export async function withKmsClient<T>(options: KmsClientOptions, use: (call: Km
   using done = joinSignals(signal)
 
   const call: KmsCall = async (ask) => {
+    /** The gRPC status of the answer. It stays 0, which means OK, unless the plug-in refuses the call. */
     let status = 0
     const transport = createTransport({
       httpClient: observed(send, timeoutMs, (answered) => (status = answered)),

@@ -144,6 +144,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
       .sort((a, b) => (a.key < b.key ? -1 : 1))
     const sealed = { ciphertext: new Uint8Array(answer.ciphertext), keyId: answer.keyId, annotations }
     if (!isKmsCiphertext(sealed)) throw invalid('returned a malformed Encrypt response')
+    // A seed that the service cannot decrypt would lock the log for good. So that is tested before its use.
     const again = await decrypt(call, sealed)
     const same = again !== null && equalBytes(again, seed)
     again?.fill(0)
@@ -178,6 +179,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
         return null
       }
       const { keyId: from } = wrapping.sealed
+      /** The id of the key with which the service encrypts now. */
       let to = from
       const seed = await withCalls(async (call) => {
         const opened = await decrypt(call, wrapping.sealed)

@@ -1,4 +1,7 @@
 // Locks the keys of a log with a passphrase.
+//
+// To stretch a passphrase is to derive a key from it slowly, with scrypt. A `Stretch` is the cost and the salt for
+// that. Encoded, it is the head of each wrapped key.
 
 import { scrypt } from 'node:crypto'
 import { copyArgument, copyBytes, formatHex } from '@leastwise/base'
@@ -119,7 +122,9 @@ export function passphraseWrapper(passphrase: string, options: PassphraseWrapper
   if (!isAcceptedCost(cost, bounds)) {
     throw new RangeError('scrypt cost must have r 8, logN 15 to 18, and 2^logN times p from 2^17 to 2^20')
   }
+  /** The last derived key, so that scrypt need not run again for the same cost and salt. */
   let known: { readonly head: string; readonly key: Promise<Uint8Array> } | null = null
+  /** The cost and the salt that `wrap` uses. */
   let current: Stretch | null = null
 
   const keyOf = async (at: Stretch): Promise<Uint8Array> => {

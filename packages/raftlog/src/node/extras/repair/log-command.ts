@@ -1,4 +1,6 @@
 // The command `leastwise-log`, which inspects, verifies or repairs a log that no process has open.
+//
+// The key ring is the file with the log's data keys. A wrapper encrypts those keys with an unlock key or a passphrase.
 
 import { realpath } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
@@ -111,6 +113,7 @@ export async function runLogCommand(
   }
 }
 
+/** Returns null for an unknown or repeated option, and for two kinds of secret. */
 function readArguments(args: readonly string[]) {
   const flag = { type: 'boolean', default: false } as const
   const text = { type: 'string' } as const

@@ -38,8 +38,8 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
     if (!Number.isSafeInteger(limit) || limit < 1)
       throw new RangeError('expected ttlMs and maxBytes as positive whole numbers')
   }
-  let open = true
-  let latest = 0
+  let isOpen = true
+  let lastReadAt = 0
   /** The running reads whose result may be cached. `forget` removes a read from this set. */
   const reading = new Set<{ readonly id: string }>()
   const kept = new LRUCache<string, Secret>({
@@ -54,7 +54,7 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
     },
   })
   const close = (): void => {
-    open = false
+    isOpen = false
     kept.clear()
   }
   return {
@@ -62,24 +62,25 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
       options.signal.throwIfAborted()
       const now = clock.now()
       // After the clock was set back, the age of the cached values is unknown.
-      if (now < latest) kept.clear()
-      latest = now
+      if (now < lastReadAt) kept.clear()
+      lastReadAt = now
       const hit = kept.get(id)
       if (hit !== undefined) return hit.clone()
-      const own = { id }
-      reading.add(own)
+      const runningRead = { id }
+      reading.add(runningRead)
       try {
         const secret = await reader.read(id, options)
         // The age counts from the start of the read, because the source may have changed the value since then.
-        if (reading.has(own) && open && secret.sizeBytes <= maxBytes) kept.set(id, secret.clone(), { start: now + 1 })
+        if (reading.has(runningRead) && isOpen && secret.sizeBytes <= maxBytes)
+          kept.set(id, secret.clone(), { start: now + 1 })
         return secret
       } finally {
-        reading.delete(own)
+        reading.delete(runningRead)
       }
     },
     forget: (id) => {
       kept.delete(id)
-      for (const own of reading) if (own.id === id) reading.delete(own)
+      for (const runningRead of reading) if (runningRead.id === id) reading.delete(runningRead)
     },
     size: () => kept.size,
     [Symbol.dispose]: close,

@@ -36,8 +36,10 @@ export function watchGroupSignals(sh: string | null): GroupSignals {
   let ask = sh === null ? null : startProbe(sh)
   return {
     hasReachedGroup: async (name) => {
+      // A terminal sends this signal to the whole group. It ends no shell, so a probe could not show it.
       if (name === 'SIGWINCH') return true
       if (sh === null || ask === null) return name === 'SIGINT' || name === 'SIGQUIT'
+      // A probe answers only once, so a new one waits for the next signal.
       const former = ask
       ask = startProbe(sh)
       return await former()

@@ -80,6 +80,7 @@ export async function startProgram(
   // Node can create a process group only together with a session, and a new session has no terminal.
   const { hasTerminal } = groupOf(process.pid)
   const sh = findProgram('sh')
+  // The keeper is a shell that outlives this process, and then kills the program.
   const keeper = sh === null ? null : startKeeper(sh, ['-c', KILL_SCRIPT])
   const groupSignals = hasTerminal ? watchGroupSignals(sh) : null
   const release = (): void => {
@@ -98,20 +99,23 @@ export async function startProgram(
   })
   const { pid = 0 } = child
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null
-  const look = (): readonly TaskProcess[] =>
+  const readProcessTrees = (): readonly TaskProcess[] =>
     (isRunning() ? ifPermitted(() => programsOf(systemProcesses, { pid, level: 'directory' })) : null) ?? []
   /** The start times of the program's known processes. They tell a process from a later one with the same pid. */
   const known = new Map<number, number | null>()
   const remember = (pids: readonly number[]): void => {
-    for (const one of pids) known.set(one, startOf(systemProcesses, one))
+    for (const otherPid of pids) known.set(otherPid, startOf(systemProcesses, otherPid))
   }
   const remaining = (): readonly number[] => {
-    if (hasMembers(pid)) remember(systemProcesses.list().filter((one) => groupOf(one).groupId === pid))
-    return [...known].flatMap(([one, at]) => (at !== null && at === startOf(systemProcesses, one) ? [one] : []))
+    if (hasMembers(pid)) remember(systemProcesses.list().filter((otherPid) => groupOf(otherPid).groupId === pid))
+    return [...known].flatMap(([otherPid, startedAt]) =>
+      startedAt !== null && startedAt === startOf(systemProcesses, otherPid) ? [otherPid] : [],
+    )
   }
   let isOver = false
   const signal = (name: NodeJS.Signals): void => {
-    if (hasTerminal) remember(flatten(look()).map((one) => one.pid))
+    // With a terminal, the program has no group of its own. So its descendants are noted while it still lives.
+    if (hasTerminal) remember(flatten(readProcessTrees()).map((found) => found.pid))
     if (isRunning()) send([pid], name)
     if (name === 'SIGKILL' && !isOver) send(remaining(), name)
   }
@@ -137,6 +141,6 @@ export async function startProgram(
     exited: awaitEnd(),
     signal,
     forward: (name) => void forward(name),
-    reload: (name) => createReload(systemProcesses, look, name),
+    reload: (name) => createReload(systemProcesses, readProcessTrees, name),
   }
 }

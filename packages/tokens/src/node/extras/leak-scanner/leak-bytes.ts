@@ -1,4 +1,7 @@
 // Finds join tokens and unlock keys in a stream of bytes, whatever its text encoding is. A leak may span two chunks.
+//
+// A stride is the number of bytes for each character. A mark is the start of a leak: `SWM` for a token or a key, and
+// `LWS` for a share of a key. The carry is the end of the last chunk, which is searched again with the next one.
 
 import { createHash } from 'node:crypto'
 import type { Leak } from '../../../extras/leak-scanner/leak-scanner.ts'
@@ -73,8 +76,9 @@ export interface ByteScanner {
  * encoding in which the leak was found.
  */
 export function createByteScanner(): ByteScanner {
-  const mixed = createLineCounter()
-  const feeds = createFeedCounter()
+  // The encoding is known only when a leak is found. So lines are counted in both ways: by characters, and by bytes.
+  const wideLines = createLineCounter()
+  const byteLines = createFeedCounter()
   let carry: Buffer = Buffer.alloc(0)
   let carryOffset = 0
 
@@ -85,9 +89,9 @@ export function createByteScanner(): ByteScanner {
       const { start, stride, length, kind, digestPrefix, fingerprint } = part
       // This leak was reported with an earlier chunk.
       if (start + (length - 1) * stride < carry.length) continue
-      for (const counter of [mixed, feeds]) counter.advance(bytes, carryOffset, carryOffset + start)
+      for (const counter of [wideLines, byteLines]) counter.advance(bytes, carryOffset, carryOffset + start)
       // Zero bytes alone do not indicate UTF-16 or UTF-32, because binary files contain them too.
-      const lines = stride > 1 || mixed.isMarked() ? mixed : feeds
+      const lines = stride > 1 || wideLines.isMarked() ? wideLines : byteLines
       const inLetters = (offset: number): number => Math.floor(offset / stride)
       const column = inLetters(carryOffset + start - lines.lineOffset()) + 1
       const offset = inLetters(carryOffset + start)
@@ -95,7 +99,8 @@ export function createByteScanner(): ByteScanner {
     }
     const rest = Math.max(0, bytes.length - CARRY_BYTES)
     // The counters advance one byte into the kept bytes, because they need to read the previous byte.
-    if (rest > 0) for (const counter of [mixed, feeds]) counter.advance(bytes, carryOffset, carryOffset + rest + 1)
+    if (rest > 0)
+      for (const counter of [wideLines, byteLines]) counter.advance(bytes, carryOffset, carryOffset + rest + 1)
     carryOffset += rest
     // The bytes are copied, because the caller may reuse the chunk.
     carry = Buffer.from(bytes.subarray(rest))

@@ -23,6 +23,7 @@ const TURN_BYTES = 1 << 22
 const FILE_COST_BYTES = 1 << 15
 // The file may be replaced after it was listed. These flags prevent following a link and blocking on a pipe.
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+/** The character that replaces invalid UTF-8 in a decoded name. */
 const NO_TEXT = '\ufffd'
 
 /** Options of {@link scanFiles}. */
@@ -85,21 +86,22 @@ async function* scanPaths(paths: Iterable<string>, options: ScanFilesOptions): A
     throw new RangeError('maxFileBytes must be a non-negative integer')
   }
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
-  let spent = 0
+  let bytesSinceTurn = 0
   for (const path of paths) {
-    const ahead: Place[] = [{ name: path, path, nameLength: path.length, kind: null }]
-    for (let place = ahead.pop(); place !== undefined; place = ahead.pop()) {
+    const pendingPlaces: Place[] = [{ name: path, path, nameLength: path.length, kind: null }]
+    for (let place = pendingPlaces.pop(); place !== undefined; place = pendingPlaces.pop()) {
       signal.throwIfAborted()
       yield* leaksInName(place.path, place.nameLength)
       const shown = redact(place.path)
       try {
         const kind = place.kind ?? kindOf(lstatSync(place.name))
-        if (kind === 'directory') for (const inside of entriesOf(place)) ahead.push(inside)
+        if (kind === 'directory') for (const inside of entriesOf(place)) pendingPlaces.push(inside)
         else if (kind === 'file')
           for (const finding of scanFile(place.name, shown, buffer, maxFileBytes)) {
+            // A number counts bytes that were read. After enough of them, the event loop gets a turn.
             if (typeof finding !== 'number') yield finding
-            else if ((spent += finding) >= TURN_BYTES) {
-              spent = 0
+            else if ((bytesSinceTurn += finding) >= TURN_BYTES) {
+              bytesSinceTurn = 0
               await setImmediate()
             }
             signal.throwIfAborted()
@@ -186,6 +188,7 @@ function* look(file: number, buffer: Buffer, limit: number): Generator<number, n
     if (mayLeak(seen)) return null
     if (bytes === 0 && pointedAt(seen) !== null) return 'pointer'
     bytes += read
+    // A prefix may span two chunks, so the end of this chunk is kept for the next search.
     kept = Math.min(seen.length, MAX_MARK_BYTES - 1)
     seen.copy(buffer, 0, seen.length - kept)
     yield read

@@ -11,7 +11,7 @@ import { scanFiles } from './leak-files.ts'
 import { type FileFinding, leaksInName } from './leak-finding.ts'
 import { pointedAt } from './leak-pointer.ts'
 
-const MAX_WORDS = 2000
+const MAX_ERROR_CHARS = 2000
 /**
  * Git's messages are only shown, never parsed. They are in English, so that users can search for them. Missing content
  * is not fetched.
@@ -44,9 +44,9 @@ interface Options {
  */
 export async function* outputOf(args: readonly string[], { signal }: Options): AsyncGenerator<Buffer, void, void> {
   const git = withSafeKill(spawn('git', [...args], { stdio: ['ignore', 'pipe', 'pipe'], env: environment() }))
-  let words = ''
+  let errorText = ''
   git.stderr.setEncoding('utf8').on('data', (text: string) => {
-    words = (words + text).slice(0, MAX_WORDS)
+    errorText = (errorText + text).slice(0, MAX_ERROR_CHARS)
   })
   const end = ended(git, signal)
   end.catch(() => undefined) // The error is thrown below, where `end` is awaited.
@@ -55,7 +55,7 @@ export async function* outputOf(args: readonly string[], { signal }: Options): A
     const status = await end
     if (status !== 0)
       throw new GitError(
-        redact(words.trim().replaceAll(/\s+/g, ' ')) || 'it is not installed, or was ended from outside',
+        redact(errorText.trim().replaceAll(/\s+/g, ' ')) || 'it is not installed, or was ended from outside',
       )
   } finally {
     git.kill()
@@ -96,10 +96,10 @@ export async function* scanObjects(
       // Git answers with the line `<object> <type> <size>`, the content and a line feed, or with `<object> missing`.
       const [, type, size] = / (blob|tree|commit|tag) ([0-9]+)$/.exec((await reader.line()) ?? '') ?? []
       // A tag has its own message, so a leak in it is reported with the tag's object id.
-      const of = commit === undefined ? {} : { commit: type === 'tag' ? object : commit }
+      const origin = commit === undefined ? {} : { commit: type === 'tag' ? object : commit }
       if (size === undefined) {
         signal.throwIfAborted()
-        yield { type: 'unread', path: shown, reason: 'failed', ...of }
+        yield { type: 'unread', path: shown, reason: 'failed', ...origin }
         continue
       }
       const place = type === 'blob' ? 'content' : type === 'tree' ? 'name' : 'message'
@@ -110,14 +110,15 @@ export async function* scanObjects(
         const chunk = await reader.some(left)
         signal.throwIfAborted()
         if (chunk === null) break
+        // A small object may be a pointer of Git LFS. The real content is then scanned too.
         if (chunk.length === Number(size)) pointer = pointedAt(chunk)
-        for (const found of scanner.push(chunk)) yield { type: 'leak', path: shown, place, ...found, ...of }
+        for (const found of scanner.push(chunk)) yield { type: 'leak', path: shown, place, ...found, ...origin }
         left -= chunk.length
       }
-      if (left > 0 || (await reader.line()) !== '') yield { type: 'unread', path: shown, reason: 'failed', ...of }
+      if (left > 0 || (await reader.line()) !== '') yield { type: 'unread', path: shown, reason: 'failed', ...origin }
       else if (pointer !== null)
-        for await (const finding of scanKept(pointer, shown, signal)) yield { ...finding, ...of }
-      else yield { type: 'scanned', path: shown, bytes: Number(size), ...of }
+        for await (const finding of scanKept(pointer, shown, signal)) yield { ...finding, ...origin }
+      else yield { type: 'scanned', path: shown, bytes: Number(size), ...origin }
     }
   } finally {
     git.kill()

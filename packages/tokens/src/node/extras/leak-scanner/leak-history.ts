@@ -53,6 +53,7 @@ export async function* scanHistory(options: { readonly signal: AbortSignal }): A
   for await (const line of linesOf(outputOf(LIST, options))) {
     const space = line.indexOf(' ')
     const object = space < 0 ? line : line.slice(0, space)
+    // A line without a path is a commit. The objects after it belong to that commit.
     if (space < 0) commit = object
     batch.push({ path: space < 0 ? '' : line.slice(space + 1), object, commit })
     if (batch.length < BATCH) continue

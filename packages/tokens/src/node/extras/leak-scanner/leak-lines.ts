@@ -1,5 +1,8 @@
 // Counts lines in a stream of bytes, so that the report of a leak names the line that an editor shows. The encoding is
 // unknown, and may change within a file.
+//
+// Plain text has one byte for each ASCII character. Wide text is UTF-16 or UTF-32, with a stride of two or four bytes.
+// `at` is the offset in the stream of the first byte that is not counted yet.
 
 const LINE_FEED = 10
 const CARRIAGE_RETURN = 13
@@ -69,9 +72,12 @@ export function createLineCounter(): WideLineCounter {
   let at = 0
   let line = 1
   let lineOffset = 0
+  /** The encoding of the present wide text, or null in plain text. */
   let form: Form | null = null
   let marked = false
   // The start of the current run of single-byte text, and the evidence for that encoding.
+  // `valid`: it is UTF-8 so far. `following`: the bytes that its last character still needs. `returns`: each of its
+  // lines has ended with CR LF.
   let plain = { isSure: false, start: 0, line: 1, lineOffset: 0, valid: true, following: 0, returns: true }
 
   const readMark = (bytes: Buffer): void => {
@@ -117,6 +123,7 @@ export function createLineCounter(): WideLineCounter {
     plain.returns &&= returned
   }
 
+  /** Switches to wide text at a zero byte. If the bytes before it were probably wide too, they are counted again. */
   const widen = (bytes: Buffer, base: number, zero: number): void => {
     const stride = bytes[zero - base + 1] === 0 && bytes[zero - base + 2] === 0 ? 4 : 2
     const hasLines = line > plain.line
