@@ -1,5 +1,19 @@
-// Loads the page again every few seconds, and replaces its elements with `data-live`. The page works without this.
+// Loads the page again every few seconds, and updates its elements with `data-live`. The page works without this.
 const PAUSE_MS = 3000
+
+/** Returns where a link or a button leads. That identifies it, also after its row has moved. */
+const targetOf = (control) => control.href ?? control.form?.action
+
+/** Replaces the content, and keeps the focus on the same link or button. If that is gone, the element gets the focus. */
+function update(element, freshElement) {
+  const focused = element.contains(document.activeElement) ? document.activeElement : undefined
+  element.replaceChildren(...freshElement.childNodes)
+  if (focused === undefined) return
+  const controls = [...element.querySelectorAll('a, button')]
+  const sameControl = controls.find((control) => targetOf(control) === targetOf(focused))
+  const nextFocused = sameControl ?? element
+  nextFocused.focus({ preventScroll: true })
+}
 
 async function refresh() {
   const response = await fetch(location.href, { signal: AbortSignal.timeout(10_000) })
@@ -8,8 +22,7 @@ async function refresh() {
   const freshPage = new DOMParser().parseFromString(await response.text(), 'text/html')
   for (const element of document.querySelectorAll('[data-live]')) {
     const freshElement = freshPage.getElementById(element.id)
-    const hasFocus = element.contains(document.activeElement)
-    if (!hasFocus && !element.isEqualNode(freshElement)) element.replaceWith(freshElement)
+    if (!element.isEqualNode(freshElement)) update(element, freshElement)
   }
 }
 
