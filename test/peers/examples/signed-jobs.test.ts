@@ -38,6 +38,6 @@ describePeer('the signed jobs of the installed package', needs('root', 'unshare'
       encoding: 'utf8',
       timeout: BUILD_LIMIT_MS,
     })
-    expect(stdout).toMatch(/^# pass 13\n# fail 0$/m)
+    expect(stdout).toMatch(/^# pass 14\n# fail 0$/m)
   })
 })
