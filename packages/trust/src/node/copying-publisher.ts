@@ -2,6 +2,7 @@ import { copyWithKeys } from '@leastwise/base'
 
 type Call = (...given: unknown[]) => unknown
 
+/** Runs the call on copies of its arguments, and wipes the keys in those copies afterwards. */
 const copying =
   (call: Call): Call =>
   async (...given) => {
@@ -20,5 +21,6 @@ export const withCopiedArguments = <Calls extends { readonly beforePublishing?: 
   ...(Object.fromEntries(
     Object.entries(publisher).map(([name, call]) => [name, copying(call as Call)]),
   ) as unknown as Calls),
+  // This call is synchronous, so it stays as it is.
   beforePublishing: publisher.beforePublishing,
 })

@@ -19,6 +19,7 @@ const REMEDIES: Partial<Record<TrustErrorCode, string>> = {
 export const readOwnPublication = async (folder: string, seen: Seen): Promise<Publication> =>
   await readPublication(directorySource(folder), seen).catch((error: unknown) => {
     if (!(error instanceof TrustError)) throw error
+    // A message has the form `problem; remedy`. The problem stays, and the remedy is replaced.
     const [[problem = ''], remedy] = [error.message.split('; '), REMEDIES[error.code]]
     if (remedy === undefined) throw error
     throw new TrustError(error.code, `the folder public is refused: ${problem}; ${remedy}`, { cause: error })

@@ -104,6 +104,7 @@ export function withKeptSignatures(repository: Repository, kept: readonly KeptSi
     const delegated: Role['delegated'][number][] = []
     const made = { ...role, metadata: changed.get(role) ?? role.metadata, delegated }
     copies.set(role, made)
+    // A string in place of a role is the error code with which it was refused, so there is nothing to copy.
     for (const one of role.delegated)
       delegated.push(typeof one.role === 'string' ? one : { ...one, role: copy(one.role) })
     return made

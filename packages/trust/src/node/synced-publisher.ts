@@ -41,6 +41,7 @@ export function withManager(
     (call: (...given: never[]) => Promise<unknown>) =>
     async (...given: never[]): Promise<unknown> => {
       const mine = last.then(async () => {
+        // The first sync refuses a directory that is behind the manager. The second one sends the change.
         await manager.syncPublication(publisher)
         const result = await call(...given)
         for (const warning of (await manager.syncPublication(publisher)).warnings) warn(warning)

@@ -2,8 +2,11 @@
 // Several processes may write parts for the same record. The first attempt that is complete counts, and the others are
 // ignored. The parts are not authenticated: the caller authenticates the whole record.
 //
-// With a mark, a store may begin with whole records, which have no header. After its first part, it has only parts. An
-// append stores one part after the other, and gives up if another process completes a record with its index first.
+// An append stores one part after the other, and gives up if another process completes a record with its index first.
+// The caller's indexes count whole records, and those of the underlying store count parts.
+//
+// Some blocks store their records unsplit, and without a header, until one is too large. From then on they store only
+// parts. Each such part begins with a fixed text, the `mark`. An empty mark means that there are only parts.
 
 import { randomFillSync } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -70,7 +73,11 @@ interface Start {
 }
 type WholeRecord = Start & StoredRecord
 
-/** A `trim` may come after its record has left memory: if it is repeated, or follows another process's snapshot. */
+/**
+ * Returns a `trim` that takes the index of a whole record, and deletes the parts before that record. The record may
+ * have left memory by then, if the `trim` is repeated or follows another process's snapshot. So the starts of the last
+ * snapshot and of the last `trim` are remembered.
+ */
 function trimByParts(
   store: BlockStore,
   wholeRecords: () => readonly WholeRecord[],
@@ -95,6 +102,7 @@ function trimByParts(
 interface Attempt {
   readonly firstPart: number
   readonly parts: Uint8Array[]
+  /** The value of `performance.now()` when this process saw the newest part. */
   seenAt: number
 }
 

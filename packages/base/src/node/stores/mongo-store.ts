@@ -41,6 +41,7 @@ interface Database extends MongoHandle {
   readonly db?: Database
 }
 
+/** The settings of the collection. They apply to each call that names no others. */
 const DURABLE = {
   readPreference: 'primary',
   readConcern: { level: 'majority' },
@@ -83,7 +84,10 @@ function unlessUnauthorized(error: unknown): void {
   if (reasonOf(error).code !== UNAUTHORIZED) throw error
 }
 
-/** Returns a head that is at least as new as `newest`, unless a failover undoes that one. */
+/**
+ * Returns a head that no failover can undo. It is at least as new as `newest`, unless a failover undoes that one. It
+ * reads at the collection's level, `majority`. Only if that result lags does it repeat the read as `linearizable`.
+ */
 async function findCommitted(documents: Collection, filter: object, newest: Head): Promise<Head | null> {
   const head = await documents.findOne(filter)
   return head !== null && head.index >= newest.index ? head : await documents.findOne(filter, LINEARIZABLE)
@@ -129,8 +133,9 @@ function storeIn(documents: Collection, findHead: (name: string, from: number) =
   }
 }
 
-function openInDatabase(db: Database, name: string): ReadyStore {
-  const documents = db.collection(name as never, { ...DURABLE, ...PLAIN_VALUES } as never) as Collection
+function openInDatabase(db: Database, collectionName: string): ReadyStore {
+  const documents = db.collection(collectionName as never, { ...DURABLE, ...PLAIN_VALUES } as never) as Collection
+  /** Whether the server is a replica set, or the router of shards. `inspect` sets it. */
   let isReplicated = false
   const inspect = async (): Promise<Findings> => {
     const { setName, msg, secondary } = (await db.command?.({ hello: 1 }, { readPreference: 'primary' })) ?? {}
@@ -144,45 +149,54 @@ function openInDatabase(db: Database, name: string): ReadyStore {
   }
   /** For each name that was read or written, the index of the last head that needs no further check. */
   const confirmed = new Map<string, number>()
-  const store = storeIn(documents, async (_id, from) => {
+  /**
+   * Returns the head of a name, or null if it has no record from the index `from` on. A read at the level `local`
+   * shows whether the head has changed. A failover may still undo a changed head, so `findCommitted` reads it again at
+   * `majority`, and if that lags, at `linearizable`.
+   */
+  const findDurableHead = async (_id: string, from: number): Promise<Head | null> => {
     const filter = { _id, index: { $gte: from } }
-    const known = confirmed.get(_id)
+    const confirmedIndex = confirmed.get(_id)
+    const isFirstRead = confirmedIndex === undefined
     const newest = await documents.findOne(filter, LOCAL)
     // -1 means that the name was read, and has no record yet.
     if (newest === null && from === 0) confirmed.set(_id, -1)
-    if (newest === null || newest.index === known) return newest
+    if (newest === null || newest.index === confirmedIndex) return newest
     const head = await findCommitted(documents, filter, newest)
-    // A single server shows a write before it is flushed. The first read must also work while a backup blocks writes.
-    if (known !== undefined) await flush(_id).catch(unlessUnauthorized)
+    // A single server shows a write before it is flushed, so the reader flushes it.
+    // The first read skips that. A flush is a write, and a block must be able to open while a backup blocks writes.
+    if (!isFirstRead) await flush(_id).catch(unlessUnauthorized)
     if (head !== null) confirmed.set(_id, head.index)
     return head
-  })
+  }
+  const store = storeIn(documents, findDurableHead)
   return withServerChecks('mongoStore', inspect, {
     read: store.read,
-    append: async (head, index, record) => {
-      if (!(await store.append(head, index, record))) return false
-      await flush(head)
-      confirmed.set(head, index)
+    append: async (name, index, record) => {
+      if (!(await store.append(name, index, record))) return false
+      await flush(name)
+      confirmed.set(name, index)
       return true
     },
-    trim: async (head, before) => {
-      await store.trim(head, before)
-      await flush(head)
+    trim: async (name, before) => {
+      await store.trim(name, before)
+      await flush(name)
     },
   })
 }
 
 export function openMongoStore(handle: MongoHandle, prefix: string): ReadyStore {
   const given = handle as Database
-  const name = `${prefix}block_records`
-  if (given.getClient === undefined) return openInDatabase(given, name)
+  const collectionName = `${prefix}block_records`
+  if (given.getClient === undefined) return openInDatabase(given, collectionName)
   // A collection of Mongoose drops the settings for reads and writes. Its `db` is a new one after each `openUri`.
   let opened: { readonly db: Database; readonly store: ReadyStore } | null = null
   const open = async (): Promise<ReadyStore> => {
     // Mongoose holds this query back until it has connected, or fails it.
-    if (given.db === undefined) await (given.collection(name as never, {} as never) as Collection).findOne({ _id: '' })
+    if (given.db === undefined)
+      await (given.collection(collectionName as never, {} as never) as Collection).findOne({ _id: '' })
     const db = given.db ?? given
-    if (opened?.db !== db) opened = { db, store: openInDatabase(db, name) }
+    if (opened?.db !== db) opened = { db, store: openInDatabase(db, collectionName) }
     return opened.store
   }
   return {

@@ -257,6 +257,7 @@ export async function openKeyFile(
     checkKeyPair(content)
     const bytes = await encrypt(content, wrapper, random)
     // A new lock is tried before it replaces the file. A KMS may allow encryption only, and no key would then open it.
+    // A public wrapper skips the trial. It encrypts to a public key, whose private key may be kept elsewhere.
     if (isNewLock && wrapper.isPublic !== true) (await open(decodeKeyFile(bytes), wrapper)).privateKey.fill(0)
     await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
       throw writeFailed(error)

@@ -73,7 +73,8 @@ export function createPendingKeyStore({
   own: currentCredentials,
 }: PendingKeyStoreOptions): PendingKeyStore {
   let currentKey = copyData(savedKey)
-  // Callers get only copies of the key, through `lend`. The caller's own object serves as the first copy.
+  // Callers get only copies of the key, through `lend`, which remembers the last copy. This call needs no result: it
+  // only registers the caller's own object as that copy, so that `take` returns the same object.
   if (currentKey !== null && savedKey !== null) lend(currentKey, savedKey)
   let mustKeepKey = false
   const drop = (): void => {

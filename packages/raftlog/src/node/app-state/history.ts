@@ -28,6 +28,7 @@ const RECORD_OVERHEAD_BYTES = 160
 const MAX_COMPARED_EVENTS = 64
 
 const LARGE_STATE_LENGTH = 64 * 1024
+/** The text that stands for the event `undefined`, which plain data cannot encode. */
 const NO_EVENT = 'undefined'
 
 export const versionFieldOf = (version: number): { readonly version?: number } =>
@@ -65,6 +66,7 @@ function checkpointOf(
   return lazyCheckpoint(json, [state])
 }
 
+/** `unusedCopies` holds the state that was just decoded. The first `copy` takes it, and need not parse the text. */
 function lazyCheckpoint(json: string, unusedCopies: unknown[]): EncodedState {
   let text: string | undefined
   return {
@@ -91,13 +93,14 @@ export class StateHistory {
   readonly version: number
   /** The number of records that this process has seen, up to the end of this history. */
   readonly length: number
-  /** The last event in the encoding of `plain-data.ts`. */
+  /** The last event in the encoding of `plain-data.ts`. It is empty for the empty history and a stored checkpoint. */
   readonly #event: string
   /** All events since the empty history; null if there are too many, or if the history begins with a checkpoint. */
   readonly #content: string | null
   #before: StateHistory | null
   #checkpoint: EncodedState | null = null
   #bytes: number
+  /** The last result of `after` for an event, which `after` returns again for the same event. */
   #next: WeakRef<StateHistory> | null = null
 
   private constructor(before: StateHistory | null, event: string, version: number) {

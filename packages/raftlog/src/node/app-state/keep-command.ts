@@ -4,7 +4,7 @@
 import { copyAll, isArrayBuffer, isBytes, plainClassOf } from '@leastwise/base'
 import { hasMembers, isAlike, membersOf, restoreMembers } from './members.ts'
 
-/** The members that an object has unless the host has changed it. */
+/** The expected members of `source`, which is an object in a command. Other members show a change by the host. */
 interface Note {
   readonly source: object
   members: readonly unknown[]
@@ -107,6 +107,7 @@ export function keepCommand<Command>(command: Command, journal: object = {}): Wi
     if (isBuffer(copy)) buffers.push(source)
     else if (copy !== source) notes.push(takeNote(source))
   }
+  /** What the last run of `decide` has written into each object. A further run undoes that first. */
   let lastRuns: readonly Run[] = []
   const runWith = <Result>(givenNotes: readonly Note[], decide: () => Result): Result => {
     try {

@@ -1,7 +1,11 @@
 // Measures a large state without encoding it whole. Its long strings are kept aside, so a copy shares them, and only
 // those that differ from an earlier outline are measured. The cost then follows the number of objects, not their bytes.
+//
+// The measure is the size in a snapshot. A snapshot holds a state as plain data. If that form loses a detail, such as
+// an object that is in two places, the state is not "plain". The snapshot then also holds the text of `encodeState`,
+// which is exact.
 
-import { decodeState, encodeState, LONG_STRING, MAX_NESTING_DEPTH } from './state-text.ts'
+import { decodeState, encodeState, LONG_STRING_PLACEHOLDER, MAX_NESTING_DEPTH } from './state-text.ts'
 
 interface MeasuredStrings {
   readonly longStrings: readonly string[]
@@ -9,18 +13,22 @@ interface MeasuredStrings {
   readonly longBytes: number
 }
 
-/** A state in the form of `encodeState`, but with its long strings aside. */
+/** A state as the exact text of `encodeState`, but with a placeholder for each long string. */
 export interface StateOutline extends MeasuredStrings {
   readonly text: string
-  /** The `bytes` of `encodeState`. It is lower if the state has a long string in an object that is in two places. */
+  /**
+   * The approximate size of the state in a snapshot. It is too low if an object with a long string is in two places,
+   * because plain data repeats that object.
+   */
   readonly bytes: number
 }
 
 const NO_STRINGS: MeasuredStrings = { longStrings: [], longBytes: 0 }
 
+/** Returns how many bytes longer a text gets if these strings replace their placeholders. */
 function measure(strings: readonly string[]): number {
   let bytes = 0
-  for (const string of strings) bytes += Buffer.byteLength(JSON.stringify(string)) - LONG_STRING.length
+  for (const string of strings) bytes += Buffer.byteLength(JSON.stringify(string)) - LONG_STRING_PLACEHOLDER.length
   return bytes
 }
 
@@ -46,9 +54,8 @@ export function outlineOf(value: unknown, earlier: MeasuredStrings = NO_STRINGS)
   const longStrings: string[] = []
   const { text, bytes, isPlain } = encodeState(value, MAX_NESTING_DEPTH, longStrings)
   const longBytes = measureAgain(longStrings, earlier)
-  // A snapshot holds a state that is not plain in both encodings.
-  const encodings = isPlain ? 1 : 2
-  return { text, longStrings, longBytes, bytes: bytes + longBytes * encodings }
+  const copiesInSnapshot = isPlain ? 1 : 2
+  return { text, longStrings, longBytes, bytes: bytes + longBytes * copiesInSnapshot }
 }
 
 /** Returns a new copy of the state. */

@@ -35,7 +35,7 @@ export const MAX_NESTING_DEPTH = 500
 const MAX_EXTRA_TAG_BYTES = 12
 
 /** Stands for a string that is kept aside. No stored text has it. */
-export const LONG_STRING = '["long"]'
+export const LONG_STRING_PLACEHOLDER = '["long"]'
 const MAX_SHORT_STRING_LENGTH = 64
 
 const cannotStoreMessage = (what: string): string =>
@@ -84,11 +84,13 @@ class StateEncoder {
     return text
   }
 
+  /** Notes that the value has a detail that `plain-data.ts` would lose. Returns `text` unchanged. */
   #detail(text: string): string {
     this.isPlain = false
     return text
   }
 
+  /** Notes that only a journal can store the value. Returns `text` unchanged. */
   #forJournal(what: string, text: string): string {
     this.journalOnly ??= cannotStoreMessage(what)
     return this.#detail(text)
@@ -97,7 +99,7 @@ class StateEncoder {
   #string(value: string): string {
     if (this.#longStrings === undefined || value.length <= MAX_SHORT_STRING_LENGTH) return JSON.stringify(value)
     this.#longStrings.push(value)
-    return LONG_STRING
+    return LONG_STRING_PLACEHOLDER
   }
 
   #number(value: number): string {
@@ -170,6 +172,7 @@ export function encodeState(value: unknown, levels: number = MAX_NESTING_DEPTH, 
   const encoder = new StateEncoder(longStrings)
   const text = encoder.encode(value, levels)
   const { isPlain, flaw, journalOnly, extra } = encoder
+  // A snapshot holds a value that is not plain in both encodings, so its text counts twice.
   return { text, isPlain, flaw, journalOnly, bytes: Buffer.byteLength(text) * (isPlain ? 1 : 2) + extra }
 }
 

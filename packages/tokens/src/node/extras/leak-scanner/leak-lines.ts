@@ -2,7 +2,8 @@
 // unknown, and may change within a file.
 //
 // Plain text has one byte for each ASCII character. Wide text is UTF-16 or UTF-32, with a stride of two or four bytes.
-// `at` is the offset in the stream of the first byte that is not counted yet.
+// `at` is the offset in the stream of the first byte that is not counted yet. `bytes` is the part of the stream
+// that is in memory, and `base` is its offset.
 
 const LINE_FEED = 10
 const CARRIAGE_RETURN = 13
@@ -15,20 +16,47 @@ const TRIED_AS_UTF8 = 4096
 
 interface Form {
   readonly stride: 2 | 4
-  /** Whether the byte order is big-endian. */
-  readonly big: boolean
+  readonly isBigEndian: boolean
 }
 
+/** The byte order marks. The form null stands for UTF-8. */
 const ORDER_MARKS: readonly (readonly [mark: readonly number[], form: Form | null])[] = [
-  [[0xff, 0xfe, 0, 0], { stride: 4, big: false }],
-  [[0, 0, 0xfe, 0xff], { stride: 4, big: true }],
-  [[0xff, 0xfe], { stride: 2, big: false }],
-  [[0xfe, 0xff], { stride: 2, big: true }],
+  [[0xff, 0xfe, 0, 0], { stride: 4, isBigEndian: false }],
+  [[0, 0, 0xfe, 0xff], { stride: 4, isBigEndian: true }],
+  [[0xff, 0xfe], { stride: 2, isBigEndian: false }],
+  [[0xfe, 0xff], { stride: 2, isBigEndian: true }],
   [[0xef, 0xbb, 0xbf], null],
 ]
 
+/** Whether the byte is printable ASCII or white space. */
 const isPlain = (byte: number | undefined): boolean =>
   byte !== undefined && ((byte >= 0x20 && byte < 0x7f) || (byte >= 9 && byte <= CARRIAGE_RETURN))
+
+/** A run of plain text, with the evidence that it is not wide text. */
+interface PlainRun {
+  /** Whether the run began with so much ASCII that it cannot be wide text. */
+  readonly isSure: boolean
+  /** The counter's position when the run began. The counter goes back there if the run turns out to be wide text. */
+  readonly start: number
+  readonly line: number
+  readonly lineOffset: number
+  /** Whether the bytes that were checked are valid UTF-8. */
+  isUtf8: boolean
+  /** The number of bytes that the last UTF-8 character still needs. */
+  missingBytes: number
+  /** Whether each line of the run has ended with CR LF. */
+  hasOnlyCrLf: boolean
+}
+
+const FIRST_RUN: Readonly<PlainRun> = {
+  isSure: false,
+  start: 0,
+  line: 1,
+  lineOffset: 0,
+  isUtf8: true,
+  missingBytes: 0,
+  hasOnlyCrLf: true,
+}
 
 /** Tracks the current line in a byte stream. */
 export interface LineCounter {
@@ -75,10 +103,7 @@ export function createLineCounter(): WideLineCounter {
   /** The encoding of the present wide text, or null in plain text. */
   let form: Form | null = null
   let marked = false
-  // The start of the current run of single-byte text, and the evidence for that encoding.
-  // `valid`: it is UTF-8 so far. `following`: the bytes that its last character still needs. `returns`: each of its
-  // lines has ended with CR LF.
-  let plain = { isSure: false, start: 0, line: 1, lineOffset: 0, valid: true, following: 0, returns: true }
+  let plain: PlainRun = { ...FIRST_RUN }
 
   const readMark = (bytes: Buffer): void => {
     const [mark, found] = ORDER_MARKS.find(([each]) => each.every((byte, index) => bytes[index] === byte)) ?? []
@@ -92,24 +117,26 @@ export function createLineCounter(): WideLineCounter {
   }
 
   const checkUtf8 = (byte: number): void => {
-    if (plain.following > 0) {
-      plain.valid &&= byte >= 0x80 && byte < 0xc0
-      plain.following -= 1
+    if (plain.missingBytes > 0) {
+      plain.isUtf8 &&= byte >= 0x80 && byte < 0xc0
+      plain.missingBytes -= 1
     } else if (byte >= 0x80) {
-      plain.valid &&= byte >= 0xc2 && byte < 0xf5
-      plain.following = byte < 0xe0 ? 1 : byte < 0xf0 ? 2 : 3
+      plain.isUtf8 &&= byte >= 0xc2 && byte < 0xf5
+      plain.missingBytes = byte < 0xe0 ? 1 : byte < 0xf0 ? 2 : 3
     }
   }
 
   /** Reads single-byte text, until a zero byte indicates UTF-16 or UTF-32. */
   const readPlain = (bytes: Buffer, base: number, until: number): void => {
     const zero = bytes.subarray(0, until + 2 - base).indexOf(0, at - base)
+    // The byte before a zero may belong to the same wide character, so the plain text ends before it.
     const end = zero < 0 ? until : Math.max(at, base + zero - 1)
-    for (; at < end && at - plain.start < TRIED_AS_UTF8 && plain.valid; at += 1) {
+    for (; at < end && at - plain.start < TRIED_AS_UTF8 && plain.isUtf8; at += 1) {
       const byte = bytes[at - base] ?? 0
       checkUtf8(byte)
       if (byte === LINE_FEED) endLine(at + 1, bytes[at - base - 1] === CARRIAGE_RETURN)
     }
+    // The rest needs no check for UTF-8, so a faster search finds its line ends.
     const rest = bytes.subarray(0, end - base)
     for (let feed = rest.indexOf(LINE_FEED, at - base); feed >= 0; feed = rest.indexOf(LINE_FEED, feed + 1))
       endLine(base + feed + 1, bytes[feed - 1] === CARRIAGE_RETURN)
@@ -117,39 +144,43 @@ export function createLineCounter(): WideLineCounter {
     if (zero >= 0) widen(bytes, base, base + zero)
   }
 
-  const endLine = (next: number, returned: boolean): void => {
+  const endLine = (next: number, isCrLf: boolean): void => {
     line += 1
     lineOffset = next
-    plain.returns &&= returned
+    plain.hasOnlyCrLf &&= isCrLf
   }
 
   /** Switches to wide text at a zero byte. If the bytes before it were probably wide too, they are counted again. */
   const widen = (bytes: Buffer, base: number, zero: number): void => {
     const stride = bytes[zero - base + 1] === 0 && bytes[zero - base + 2] === 0 ? 4 : 2
     const hasLines = line > plain.line
-    const wasPlain = plain.valid
+    // Wide text without ASCII characters has no zero bytes, so it may have been read as plain text until here.
+    // Valid UTF-8 counts as plain, unless it is short and has a line end in its middle.
+    // Other bytes count as plain only if they have lines, and each of those ends with CR LF.
+    const wasPlain = plain.isUtf8
       ? !hasLines || lineOffset === at || at - plain.start >= PLAIN_RUN
-      : hasLines && plain.returns
+      : hasLines && plain.hasOnlyCrLf
     if (!plain.isSure && !wasPlain) {
       at = plain.start
       line = plain.line
       lineOffset = plain.lineOffset
     }
-    form = { stride, big: (zero - at) % 2 === 0 }
+    form = { stride, isBigEndian: (zero - at) % 2 === 0 }
   }
 
-  const readWide = (bytes: Buffer, base: number, until: number, { stride, big }: Form): void => {
-    const letter = big ? stride - 1 : 0
+  const readWide = (bytes: Buffer, base: number, until: number, { stride, isBigEndian }: Form): void => {
+    // The place in a code unit of the byte that holds an ASCII character.
+    const asciiByte = isBigEndian ? stride - 1 : 0
     for (; at < until; at += stride) {
       const index = at - base
       if (isPlain(bytes[index]) && isPlain(bytes[index + 1]) && isPlainRun(bytes, index)) {
         form = null
-        plain = { isSure: true, start: at, line, lineOffset, valid: true, following: 0, returns: true }
+        plain = { isSure: true, start: at, line, lineOffset, isUtf8: true, missingBytes: 0, hasOnlyCrLf: true }
         return
       }
       // An odd number of bytes was inserted, so the alignment has to shift by one byte.
-      if (stride === 2 && isShifted(bytes, index, big ? 1 : 0)) at -= 1
-      else if (bytes[index + letter] === LINE_FEED && isLetter(bytes, index, stride, letter)) {
+      if (stride === 2 && isShifted(bytes, index, isBigEndian ? 1 : 0)) at -= 1
+      else if (bytes[index + asciiByte] === LINE_FEED && hasZeroPadding(bytes, index, stride, asciiByte)) {
         line += 1
         lineOffset = at + stride
       }
@@ -178,8 +209,8 @@ function isShifted(bytes: Buffer, start: number, zero: 0 | 1): boolean {
   return true
 }
 
-/** Whether all bytes of the code unit at `start` are zero, except the byte at the index `letter`. */
-function isLetter(bytes: Buffer, start: number, stride: number, letter: number): boolean {
-  for (let index = 0; index < stride; index += 1) if (index !== letter && bytes[start + index] !== 0) return false
+/** Whether all bytes of the code unit at `start` are zero, except the byte at the index `asciiByte`. */
+function hasZeroPadding(bytes: Buffer, start: number, stride: number, asciiByte: number): boolean {
+  for (let index = 0; index < stride; index += 1) if (index !== asciiByte && bytes[start + index] !== 0) return false
   return true
 }
