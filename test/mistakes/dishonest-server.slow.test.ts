@@ -127,7 +127,7 @@ it('a server that lets a poll time out during each request for a list loses its 
     await (await opening).askSecrets!({}, deadline.signal).catch(ignore)
     return { evictions: undefined }
   }
-  await advanceUntil((await opening).countEvictedServers!, 1)
+  await advanceUntil((await opening).countEvictedServers, 1)
 })
 
 it('a forged task with the id of a true grant ends at the eviction', async () => {
