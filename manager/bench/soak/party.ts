@@ -91,7 +91,14 @@ const blockCalls = {
     return me.nodeId
   },
   receive: () => void receiveSecrets({ identity: me, run: () => undefined }),
-  keepTasks: () => void receiveSecrets({ identity: me, run: async ({ signal }) => void (await once(signal, 'abort')) }),
+  keepTasks: () => {
+    void receiveSecrets({
+      identity: me,
+      run: async ({ signal }) => {
+        await once(signal, 'abort')
+      },
+    })
+  },
   renew: async () => {
     const before = me.certificate
     // A node may have only 16 certificates that are not half over.

@@ -1,5 +1,5 @@
 import type { Server } from 'node:net'
-import * as grpc from '@grpc/grpc-js'
+import type * as grpc from '@grpc/grpc-js'
 import { callEcho } from './echo.ts'
 import { listen } from './network.ts'
 

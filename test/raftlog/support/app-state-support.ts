@@ -1,5 +1,5 @@
 import { RaftLogError } from '@leastwise/raftlog/parts'
-import { StateHistory } from '../../../packages/raftlog/src/node/app-state/history.ts'
+import type { StateHistory } from '../../../packages/raftlog/src/node/app-state/history.ts'
 import { AppState } from '../../../packages/raftlog/src/node/app-state/own-state.ts'
 import { parseVersionedDeciders } from '../../../packages/raftlog/src/node/app-state/rules.ts'
 

@@ -11,8 +11,8 @@ import type { Server, Socket } from 'node:net'
 // - Jest | managers, nodes, journals, the testbed | once with Jest 29 and 30; a test imitates its realm
 // - Yarn Plug'n'Play | managers, nodes, journals | once with Yarn 4
 // - TypeScript, `moduleResolution: node` | each entry point | a test
-// - Bun 1.5 and newer | managers, nodes and journals; `tls.dispatcher` is refused | a test with Bun 1.5.0; journals once
-// - Deno 2.9 and newer | managers, nodes and journals | a test with Deno 2.9.10; journals once
+// - Bun 1.5 and newer | the blocks, managers, nodes and journals; `tls.dispatcher` is refused | a test with Bun 1.5.0; journals once
+// - Deno 2.9 and newer | the blocks, managers, nodes and journals | a test with Deno 2.9.10; journals once
 // - workerd (Cloudflare Workers) | the pure calls, with the ports of the `/web` entry points | once with Miniflare 4
 // - `node --permission` | refused if it forbids `fsync` | once with Node 20, 22 and 26
 
