@@ -263,6 +263,7 @@ export async function openBlock<Opened>(
       throw translateFileSystemError(error, join(directory, name), Refusal)
     })
   const release = async (): Promise<void> => {
+    // Work of several turns ends first, because each turn after the release is refused.
     await settled()
     await queue(() => {
       isReleased = true

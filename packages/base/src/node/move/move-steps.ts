@@ -2,11 +2,17 @@
 //
 // 1. Check that the source opens, and that the target is empty or reserved.
 // 2. Reserve the target, so that no server creates a state there.
-// 3. Retire the source. In a store, this also fences the servers that still run.
+// 3. Retire the source. In a store, this also stops the writes of the servers that still run.
 // 4. Fill the target with one snapshot, and read it back.
 //
 // A side is `empty`, has a state (`live`), or has a marker: `reserved` in a target, and `moved` in a retired source.
 // The id of `moved` begins with the id of the reservation, which ties the source to one target.
+//
+// A store numbers its records, and takes only one write for each number, the index. To fence a store is to write a
+// record that changes nothing. It takes the next index, so a delayed write for that index fails.
+//
+// `moveAll` runs these steps. With the option `targetIsLost`, `reopenAll` runs instead, and undoes a move whose target
+// is gone: each retired source becomes live again.
 
 import { randomUUID } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
@@ -88,7 +94,10 @@ async function checkStillRetired({ name, source, Refusal }: Move): Promise<void>
   if (marker.kind !== 'moved' || !isDeepStrictEqual(source.status(), marker)) throw reopenedError(Refusal, name)
 }
 
-/** Moves the blocks. The first one closes first, and opens last. */
+/**
+ * Moves the blocks. The first one, usually the CA, is retired first and filled last. So no server starts with only a
+ * part of the blocks.
+ */
 export async function moveAll(moves: readonly Move[]): Promise<void> {
   // Step 1: check. An earlier call may have moved some blocks already.
   for (const move of moves) await catchUp(move)
@@ -107,7 +116,7 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
   // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA.
   for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
   // Step 3: retire. A marker is written again if a running server has taken its index.
-  // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is closed.
+  // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is retired.
   for (const move of moves.filter((each) => nextStep(each).step === 'retire'))
     for (let next = nextStep(move); next.step === 'retire'; next = nextStep(move))
       await move.source.mark({ kind: 'moved', id: next.id })
@@ -122,9 +131,10 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
   for (const move of moves) await checkStillRetired(move)
 }
 
-/** Fills each retired source with its own events. The new id keeps the servers fenced that have run on it before. */
+/** Fills each retired source with its own events. The new id keeps out the servers that have run on it before. */
 export async function reopenAll(moves: readonly Move[]): Promise<void> {
   for (const move of moves) await checkSource(move)
+  // The marker `moved` of a failed move may still arrive, and would retire a live source after this call.
   for (const { source } of moves) if (source.status().kind === 'live') await source.fence?.()
   for (const { name, source } of moves.toReversed()) {
     let events = await eventsOf(source)
@@ -135,6 +145,7 @@ export async function reopenAll(moves: readonly Move[]): Promise<void> {
       if (source.status().kind === 'moved') events = await eventsOf(source)
     }
     emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`)
+    // `finish` completes the fill. It needs this read, which finds the new end of the state.
     await source.read()
     await source.finish?.()
   }

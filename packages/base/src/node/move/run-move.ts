@@ -1,5 +1,7 @@
 // Implements `moveBlocks`. It opens the source and the target of each block, runs the steps of `move-steps.ts`, and
 // closes all sides again. It holds their directories until the end, so that no server can open one in between.
+//
+// A marker on each side records how far the move has come: `reserved` in a target, and `moved` in a retired source.
 
 import { stat } from 'node:fs/promises'
 import { errorCodeOf } from '../../errors/coded-errors.ts'

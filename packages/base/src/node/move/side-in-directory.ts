@@ -1,4 +1,7 @@
 // Reads and writes one side of a move, the source or the target, if that side is a state file.
+//
+// A marker is a line at the start of the file that says how far the move has come: `reserved` in a target, and `moved`
+// in a retired source.
 
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'

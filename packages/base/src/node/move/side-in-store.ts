@@ -1,4 +1,7 @@
 // Reads and writes one side of a move, the source or the target, if that side is in a store.
+//
+// A store takes only one record for each index. A record that is too large for it is written in parts. A marker is a
+// record that says how far the move has come: `reserved` in a target, and `moved` in a retired source.
 
 import { isDeepStrictEqual } from 'node:util'
 import { inSlices } from '../block/in-slices.ts'
@@ -75,6 +78,7 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
     mark,
     fill: async (events, id) =>
       await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
+    // A fence takes the next index with a record that changes nothing, so that a delayed write for that index fails.
     fence: async () => {
       const status = statusOf(block, known)
       if (status.kind === 'moved') await mark(status)

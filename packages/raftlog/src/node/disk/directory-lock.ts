@@ -218,6 +218,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const lockId = randomBytes(8).toString('hex')
   const ownPath = `${path}.${lockId}`
   const socket = `${LOCK_NAME}.${lockId}.sock`
+  // The socket comes first. Otherwise another process could read the lock, and take its holder for dead.
   const stopListening = await listenIn(directory, socket)
   const ownDescription = await describeThisProcess(stopListening === null ? lockId : socket)
   const release: DirectoryLock['release'] = async (how = 'in-order') => {
@@ -231,6 +232,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   }
   let outcome: 'free' | 'left' | null = null
   try {
+    // The record is written under a name of its own, and then linked as the lock. So the lock is never half written.
     await writeFile(ownPath, ownDescription, { mode: PRIVATE_FILE, flag: 'wx' })
     outcome = await takeLock(directory, ownPath, LOCK_NAME, MAX_BREAKER_LEVELS)
     await unlink(ownPath)

@@ -31,6 +31,7 @@ export async function enterDirectory(directory: string, create: boolean): Promis
 async function makeDirectory(directory: string): Promise<void> {
   try {
     await mkdir(directory, { mode: PRIVATE_DIRECTORY })
+    // Without a flush of its parent, a power failure could remove the new directory with all its files.
     await syncDirectory(dirname(directory))
   } catch (error) {
     if (!isPresent(error)) throw error

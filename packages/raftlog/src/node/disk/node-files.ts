@@ -137,6 +137,7 @@ export function nodeFiles(directory: string): LogFiles {
       }
       return release
     },
+    // After a failed flush or a crash, the end of a file may not be on the disk. Only a new copy makes it durable.
     renew: async (name) => {
       if (!isInDoubt) return
       await guarded(async () => {

@@ -1,5 +1,8 @@
 // Opens the directory of a journal or a Raft storage: the file `keys` with the wrapped data key, and the folder `log`.
 // A directory that has lost one of them is refused, because an empty log would forget votes and entries.
+//
+// With a pair of unlock keys, the opening also locks the log with the new key. On a full disk, an existing journal
+// opens only for reading. After that, or after a failed write, `reopen` tries to open the log for writing again.
 
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -40,6 +43,7 @@ const hasLogErrorCode = (error: unknown, code: RaftLogErrorCode): boolean =>
  * report that the key is wrong.
  */
 async function refuseUnlockKeyIfNotLocked(options: LogOptions): Promise<void> {
+  // `clearWrapper` needs no unlock key. So this opening succeeds only if the log is not locked.
   const log = await openLog({ ...options, wrapper: clearWrapper }).catch(() => null)
   if (log === null) return
   await log.close()
@@ -128,6 +132,7 @@ async function openWithKeys(
   /** The host's unlock keys, until the first opening for writing has used and wiped them. */
   let pendingKeys = unlockKeys
   let wrapper = unlockKeys?.opener ?? clearWrapper
+  // Each save remembers its wrapper, so that a reopening after a change of the unlock key uses the new key.
   const keys: KeyStore = {
     load: keyFile.load,
     save: async (ring, nextWrapper) => {
@@ -159,6 +164,7 @@ async function openWithKeys(
       })
       pendingKeys?.forget()
       pendingKeys = null
+      // The lock file keeps other processes out now, so the reader's socket is not needed.
       await unlisten()
       return log
     },
@@ -179,6 +185,7 @@ async function openWithKeys(
     ...reopenable,
     hasNewKey,
     reopen: async () => {
+      // Reopening gives up the lock file, and may end read-only. The socket keeps other processes out meanwhile.
       await listen()
       await reopenable.reopen()
     },

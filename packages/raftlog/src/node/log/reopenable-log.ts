@@ -109,6 +109,7 @@ export async function openReopenableLog(givenOptions: ReopenableLogOptions): Pro
     testWrite: async () => {
       const { directory, anchoring } = options()
       await writeAndRemove(`${directory}.test`)
+      // The result is not needed. This only tests that the anchor answers, because an opening must read it.
       await anchoring?.anchor.read()
     },
     reopen: async () => {

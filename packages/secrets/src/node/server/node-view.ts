@@ -1,5 +1,7 @@
 // Decides which tasks and secrets a node gets. It gets a task only if the task is granted to it, and all secrets of the
 // task allow its zone. It gets only the secrets of those tasks.
+//
+// The result is the node's view. To save time, it is computed from the changes since an earlier one, the base view.
 
 import { checkNoInheritedZone, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'

@@ -124,6 +124,8 @@ export async function makeSets(
   await makeDirectory(`${directory}/${FIRST_SET}`, owner, async (set) => {
     await writeFiles(set, files, mayGoOn)
   })
+  // `inTurns` works in batches, and lets the event loop run between them. Each step returns the bytes that it has
+  // written, and a link counts as 0.
   await inTurns(files, mayGoOn, ({ name }) => {
     symlinkSync(`${CURRENT_SET}/${name}`, `${directory}/${name}`)
     return 0

@@ -57,6 +57,7 @@ export function isSignedText(text: Uint8Array, signature: string, digest: string
 /** Whether `key` has signed the image `digest` in a Sigstore bundle, the format of newer releases of cosign. */
 export function isSignedBundle(text: Uint8Array, digest: string, key: KeyObject): boolean {
   const bundle = bundleFromJSON(JSON.parse(Buffer.from(text).toString()))
+  // Cosign signs an image with an in-toto statement, whose subject is the digest. DSSE is the envelope around it.
   if (bundle.content.$case !== 'dsseEnvelope') return false
   const { payload, payloadType } = bundle.content.dsseEnvelope
   // A DSSE envelope signs the type and the payload, each after its length.

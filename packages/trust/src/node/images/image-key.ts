@@ -1,3 +1,5 @@
+// Reads the public keys that a policy lists as signers of container images, and refuses weak ones.
+
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { TrustError } from '../../errors.ts'
 

@@ -51,6 +51,7 @@ export async function findNotarySigners(
 ): Promise<NotarySigned | null> {
   const rootBytes = await source.fetch(dialect.fileName('root', null), MAX_ROOT_BYTES)
   if (rootBytes === null) return null
+  // The server's own root is taken as it is. Only the signatures of the policy's keys, checked below, count.
   const { root } = readPinnedRoot(rootBytes, dialect)
   const verified = await verifyFiles({
     ...{ dialect, digest: systemDigest, root, rootBytes, now },
@@ -61,6 +62,7 @@ export async function findNotarySigners(
   const lists = new Map([...rolesBelow(repository.targets)].map(({ name, metadata }) => [name, metadata]))
   // One root key often signs the collections of many images.
   const owners = isOfCollection(root.collection, image.name) ? keys.filter((key) => hasSigned(key, root)) : []
+  // Notary signs tags. For a reference with only a digest, each tag with that digest is tried.
   const tags = image.tag === null ? (signedWorkOf(repository).byDigest.get(image.sha256 ?? '') ?? []) : [image.tag]
   for (const tag of tags) {
     const found = findTarget(repository, tag, now)

@@ -1,4 +1,7 @@
 // A client for the manifests and blobs of a container registry.
+//
+// It checks the content that is fetched by digest, and lists referrers: the manifests that refer to an image, such as
+// its signatures. A descriptor names a manifest or a blob by its digest and its type.
 
 import { createHash } from 'node:crypto'
 import { HUB, isLoopback } from '../../admit/image-reference.ts'

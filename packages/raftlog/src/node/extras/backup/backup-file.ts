@@ -1,4 +1,6 @@
 // Writes the backup of a log to a file, and reads it again.
+//
+// A backup is written under a temporary name, and is renamed only after its flush. So a crash leaves no half backup.
 
 import { constants } from 'node:fs'
 import { open, rename, unlink } from 'node:fs/promises'

@@ -89,6 +89,7 @@ export async function repairDirectory(options: RepairDirectoryOptions): Promise<
       salvage: rest.files,
       suite: nodeCipherSuite,
     })
+    // The salvage goes first. So whenever the repaired log exists, the entries that it lacks are saved too.
     if (report.salvaged.length > 0) await rest.publish()
     if (report.log !== null) await target.publish()
     return report
