@@ -75,6 +75,7 @@ export async function sealList(
   })
   pendingText += `]${after}`
   addPendingText()
+  // The nonce depends on all pieces, so their encryption can begin only now.
   const nonce = hash.digest().subarray(0, NONCE_BYTES)
   const cipher = createCipheriv(CIPHER, keyObjectOf(key), nonce).setAAD(Buffer.from(context))
   await inSlices(pieces, (piece) => piece.set(cipher.update(piece)))

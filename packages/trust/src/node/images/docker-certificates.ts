@@ -33,6 +33,7 @@ function orSkip<Item>(read: () => readonly Item[]): readonly Item[] {
 
 function readClientCertificate(path: string): readonly NonNullable<DockerCertificates['client']>[] {
   const client = { cert: readFileSync(path, 'utf8'), key: readFileSync(path.replace(/cert$/, 'key'), 'utf8') }
+  // The result is not needed. This throws if the certificate or its key is unusable, so that the pair is skipped.
   createSecureContext(client)
   return [client]
 }

@@ -91,6 +91,8 @@ export async function findRegistrySigners(
       })
     }
   }
+  // Signatures lie in three places: under cosign's own tag, in the referrers API, and in an index under a tag that
+  // stands in for that API.
   const tag = digest.replace(':', '-')
   await attempt(async () => {
     await readManifest(`${tag}.sig`)
@@ -104,6 +106,7 @@ export async function findRegistrySigners(
   await attempt(async () => {
     await readReferrers(descriptorsIn(await registry.manifest(tag), 'manifests'))
   })
+  // If no signer was found, a failed read may have hidden one. So the image must not be reported as unsigned.
   if (failures.length > 0 && missing.size === keys.length) throw failures[0]
   return keys.filter((key) => !missing.has(key))
 }

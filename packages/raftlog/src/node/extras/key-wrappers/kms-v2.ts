@@ -155,6 +155,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
   return {
     id: name === undefined ? 'kms-v2' : `kms-v2-${name}`,
     wrap: onKeyCopy(async (key) => {
+      // The service encrypts only this seed. The seed then encrypts the key here, so the service never sees the key.
       const seed = random.bytes(KMS_SEED_BYTES)
       try {
         const sealed = await withCalls(async (call) => {

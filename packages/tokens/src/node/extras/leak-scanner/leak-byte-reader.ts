@@ -1,3 +1,5 @@
+// Reads git's output for the search for leaked tokens. It has a line before each object, and then the object's bytes.
+
 const LINE_FEED = 10
 // This is far longer than any line of git's output. It limits the buffering of a stream without line feeds.
 const MAX_LINE_BYTES = 4096

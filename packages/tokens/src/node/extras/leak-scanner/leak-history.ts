@@ -34,6 +34,7 @@ async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<string, v
  * @throws GitError if git is not installed or fails.
  */
 export async function* scanHistory(options: { readonly signal: AbortSignal }): AsyncGenerator<FileFinding, void, void> {
+  // A shallow clone lacks the older commits. That is reported, so that its history does not count as free of leaks.
   const shallow = await textOf(['rev-parse', '--is-shallow-repository', '--git-path', 'shallow'], options)
   const [isCut, mark = ''] = shallow.split('\n')
   if (isCut === 'true') yield { type: 'unread', path: mark, reason: 'history-cut' }

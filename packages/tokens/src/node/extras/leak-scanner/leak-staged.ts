@@ -56,5 +56,6 @@ async function checkPaths(paths: readonly string[], options: { readonly signal: 
     throw error
   })
   const known = ['ls-files', '--error-unmatch', ...(last === '' ? [] : ['--with-tree=HEAD']), '--', ...paths]
+  // The output is not needed. With `--error-unmatch`, git fails for an unknown path.
   await textOf(known, options)
 }
