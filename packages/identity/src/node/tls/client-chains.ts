@@ -1,5 +1,6 @@
-// Some releases of Node discard a client's issuers just before `secureConnection`. In a root rotation, only these
-// lead from a certificate of the new root to the root that a server still trusts. So they are read before.
+// Some releases of Node discard the issuer certificates that a client has sent, just before `secureConnection`. In a
+// root rotation, only those issuers lead from a certificate of the new root to the root that a server still trusts. So
+// this file reads them earlier, and `shown-by.ts` keeps them.
 
 import type { Server, TLSSocket } from 'node:tls'
 import type { Certificate } from '../../certificate/certificate.ts'

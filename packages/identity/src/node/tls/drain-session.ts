@@ -44,6 +44,7 @@ export function drainSession(session: ServerHttp2Session): void {
   const releaseSession = holdEvents(session, (event, stream) => {
     if (event !== 'stream') return false
     releasesOfStreams.push(holdEvents((stream as ServerHttp2Stream).on('error', ignore), () => true))
+    // The first held request starts the round trips. Without any request, `waitTimer` closes the session.
     if (releasesOfStreams.length === 1) {
       waitTimer.refresh()
       awaitQuiet(1)
@@ -70,6 +71,7 @@ export function drainSession(session: ServerHttp2Session): void {
   }
   const waitTimer = setTimeout(close, LONGEST_WAIT_MS).unref()
   session.once('close', close)
+  // This first ping is only the notice to this package's clients, so its answer does not matter.
   session.ping(NOTICE, ignore)
 }
 

@@ -37,7 +37,10 @@ export function pemForTls(certificates: CertificatesInput): string {
   }
 }
 
-/** TLS takes a path or nothing without an error, and each handshake then fails for another reason. */
+/**
+ * Warns of a value without a certificate, such as the path of a file. TLS would accept that value, and each handshake
+ * would then fail with an error that hides the cause.
+ */
 export function warnIfNoPem(name: string, pem: unknown): void {
   if (!String(pem).includes('CERTIFICATE-----'))
     warnUnchecked(`${name} of the TLS options has no certificate; give the content of its PEM file`)

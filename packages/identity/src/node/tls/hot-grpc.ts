@@ -132,12 +132,16 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
   return stableChannel as Channel
 }
 
-/** A channel that closes in the turn of its first call still connects in the next turn, and would stay connected. */
+/**
+ * Closes a channel twice. A channel that is closed in the same tick as its first call still connects afterwards, and
+ * would stay connected without the second `close`.
+ */
 function closeChannel({ channel }: InnerChannel<GrpcChannel>): void {
   channel.close()
   setImmediate(() => channel.close())
 }
 
+/** Runs the TLS handshake on a TCP socket of gRPC, and resolves when the server has passed all checks. */
 const secure = async (hot: Dialer, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
   await new Promise((resolve, reject) => {
     const tlsSocket = hot.dial({ socket, servername })

@@ -1,5 +1,5 @@
-// An open connection is checked again at each eviction. A host that changes its peer object must not hide it from that
-// check.
+// The peer of an open connection is checked again at each eviction. The host has the peer object too, and a change of
+// that object must not let the peer escape the check.
 
 const PROVEN = ['clusterId', 'nodeId', 'role', 'zone', 'spiffeId', 'serial', 'fingerprint', 'notBefore', 'notAfter']
 
@@ -16,7 +16,7 @@ export function keepPeer<Peer>(peer: Peer): () => Peer {
     let provenPeer = peer
     for (const [index, name] of PROVEN.entries())
       if (fields[name] !== provenValues[index]) provenPeer = { ...provenPeer, [name]: provenValues[index] }
-    // A host may demote its peer in place.
+    // One change is kept: the host may lower the role to `worker`, because that only takes rights away.
     return provenPeer !== peer && fields['role'] === 'worker' ? { ...provenPeer, role: 'worker' } : provenPeer
   }
 }

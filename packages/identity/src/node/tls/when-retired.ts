@@ -9,6 +9,7 @@ import type { Dialer } from './hot-tls-types.ts'
  */
 export function whenRetired(hot: Dialer, socket: TLSSocket, retire: () => void): void {
   hot.finishWith(socket, retire)
-  // `follow` calls `swap` after each new certificate. It returns the function that ends this, which runs at `close`.
+  // `hot.follow` calls `swap` after each change of the identity. It returns the function that unsubscribes, and that
+  // function runs when the socket closes.
   socket.once('close', hot.follow({ swap: retire }))
 }

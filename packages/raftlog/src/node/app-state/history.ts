@@ -1,8 +1,13 @@
 // What is stored of a host's own state: a checkpoint, which is the encoded state at one moment, and the events after
 // it.
+//
+// There are two encodings. `plain-data.ts` is the usual one, and loses details such as shared references.
+// `state-text.ts` is exact. A state is plain if the usual encoding loses nothing of it.
 
 import { parseTagged, stringifyTagged } from './plain-data.ts'
 import { copyOfState, decodeState, type EncodedState, encodeState, MAX_NESTING_DEPTH } from './state-text.ts'
+
+// The description of the log format takes this table from here. Each row has a type of record, and its fields.
 
 // Table (records of own state):
 // - `host-recorded` | `event`; `version` if it is above 1
@@ -42,9 +47,11 @@ export const versionFieldOf = (version: number): { readonly version?: number } =
  */
 export function toEventRecord(call: string, event: unknown, version: number): AppStateRecord {
   try {
+    // The event is wrapped in an object, because `undefined` alone cannot be encoded.
     const text = stringifyTagged({ event })
     const stored = (parseTagged(text) as { readonly event?: unknown }).event
-    // This checks the nesting. Each level takes two characters.
+    // `encodeState` is called only because it throws for too deep a nesting. Each level takes two characters, so a
+    // shorter text cannot be too deep.
     if (text.length > 2 * MAX_NESTING_DEPTH) encodeState(stored)
     return { type: 'host-recorded', event: stored, ...versionFieldOf(version) }
   } catch (error) {
@@ -54,7 +61,11 @@ export function toEventRecord(call: string, event: unknown, version: number): Ap
   }
 }
 
-/** Returns the checkpoint of a stored state. A large plain state gets its exact encoding only if that is needed. */
+/**
+ * Returns the checkpoint of a stored state. A large plain state gets its exact encoding only if that is needed.
+ * `isDecoded` and `text` come from {@link StateHistory.after}. `Infinity` lifts the limit on nesting, because an
+ * earlier release may have stored a deeper state.
+ */
 function checkpointOf(
   { state, exact }: Extract<AppStateRecord, { type: 'host-kept' }>,
   isDecoded: boolean,

@@ -1,5 +1,9 @@
 // A command may wait for its turn, and `decide` runs again after a lost race with another server. Each run must see the
 // command as it was at the call, and the host must see what the last run has written into the command.
+//
+// So `decide` gets the host's own objects where it can, and a copy from the time of the call is kept in reserve. A note
+// lists the members that one of those objects should have. If they differ, the host has changed the object, and
+// `decide` gets the copy. A run records the members before one call of `decide`, so that its writes can be undone.
 
 import { copyAll, isArrayBuffer, isBytes, plainClassOf } from '@leastwise/base'
 import { hasMembers, isAlike, membersOf, restoreMembers } from './members.ts'
@@ -98,6 +102,7 @@ export type WithCommand<Command> = <Result>(decide: (command: Command) => Result
  */
 export function keepCommand<Command>(command: Command, journal: object = {}): WithCommand<Command> {
   const copies = new Map<object, object>()
+  // With a list here, even an empty one, `copyAll` also copies a command that is a plain object with methods.
   const sharedFields = plainClassOf(Object(command) as object) === 'Object' ? [] : undefined
   const commandAtCall = copyAll(command, sharedFields, false, copies)
   const notes: Note[] = []

@@ -1,5 +1,12 @@
 // Keeps a state in an encrypted log. It decides each command, appends the events, applies them, and writes a snapshot
 // from time to time.
+//
+// The store has two states. `durable` has the stored events, and readers get it. `ahead` also has the events that are
+// still being written, and commands are decided on it. After a failed write, the store refuses commits until `resume`
+// has read the log again.
+//
+// `keepSnapshot` saves a snapshot if one is due, and drops the entries before it. `isKeeping` is true meanwhile.
+// `sizeThen` is the result of `sizeOf` at the last snapshot, and `bytesSince` is the size of the later entries.
 
 import { asError, type ErrorClass, handOver } from '@leastwise/base'
 import { isDiskFullError } from '@leastwise/base/node'
@@ -81,6 +88,9 @@ export interface LogStoreRules<State, Command, Event> {
   readonly diskFullError: (cause: unknown) => Error
 }
 
+/**
+ * The log needs a Raft term for each entry. This store is its only writer and has no elections, so one term is enough.
+ */
 const FIXED_LOG_TERM = 1n
 
 /** After this many entries the state is saved as a snapshot, and the log before it is dropped. */

@@ -1,4 +1,6 @@
 // Lists, compares and restores the direct members of an object, an array, a map or a set.
+//
+// `keep-command.ts` uses this to notice a change of a command, and to undo the writes of `decide`.
 
 import { equalBytes, isArrayBuffer, isBytes, layersOf, plainClassOf } from '@leastwise/base'
 
@@ -19,6 +21,7 @@ export function membersOf(value: object): readonly unknown[] {
       try {
         members.push(key, Reflect.get(value, key))
       } catch (error) {
+        // A getter may throw. Its error then stands for its value.
         members.push(key, error)
       }
   return members
@@ -57,8 +60,10 @@ export function isAlike(
   if (Object(one) !== one || Object(other) !== other) return false
   if (isArrayBuffer(one)) return isArrayBuffer(other) && equalBytes(new Uint8Array(one), new Uint8Array(other))
   if (isBytes(one)) return isBytes(other) && equalBytes(one, other)
+  // `plainClassOf` gives null for an instance of a class, which is treated like a date here.
   if (!Array.isArray(one) && (plainClassOf(one as object) ?? 'Date') === 'Date') return true
   // With cycles, very many paths lead to the same pair.
+  // So `seen` has the last partner of each object, and the depth to which that pair is compared.
   const [partner, reach = 0] = seen.get(one) ?? []
   if (partner === other && reach >= depth) return true
   seen.set(one, [other, depth])
@@ -67,7 +72,11 @@ export function isAlike(
   return left.length === right.length && left.every((member, at) => isAlike(member, right[at], depth - 1, seen))
 }
 
-/** Whether an object still has these members. A getter that gives new content at each read says nothing. */
+/**
+ * Whether an object still has these members. A member that differs is read again, because a getter may return a new
+ * object at each read. Such objects are compared by content. If even the content differs between two reads, a change
+ * cannot be detected, and the member counts as the same.
+ */
 export function hasMembers(source: object, before: readonly unknown[]): boolean {
   const members = membersOf(source)
   let again: readonly unknown[] | undefined

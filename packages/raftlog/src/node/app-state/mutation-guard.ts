@@ -1,9 +1,13 @@
+// The live state is the one copy of a host's state on which `evolve` runs, and which readers get. This file notices
+// that a reader has changed it, by comparing its encoding with an earlier one.
+
 import { tryEncodeState } from './state-text.ts'
 
 /** A state up to this size is checked for mutations at each use. That takes a few hundredths of a millisecond. */
 export const MAX_SMALL_STATE_BYTES = 4096
 /** The initial and maximum budget for checks of a larger state. Each check subtracts the size of the state. */
 export const MAX_CHECK_BUDGET_BYTES: number = 1024 * 1024
+/** Each use of a larger state adds this much to the budget. */
 const CHECK_BUDGET_PER_USE_BYTES = 64
 
 /**

@@ -45,6 +45,7 @@ function toJson(value: unknown): Json {
     for (const [key, item] of Object.entries(value)) {
       if (item === undefined) continue
       hasTag ||= TYPE_TAGS.has(key)
+      // An assignment fails for `__proto__`, and for each field of a frozen `Object.prototype`.
       if (key in object) Object.defineProperty(object, key, { value: toJson(item), enumerable: true })
       else object[key] = toJson(item)
     }
@@ -64,6 +65,7 @@ function isJson(value: unknown): boolean {
   if (typeof value !== 'object')
     return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)
   if (value === null) return true
+  // `every` skips the holes of a sparse array, and `includes` finds them.
   if (Array.isArray(value)) return value.every(isJson) && !value.includes(undefined)
   if (plainClassOf(value) !== 'Object' && Object.getPrototypeOf(value) !== null) return false
   for (const key of Object.keys(value)) {
@@ -199,6 +201,7 @@ export function createListWriter(sizeBytes = 0): ListWriter {
   return {
     add: (item) => {
       const before = at
+      // Before the first item, only the opening bracket has been written.
       if (at > 1) put(',')
       put(stringifyTagged(item))
       return at - before
@@ -215,6 +218,7 @@ function findEndOfJsonString(bytes: Buffer, from: number, Refusal: RecordErrorCl
   for (let end = bytes.indexOf('"', from); end >= 0; end = bytes.indexOf('"', end + 1)) {
     let slashes = 0
     while (bytes[end - 1 - slashes] === BACKSLASH) slashes += 1
+    // After an odd number of backslashes, the quote is escaped, and the string goes on.
     if (slashes % 2 === 0) return end + 1
   }
   throw unreadableRecordError(Refusal)
@@ -230,6 +234,7 @@ export function* decodePlainDataListItems(list: Uint8Array, Refusal: RecordError
   const end = bytes.length - 1
   if (end < 1 || bytes[0] !== OPEN_LIST || bytes[end] !== CLOSE_LIST) throw unreadableRecordError(Refusal)
   if (end === 1) return
+  // The list is split at each comma that is outside all strings, inner lists and objects. `from` is the item's start.
   let depth = 0
   let from = 1
   for (let at = 1; at < end; ) {

@@ -127,6 +127,7 @@ class StateEncoder {
   }
 
   #object(value: object, levels: number): string {
+    // An opaque state is not plain data, but its method `STORED_FORM` returns plain data from which it can be rebuilt.
     if (isOpaqueState(value))
       return this.#forJournal('the state of secretCatalogue', this.#list('opaque', [value[STORED_FORM]()], levels))
     const kind = plainClassOf(value)
@@ -139,6 +140,7 @@ class StateEncoder {
     if (kind === 'Set') return this.#list('set', value as Set<unknown>, levels)
     if (kind === 'Map') {
       const map = value as Map<unknown, unknown>
+      // `plain-data.ts` puts two brackets around each entry.
       this.extra += 2 * map.size
       let text = '["map"'
       for (const [key, item] of map) text += `,${this.encode(key, levels)},${this.encode(item, levels)}`
@@ -203,6 +205,8 @@ function decodeJsonValue(json: unknown, seen: Seen): unknown {
   if (!Array.isArray(json)) return json
   const parts: readonly unknown[] = json
   const [tag, first] = parts
+  // The tag `same` names an object by its number. The encoder numbers an object before its members, so each object is
+  // remembered here before its members are decoded.
   const remember = <Value>(value: Value): Value => {
     seen.objects.push(value)
     return value

@@ -63,6 +63,7 @@ export function appendHandle(
   // Some network file systems report no links for any file.
   const countsLinks = fstatSync(file.fd).nlink > 0
 
+  // The `zeros` follow the data, but do not move `endOffset`. So the next append overwrites them.
   const append: AppendHandle['append'] = async (parts, zeros = 0) => {
     checkStillHeld()
     const addedBytes = parts.reduce((sum, part) => sum + part.length, 0)

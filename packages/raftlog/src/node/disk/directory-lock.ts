@@ -11,6 +11,8 @@ import { RaftLogError } from '../../errors.ts'
 import { isListening, listenIn } from './holder-socket.ts'
 import { ifThere, isPresent } from './system-error.ts'
 
+// The description of the log format takes this row from here, as one step of the opening of a log.
+
 // Table (lock of a directory):
 // - lock | `LOCK` names the process that has the directory. `LOCK.….sock` answers while that process lives, also in
 //   other containers of the machine.
@@ -61,6 +63,7 @@ const MAX_BREAKER_LEVELS = 4
  */
 async function readProcessStat(pid: number): Promise<{ readonly state: string; readonly start: string }> {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')
+  // The list begins after the parenthesis and its space, with field 3. So field 22 has the index 19.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return { state: fields[0] ?? '', start: fields[19] ?? '' }
 }
@@ -150,6 +153,7 @@ async function isAlive(directory: string, holder: Holder): Promise<boolean> {
   }
   const processStat = await readProcessStat(pid)
   if (await hasEndedFully(pid, processStat.state)) return false
+  // Another start time shows that a new process has reused the pid. An unknown time counts as the same.
   return start === undefined || start === '' || processStat.start === '' || start === processStat.start
 }
 
@@ -238,6 +242,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     await unlink(ownPath)
   } catch (error) {
     await unlink(ownPath).catch(() => undefined)
+    // An inherited lock is passed on as `in-doubt`, because the writes of its former holder may still not be durable.
     await release(outcome === 'left' ? 'in-doubt' : 'in-order').catch(() => undefined)
     // On a full disk, the caller must still learn that another process has the log.
     const holder = isDiskFullError(error) ? await readHolder(path).catch(() => null) : null

@@ -147,7 +147,8 @@ export function nodeFiles(directory: string): LogFiles {
     },
     list: async () => await guarded(async () => await readdir(directory)),
     create: async (name) => await guarded(async () => await openForWriting(name, constants.O_TRUNC)),
-    // A spare file has a temporary name, so an operator may have removed it. It is then created again.
+    // This overwrites a spare file, which the log has kept for reuse. Such a file has a temporary name, so an operator
+    // may have removed it. It is then created again.
     reuse: async (name) => await guarded(async () => await openForWriting(name)),
     open: async (name) => await guarded(async () => await ifThere(openRegular(path(name), name, spareBuffer))),
     truncate: async (name, sizeBytes) => {

@@ -1,4 +1,8 @@
 // Speeds up the replay of a log: while the caller processes one part of a file, the next part is already being read.
+//
+// Two buffers alternate. Reads are answered from the held one, while a prefetch fills the spare one. A read may begin
+// in the held bytes and end in the prefetched ones. So a prefetch leaves room at the start of its buffer, and the rest
+// of the held bytes is copied there.
 
 import type { ReadHandle } from '../../ports.ts'
 
@@ -104,6 +108,7 @@ export function readAhead(
 
   return {
     read: async (offset, length) => {
+      // Only a replay is worth a prefetch: its last read was large, and this one goes on from the held bytes.
       const isSequential = lastLength >= AHEAD_BYTES && offset > heldStretch.offset && offset <= endOf(heldStretch)
       lastLength = length
       if (offset < heldStretch.offset || offset + length > endOf(heldStretch)) await load(offset, length)

@@ -1,5 +1,6 @@
-// A process in another sandbox cannot reach the socket of a lock, and takes the lock over. Its holder must notice that.
-// Two writers would lose each other's entries, so the former holder then refuses all further writes.
+// The holder of a directory's lock shows by a socket that it is alive. A process in another sandbox may not reach that
+// socket, and then takes the lock over. Two writers would lose each other's entries. So the former holder must notice
+// the takeover, and refuse all further writes.
 //
 // A segment is one file of the log. The names of segments sort by age, and '' stands for no segment.
 
@@ -23,7 +24,10 @@ const isSegment = (name: string): boolean => parseFileName(name)?.kind === 'segm
 
 const statOf = (path: string): Stats | undefined => lstatSync(path, { throwIfNoEntry: false })
 
-/** It looks up paths, because gVisor does not refresh the number of links of an open file. */
+/**
+ * Each check looks its files up by path. The number of links of an open file would not show a replacement, because
+ * gVisor does not refresh that number.
+ */
 export function watchForTakeover(directory: string, lock: DirectoryLock): TakeoverWatch {
   const lastSegmentOnDisk = (): string => readdirSync(directory).filter(isSegment).sort().at(-1) ?? ''
   let newestSegment: { readonly name: string; readonly ino?: number | undefined } = { name: lastSegmentOnDisk() }
@@ -54,7 +58,8 @@ export function watchForTakeover(directory: string, lock: DirectoryLock): Takeov
       } catch {
         // A moved directory, or a lack of descriptors, proves no second writer.
       }
-      // No recovery follows this code, so two writers do not take the log from each other in turns.
+      // `log-recovery.ts` never opens a log again after `LOG_MISSING`. Otherwise two writers would keep taking the log
+      // from each other.
       if (isTakenOver)
         throw new RaftLogError(
           'LOG_MISSING',

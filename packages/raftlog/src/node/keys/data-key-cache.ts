@@ -28,7 +28,7 @@ export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions):
     ttl: maxAgeMs,
     // Read the injected clock at each access. Otherwise `LRUCache` would cache the time, with a real timer.
     ttlResolution: 0,
-    // It treats the time 0 as unset, so add 1.
+    // `LRUCache` treats the time 0 as unset, and a clock for tests may start there. So 1 is added.
     perf: { now: () => clock.now() + 1 },
     dispose: (read) => {
       read().fill(0)
@@ -39,7 +39,8 @@ export function dataKeyCache({ maxKeys, maxAgeMs, clock }: DataKeyCacheOptions):
     get: (id) => cache.get(id)?.(),
     set: (id, key) => {
       checkBytes('key', key)
-      // A new closure for the same array would make the cache wipe it.
+      // If the same array is set again, its closure is reused. With a new closure, the cache would dispose of the old
+      // one, and so wipe the key that it is storing.
       const cachedKey = cache.peek(id, { allowStale: true })
       cache.set(id, cachedKey?.() === key ? cachedKey : () => key)
     },

@@ -53,7 +53,10 @@ async function refuseUnlockKeyIfNotLocked(options: LogOptions): Promise<void> {
   )
 }
 
-/** This file exists while a log is being created. It tells an interrupted creation from a log that has lost files. */
+/**
+ * A file of this name exists while a log is being created. It tells an interrupted creation from a log that has lost
+ * files.
+ */
 const CREATION_MARKER_FILE = 'creating'
 
 /** Creates the log, unless the directory has the remains of one whose creation was completed. */
@@ -149,7 +152,8 @@ async function openWithKeys(
     openForWriting: async (isFirst) => {
       const options = { ...logOptions, wrapper }
       const log = isFirst ? await openOrCreateLog(directory, options) : await openLog(options)
-      // A later repair drops only a write whose failure this process has reported.
+      // `log.repair` says that the opening has dropped an incomplete last write. Only the first opening warns of that.
+      // A later one drops only a write whose failure this process has reported already.
       if (!wasWritable && log.repair !== null)
         emitWarning(
           `the last write of the ${kind} in ${directory} was incomplete or damaged, and is dropped; that is normal only after a crash or a full disk`,

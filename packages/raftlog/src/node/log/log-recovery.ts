@@ -14,7 +14,10 @@ const FINAL_CODES: ReadonlySet<string | null> = new Set(['ANCHOR_CONFLICT', 'LOG
 const isFinal = (error: unknown): boolean =>
   isError(error) && (FINAL_CODES.has(errorCodeOf(error)) || isFinal(error.cause))
 
-/** Asks the log without writing to it. An append checks the log before it looks at its signal. */
+/**
+ * Whether the log refuses writes. The append writes nothing, because its signal is aborted. But an append checks the
+ * log before its signal, so a failed log rejects with `LOG_FAILED`.
+ */
 const hasLogStopped = async (log: SealedLog): Promise<boolean> =>
   errorCodeOf(await log.append([], { signal: AbortSignal.abort() }).catch((error: unknown) => error)) === 'LOG_FAILED'
 
@@ -22,6 +25,7 @@ const hasLogStopped = async (log: SealedLog): Promise<boolean> =>
 export interface LogRecovery {
   /** Returns the reason why the log takes no writes, or null. */
   readonly current: () => Error | null
+  /** Notifies when the result of `current` changes. */
   readonly changed: Notifier
   /** Reports that the log takes no more writes. */
   readonly fail: (error: unknown) => void
@@ -87,7 +91,7 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
     onFailed?.(first)
   }
   const recover = async (): Promise<void> => {
-    // A running attempt may have tested the disk before it had room.
+    // A running attempt may have tested the disk while it was still full. So if it fails, this call may start another.
     if (attempt !== null) await attempt
     if (failure === null) return
     if (disk !== undefined && !isStopped && !isFinal(failure) && performance.now() >= pausedUntil)

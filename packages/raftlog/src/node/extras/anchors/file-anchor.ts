@@ -1,5 +1,7 @@
 // An anchor remembers the end of a log outside that log, so that a rollback of the log's disk is noticed. This one is a
 // file.
+//
+// A head is the anchor's record of the end of the log.
 
 import { copyArgument, createSerialQueue } from '@leastwise/base'
 import { planAdvance } from '../../../anchor/advance-rule.ts'

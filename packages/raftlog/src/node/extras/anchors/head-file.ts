@@ -1,4 +1,6 @@
 // An anchor notices the rollback of a log. One that is built on a hardware counter also needs this small file.
+//
+// The file holds the head, which is the anchor's record of the end of the log.
 
 import { checkString } from '@leastwise/base'
 import { hasModeBits } from '@leastwise/base/node'

@@ -1,6 +1,6 @@
-// This file imports Connect, so it is loaded only at the first call to a key service.
+// Calls the plug-in of a key management service (KMS) over gRPC on a Unix socket.
 //
-// It calls a KMS plug-in over gRPC on a Unix socket. Connect is the library for gRPC.
+// Connect is the library for gRPC. Only this file needs it, so `kms-v2.ts` loads this file at its first call.
 
 import { connect } from 'node:net'
 import { type Client, ConnectError, createClient } from '@connectrpc/connect'
@@ -70,7 +70,8 @@ class KmsSession extends ClientSession {
 const observed =
   (send: UniversalClientFn, timeoutMs: number, onStatus: (status: number) => void): UniversalClientFn =>
   async (request) => {
-    // The injected clock enforces the deadline. So Connect gets no timeout, and the header is set here.
+    // The injected clock enforces the deadline. So Connect gets no timeout, and the header is set here. Its unit `m`
+    // means milliseconds.
     request.header.set('grpc-timeout', `${timeoutMs}m`)
     request.header.set('content-type', 'application/grpc')
     try {

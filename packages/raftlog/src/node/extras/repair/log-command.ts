@@ -58,6 +58,7 @@ export interface LogCommandWorld {
 /** The exit code of `leastwise-log`: 0 for no damage, 1 for damage, 2 for wrong usage or a failure of the command. */
 export type LogExitCode = 0 | 1 | 2
 
+/** The parsed command line, with the streams and the signal of this run. */
 interface Asked {
   readonly directory: string
   readonly keys: string | undefined
@@ -163,6 +164,7 @@ function readArguments(args: readonly string[]) {
   }
 }
 
+/** The limits of the cache of decrypted data keys. A key ring has two keys during a rotation. */
 const MAX_KEYS = 2
 const KEY_MAX_AGE_MS = 60 * 60 * 1000
 
@@ -233,6 +235,7 @@ const isComplete = ({ log, salvaged, lost, possiblyReplacedFrom }: RepairReport)
   log !== null && salvaged.length + lost.length === 0 && possiblyReplacedFrom === null
 
 async function repair(asked: Asked): Promise<LogExitCode> {
+  // The defaults only satisfy the compiler: `runLogCommand` has checked that both directories are given.
   const { directory, out = '', salvage = '', world, clusterId, logId, lock, signal } = asked
   const keys = await toolKeys(asked)
   const report = await repairDirectory({ directory, out, salvage, keys, lock, clusterId, logId, signal })
