@@ -8,7 +8,7 @@ import { SET } from '../../der/tags.ts'
 import { encodeElement, encodeSequence } from '../../der/writer.ts'
 import type { Csr } from '../../request/csr.ts'
 
-/** The DER of the object identifier 2.5.4.3. */
+/** The DER of the object identifier 2.5.4.3, which marks a common name (CN). */
 const COMMON_NAME = /* @__PURE__ */ Uint8Array.of(0x06, 0x03, 0x55, 0x04, 0x03)
 
 /** Encodes a subject that has only a common name, as a string with this tag. */
@@ -16,8 +16,8 @@ export const encodeCommonName = (tag: number, text: string): Uint8Array =>
   encodeSequence(encodeElement(SET, encodeSequence(COMMON_NAME, encodeElement(tag, Buffer.from(text)))))
 
 /**
- * Whether the signed part of a request contains this subject. Its place does not matter, because the sender has chosen
- * and signed all of these bytes. A match is only a claim: the CA must still verify who sent it.
+ * Whether the signed part of a request (`tbs`) contains this subject. Its place does not matter, because the sender has
+ * chosen and signed all of these bytes. A match is only a claim: the CA must still verify who sent it.
  */
 export const hasSubject = ({ tbs }: Csr, subject: Uint8Array): boolean =>
   Buffer.from(tbs).includes(Buffer.from(subject))

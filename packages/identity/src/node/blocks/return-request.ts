@@ -7,6 +7,8 @@ import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
+// The next table specifies this request. The documentation is generated from it.
+
 // Table (request of an expired node):
 // - form | a certificate request for the machine's next key, of up to about 5,200 characters in PEM
 // - subject | `CN=returns NODE TIME LINKS;`, as a UTF8String
@@ -29,6 +31,7 @@ export const createReturnRequest = async (nextKey: Signer, claim: ReturnClaim): 
 
 /** Returns null for any other request. */
 export function returnClaimOf(csr: Csr): ReturnClaim | null {
+  // `RETURN_CLAIM` matches the text that `subjectFor` writes. Latin-1 makes one character of each signed byte.
   const [, nodeId, at, links = ''] = RETURN_CLAIM.exec(Buffer.from(csr.tbs).toString('latin1')) ?? []
   if (nodeId === undefined) return null
   const claim = { nodeId, at: Number(at), keyLinks: Buffer.from(links, 'base64') }

@@ -7,6 +7,8 @@ import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
+// The next table specifies this request. The documentation is generated from it.
+
 // Table (confirmation of a root):
 // - form | a certificate request for the machine's current key
 // - subject | `CN=uses ROOT`, as a PrintableString. `ROOT` is the subject key identifier of the new root in hex
@@ -22,7 +24,8 @@ export const confirmsRoot = (csr: Csr, rootId: string): boolean => hasSubject(cs
 
 /** Whether the request confirms any root. It may arrive after the end of its rotation. */
 export function isConfirmation(csr: Csr): boolean {
-  // The byte after the name looks like a hex digit too, so the length before the name says where it ends.
+  // In DER, the byte after the common name is 0x30, which reads as the hex digit `0`. So the pattern matches too much.
+  // The byte before the common name is its length, and says where the id of the root ends.
   const requestText = Buffer.from(csr.tbs).toString('latin1')
   const [, lengthByte = '', hexDigits = ''] = /(.)uses ([0-9a-f]+)/s.exec(requestText) ?? []
   const rootIdLength = lengthByte.charCodeAt(0) - 'uses '.length

@@ -92,12 +92,14 @@ async function readAll(handle: FileHandle, size: number): Promise<Uint8Array<Arr
   return bytes.subarray(0, offset)
 }
 
+/** Closes the descriptor of a held directory that was garbage-collected without a call of `close`. */
 const closeWhenCollected = new FinalizationRegistry<number>(closeSync)
 
 /** The real file system. */
 export const systemFiles: Files = {
   user: () => process.geteuid?.() ?? null,
   hold: async (directory) => {
+    // On Linux, the path of a descriptor leads to the open directory itself. Other systems cannot hold a directory.
     if (!hasProcFile(DESCRIPTORS)) return null
     const descriptor = await nullIfMissing(
       Promise.resolve().then(() => openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY)),

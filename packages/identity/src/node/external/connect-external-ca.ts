@@ -33,6 +33,7 @@ export const connectExternalCa = (
   identity: () => ClientIdentity | null = () => null,
   intermediates: readonly Certificate[] = [],
 ): ExternalAuthority => {
+  // Roots that are inherited from a polluted `Object.prototype` would replace the default, and be trusted.
   checkNotPolluted('serverRoots')
   // The options are copied, but the copy follows a host that renews its `client` certificate in place.
   const { urls, serverRoots, client, authenticator } = followRenewals(copySettings(options), options, 'client')

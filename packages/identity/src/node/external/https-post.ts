@@ -60,6 +60,7 @@ const CERTIFICATE_ALERT =
 
 /** Converts the error of a failed connection to an external CA into an {@link IdentityError}. */
 export function connectionFailure(error: Error & { readonly code?: string }): IdentityError {
+  // `sendHttpRequest` adds this property if the server's certificate is not trusted.
   const refused = 'authorizationError' in error ? error.authorizationError : null
   if (typeof refused === 'string') {
     // No cause: it holds the certificate that the server showed.
@@ -117,6 +118,7 @@ async function exchange(asked: HttpRequest, context: ConnectionOptions): Promise
       { retryable: true },
     )
   })
+  // Reading stops one byte after the limit, so a longer answer shows by its length.
   if (body.length > maxBytes) throw tooLarge(maxBytes)
   return { status, body: new Uint8Array(body) }
 }

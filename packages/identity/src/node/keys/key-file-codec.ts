@@ -1,5 +1,8 @@
 // The format of a node's key file, which is one line of JSON. Only the private key is encrypted, but a change of any
 // other field makes the decryption fail.
+//
+// A random file key encrypts the private key, and a wrapper encrypts that file key. "Sealed" means encrypted, and
+// "clear" means not encrypted. A companion is named data that the caller saves together with the key.
 
 import { Buffer } from 'node:buffer'
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
@@ -7,6 +10,8 @@ import { checkBytes, checkString } from '@leastwise/base'
 import { IdentityError } from '../../errors.ts'
 import type { RandomSource } from '../../ports.ts'
 import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
+
+// The next table has the rules that hold for the whole file. The documentation is generated from both tables.
 
 // Table (rules of a key file):
 // - encoding | It is one line of JSON without spaces, as `JSON.stringify` writes it, and one LF. Text is LF and the
@@ -16,8 +21,9 @@ import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-f
 // - file key | With `"wrapper":"clear"` the file key stands in the file as it is. An unlock key wraps it [as it wraps a
 //   data key](log-format.md#key-wrappers), in 72 bytes.
 
-// The file is one line of JSON with the members in exactly this order, no spaces, and a final LF. The encryption
+// The next table lists the members of the JSON, which has exactly this order, no spaces, and a final LF. The encryption
 // authenticates all members, so none can be changed or taken from another save.
+
 // Table (key file):
 // - `format` | `"leastwise-key-file"`
 // - `version` | `1`
@@ -197,7 +203,8 @@ export function sealKeyFile(content: KeyFileContent, key: FileKey, random: Rando
     companion,
   }
   const associated = associatedData(header)
-  // A restored virtual machine repeats the file key and the random bytes, so the nonce also depends on the content.
+  // A virtual machine that is restored from a snapshot repeats its random bytes, and so its file key. AES-GCM must
+  // never use one key and nonce for two contents, so the nonce also depends on the content.
   const hash = createHmac('sha256', random.bytes(NONCE_BYTES)).update(associated).update(content.privateKey)
   const nonce = copyOf(hash.digest().subarray(0, NONCE_BYTES))
   const cipher = createCipheriv(CIPHER, key.clear, nonce, { authTagLength: TAG_BYTES }).setAAD(associated)

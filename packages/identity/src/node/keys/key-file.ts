@@ -87,6 +87,7 @@ const ROOT = 0
 const unsafe = (problem: string): IdentityError =>
   new IdentityError('KEY_FILE_UNSAFE', `the key file is not safe to use: ${problem}`)
 
+/** `user` is null on a system without user ids. In a sticky directory such as /tmp, others cannot replace our file. */
 function checkDirectory(facts: FileFacts, user: number | null, allowGroupWrite: boolean): void {
   if (user === null) return
   if (facts.owner !== user && facts.owner !== ROOT)
@@ -197,6 +198,7 @@ function checkKeyPair({ privateKey, certificateChain }: KeyFileContent): void {
 }
 
 async function encrypt(content: KeyFileContent, wrapper: KeyWrapper, random: RandomSource): Promise<Uint8Array> {
+  // This is the new file key, before the wrapper encrypts it.
   const clear = random.bytes(FILE_KEY_BYTES)
   try {
     const wrapped = await wrapper.wrap(clear)
@@ -233,6 +235,7 @@ export async function openKeyFile(
 ): Promise<KeyFile & AsyncDisposable & { readonly close: () => Promise<void> }> {
   const { files = systemFiles, random = systemRandom } = options
   const allowGroupWrite = readField(options, 'allowGroupWrite') ?? false
+  // The directory is held open, so that a rename cannot redirect the file. `place.guard` refuses calls after `close`.
   const place = heldPlace(files, path)
   const refuse = (error: unknown): never => {
     throw readFailed(error)
@@ -256,8 +259,9 @@ export async function openKeyFile(
   const save = async (content: KeyFileContent, wrapper: KeyWrapper, isNewLock = false): Promise<void> => {
     checkKeyPair(content)
     const bytes = await encrypt(content, wrapper, random)
-    // A new lock is tried before it replaces the file. A KMS may allow encryption only, and no key would then open it.
-    // A public wrapper skips the trial. It encrypts to a public key, whose private key may be kept elsewhere.
+    // A new wrapper must open the new bytes once before they replace the file. A key management service may allow only
+    // encryption, and nothing could then open the file. The decrypted key is not needed, and is wiped. A public wrapper
+    // skips this trial, because it encrypts to a public key whose private key may be kept elsewhere.
     if (isNewLock && wrapper.isPublic !== true) (await open(decodeKeyFile(bytes), wrapper)).privateKey.fill(0)
     await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
       throw writeFailed(error)
@@ -272,6 +276,7 @@ export async function openKeyFile(
       }),
     load: async (wrapper) => await inTurn(async () => await load(wrapper)),
     save: async (given, wrapper) => {
+      // The save may wait in the queue, so it works on a copy. `wipe` overwrites the bytes of that copy.
       const [content, wipe] = copyWithKeys(given)
       await inTurn(async () => await save(content, wrapper)).finally(wipe)
     },

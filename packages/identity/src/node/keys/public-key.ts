@@ -46,7 +46,8 @@ const VERIFYING: webcrypto.KeyUsage[] = ['verify']
  */
 export async function importPoint(keyType: keyof typeof CURVES, publicKey: Uint8Array): Promise<KeyObject> {
   const [namedCurve, coordinateBytes] = CURVES[keyType]
-  // The point is copied, because Web Crypto does not accept shared memory.
+  // The point is one byte for its form (0x04, uncompressed) and the two coordinates, at the end of the DER. It is
+  // copied, because Web Crypto does not accept shared memory.
   const point = publicKey.slice(publicKey.length - 2 * coordinateBytes - 1)
   const algorithm = { name: 'ECDSA', namedCurve }
   return KeyObject.from(await webcrypto.subtle.importKey('raw', point, algorithm, true, VERIFYING))

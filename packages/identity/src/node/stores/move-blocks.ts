@@ -1,4 +1,5 @@
-// Gives the move of `base` the errors of `identity`. Both load on demand, so `leastwise/stores` stays small.
+// The public `moveBlocks`. `runMove` of `base` does the work, and gets `IdentityError` as the class of its errors. Both
+// are imported on demand, so that `leastwise/stores` stays small.
 
 import { copyWithKeys } from '@leastwise/base'
 import type { MoveBlocksOptions } from '@leastwise/base/node'

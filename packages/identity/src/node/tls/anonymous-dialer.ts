@@ -21,7 +21,8 @@ export function createAnonymousDialer(trustBundle: string, trust: ManagerTrust =
         ...target,
         ...clientChecks(servername, protocols),
         secureContext: createSecureContext(withSettings(options, contextSettingsOf(target))),
-        // The caller's check runs after ours, and cannot replace it.
+        // Each check returns an error or undefined. So the caller's check runs only if ours passes, and cannot replace
+        // it.
         checkServerIdentity: (host, certificate) =>
           options.checkServerIdentity?.(host, certificate) ?? target.checkServerIdentity?.(host, certificate),
       })

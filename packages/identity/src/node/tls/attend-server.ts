@@ -1,4 +1,5 @@
 // Watches the connections of a host's server, so that each can be closed gracefully after a certificate has changed.
+// It also keeps two kinds of bad request from ending the process: a reset stream, and an invalid host name.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Session } from 'node:http2'

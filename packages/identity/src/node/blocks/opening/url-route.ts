@@ -1,7 +1,9 @@
 // How an identity with `url` joins and renews at the routes of `serveHttps`. Only the request for the root goes to an
 // unverified server, and the digest in the join token proves that root.
 //
-// `servers` runs a request at one of the URLs, and turns to the next if that server fails.
+// `servers` runs a request at one of the URLs, and turns to the next if that server fails. A `JoinRoute` says how a
+// machine joins and renews. Its `prepareJoin` returns a `Joining`, which has the functions for one attempt to join.
+// There, `isOwn` says that `join` is a function of this package, and not of the host.
 
 import { type Clock, findCredential, joinSignals } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
@@ -38,7 +40,7 @@ async function fetchCertificate(
 /** Joins with a join token. The roots come from the server, and the token's digest proves them. */
 function joiningByJoinToken(client: UrlClient, token: Joining['token']): Joining {
   const { servers, connect, openingSignal } = client
-  /** A retry does not fetch it again. So each attempt at an overloaded server needs only one connection. */
+  /** The roots are kept for a retry. So each further attempt at an overloaded server needs only one connection. */
   let verifiedBundle: string | undefined
   return {
     isOwn: true,
@@ -46,7 +48,8 @@ function joiningByJoinToken(client: UrlClient, token: Joining['token']): Joining
     connect,
     trustBundle: async (requestOptions) => {
       using joinedSignals = joinSignals(requestOptions.signal, openingSignal())
-      // A server with another root is skipped.
+      // TLS cannot verify the server yet. `obtainTrustBundle` compares its roots with the digest in the token, and
+      // throws if they differ. The next server is then asked.
       const via = { agent: agentThrough(connect, { rejectUnauthorized: false }), signal: joinedSignals.signal }
       verifiedBundle ??= await servers(async (server) => {
         const { text } = await askFor('trustBundle', server, 'trust', {}, via)
@@ -88,7 +91,7 @@ const renewalsAt = (client: UrlClient): Pick<JoinRoute, 'connect' | 'renew' | 't
   renew: async (csr, requestOptions) => await fetchCertificate(client, 'renew', { csr }, requestOptions),
 })
 
-/** A machine that has joined before needs no token. */
+/** The route for a token that the host gives as a value. A machine that has joined before needs no token. */
 export function routeWithFixedToken(client: UrlClient, token: Joining['token']): JoinRoute {
   const joining = joiningByJoinToken(client, token)
   return {
@@ -100,6 +103,7 @@ export function routeWithFixedToken(client: UrlClient, token: Joining['token']):
   }
 }
 
+/** The route for a function of the host that supplies a token for each join. */
 export const routeWithFetchedToken = (
   client: UrlClient,
   getToken: FetchToken,

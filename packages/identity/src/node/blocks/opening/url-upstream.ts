@@ -11,7 +11,10 @@ import type { AskServers } from '../protocol/server-list.ts'
 import type { IdentityRequestOptions } from '../request-types.ts'
 import type { Upstream } from './upstream.ts'
 
-/** @param onList - Is called after each attempt to fetch the evictions. */
+/**
+ * @param onList - Is called after each attempt to fetch the evictions, and when the fetching ends. The opening of the
+ *   identity waits a short time for the first call.
+ */
 export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void): Upstream {
   let isEvicted = false
   /** Makes a request with the identity's certificate, and notes a refusal of this node as evicted. */
@@ -35,7 +38,8 @@ export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void
         async (server, via) => await sendMessage(server, 'secrets', { ...message }, { ...options, ...via }),
       ),
     hostRoute: (identity) => async (csr, signal) => {
-      // A node that knows of its eviction must not start with the stored certificate during an outage.
+      // During an outage, the caller falls back on its stored host certificate. A node that knows of its eviction must
+      // not do that, so it gets a refusal here without a request.
       if (identity.isEvicted === true) throw evictedNode()
       const { text } = await asMember(
         identity,
@@ -54,7 +58,7 @@ export function upstreamAt(servers: AskServers, clock: Clock, onList: () => void
         })
         return response
       }
-      // A machine whose list has become stale leaves the server that it has asked last.
+      // `followEvictions` calls this when the eviction list has expired. Later requests then go to the next server.
       const moveOn = (): void => servers.leave(lastOrigin)
       await followEvictions({ identity, evictions, clock, ask, moveOn, onAttempt: onList }, closed).finally(onList)
     },

@@ -5,7 +5,9 @@ import { IdentityError } from '../../../errors.ts'
 import { REQUEST_TIMEOUT_MS } from '../credentials.ts'
 import type { FetchToken } from '../identity/identity-types.ts'
 
-/** Calls the function of the option `token`. The wait ends with the signal or the time limit, even if it ignores both. */
+/**
+ * Calls the function of the option `token`. The wait ends with the signal or the time limit, even if the call hangs.
+ */
 export async function fetchToken(token: FetchToken, stopped: AbortSignal | undefined, clock: Clock): Promise<string> {
   using deadline = createDeadline(stopped, REQUEST_TIMEOUT_MS, clock)
   const { signal } = deadline

@@ -1,8 +1,9 @@
 // A machine with `url` asks its server for the list of evictions about once a minute. It sends the mark of its last list,
-// and gets only what is new. When its list has become stale, it turns to another server.
+// and gets only what is new. When its list has become stale (it is past its `validUntil`), it turns to another server.
 //
 // A mark is the server's name for one version of the list, and travels in the field `held`. An eviction is lost if an
-// earlier list had it and a later one lacks it, as after a restore of the CA.
+// earlier list had it and a later one lacks it, as after a restore of the CA. The machine reports such ids in the field
+// `lost`, so that the server can warn its operator.
 
 import { asError, type Clock, createBackoff, createDeadline, errorCodeOf, readMonotonic } from '@leastwise/base'
 import { emitWarning } from '@leastwise/base/node'
@@ -15,9 +16,12 @@ import { isOutage } from './server-list.ts'
 
 /** Each pause is between half of this and all of it. */
 const LIST_PAUSE_MS = 60_000
-/** A huge mark from one server would make all others refuse each request. */
+/** A longer mark is dropped. A huge mark from one server would make each request too large for all other servers. */
 const MAX_MARK_LENGTH = 256
-/** These failures pass by themselves, or have their own report. An older list comes from a slower manager. */
+/**
+ * These failures cause no warning here, because they pass by themselves or are reported elsewhere. For example,
+ * `EVICTION_LIST_ROLLED_BACK` means that a manager lags behind another one, and has sent an older list.
+ */
 const QUIET_CODES = /^(?:EVICTION_LIST_ROLLED_BACK|IDENTITY_EXPIRED|NODE_EVICTED|NODE_UNKNOWN)$/
 
 interface FollowParts {
@@ -47,7 +51,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     const lostIds = lost.ids()
     const { evictions, held: newMark } = await parts.ask({ held: heldMark, lost: lostIds }, deadline.signal)
     reportedIds = lostIds.join()
-    // After a refused list, the next one is whole.
+    // The mark is cleared first. If `updateEvictions` refuses the list, the next request then asks for the whole one.
     heldMark = ''
     // The response has no list if this machine has the current one already.
     if (typeof evictions === 'string') await identity.updateEvictions(evictions)
@@ -67,7 +71,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     const startedAt = readMonotonic(clock)
     let pauseMs = LIST_PAUSE_MS
     try {
-      // The responses of `receiveSecrets` bring lists too.
+      // The responses of `receiveSecrets` bring lists too. If one has come recently, this request is not needed.
       const isListDue = Math.abs(clock.now() - listedAt()) >= LIST_PAUSE_MS / 2
       const hasUnreportedLoss = lost.ids().join() !== reportedIds
       if (isListDue || hasUnreportedLoss) await fetchList()
@@ -75,7 +79,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     } catch (error) {
       signal.throwIfAborted()
       handleFailure(error)
-      // A slow failure may mean that the server is overloaded.
+      // A slow failure may mean that the server is overloaded. So the pause grows with the time of the attempt.
       const attemptMs = readMonotonic(clock) - startedAt
       pauseMs = Math.min(Math.max(backoff.next(), 4 * attemptMs), LIST_PAUSE_MS)
     } finally {
@@ -83,6 +87,7 @@ export async function followEvictions(parts: FollowParts, signal: AbortSignal): 
     }
     // An evicted server could otherwise keep this node for ever, by withholding the lists that name it.
     if (clock.now() > parts.evictions.held.view.validUntil) parts.moveOn()
+    // A newly found loss ends the pause early, so that it is reported at once.
     await sleepOrWake(pauseMs * (0.5 + Math.random() / 2), { clock, signal, wake: lost.wake })
   }
 }

@@ -3,8 +3,10 @@
 
 import { SECRETS_LINK, type SecretsLink } from '@leastwise/base/node'
 
+/** The link as any release may have written it. */
 type ExchangedLink = Omit<SecretsLink, 'sync'> & Partial<SecretsLink>
 
+/** `sync` reads the store of the secrets for the health check. Where the link lacks it, the check skips that store. */
 const readNoStore: SecretsLink['sync'] = async () => await Promise.resolve()
 
 /** Returns undefined for an object without the link, such as a copy of a result of `openSecrets`. */

@@ -12,9 +12,13 @@ export interface LinkedTokens {
   readonly roots: () => string | undefined
 }
 
+/** The link as any release may have written it. It is itself a function, which reads the store of the tokens. */
 type ExchangedLink = (() => Promise<void>) & Partial<Pick<TokensLink, 'bundle'>>
 
-/** A host's proxy may expect only the names of methods, so this does not call its `get`. */
+/**
+ * Searches the object and its prototypes. The tokens may be a `Proxy` of the host, whose trap `get` expects only the
+ * names of methods. So this reads descriptors, which does not call that trap.
+ */
 function findLink(tokens: object | null): ExchangedLink | undefined {
   if (tokens === null) return undefined
   const ownLink = Object.getOwnPropertyDescriptor(tokens, TOKENS_LINK)?.value as ExchangedLink | undefined

@@ -38,7 +38,10 @@ export interface DecisionCache<Decision> {
 
 interface CacheEntry<Decision> {
   readonly epoch: number
-  /** `LRUCache` publishes its values on a diagnostics channel, and a host's decision may contain a secret. */
+  /**
+   * Returns the decision. A function hides it, because `LRUCache` publishes its values on a diagnostics channel, and a
+   * host's decision may contain a secret.
+   */
   readonly read: () => Decision
   /** The decision is valid from `from` to `to`, inclusive. So it also becomes invalid if the clock is set back. */
   readonly from: number
@@ -51,7 +54,7 @@ interface CacheEntry<Decision> {
  */
 export function createDecisionCache<Decision>(options: DecisionCacheOptions<Decision>): DecisionCache<Decision> {
   const { max, ttlMs, clock, expiresAt } = options
-  // The cache's own expiry is not used, because it is based on a monotonic clock.
+  // The expiry of `LRUCache` is not used. It follows a monotonic clock, but a decision expires by the time of `clock`.
   const entries = new LRUCache<string, CacheEntry<Decision>>({ max })
   return {
     recall: (key, epoch, decide) => {

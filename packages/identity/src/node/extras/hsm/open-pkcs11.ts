@@ -1,5 +1,8 @@
 // Implements `openPkcs11`, which signs and wraps keys inside a hardware security module (HSM). In this folder, a token
 // is the HSM's container of keys, as in PKCS #11, and not a join token.
+//
+// A `P11Crypto` is one session on the token, with methods in the style of Web Crypto. `turns.use` passes the current
+// session to each operation. The session may be lost and replaced, so a signer remembers its key by the id.
 
 import { copyArgument, copyWithKeys } from '@leastwise/base'
 import { type SubtleSigning, webCryptoSigner } from '../../../issuing/web-crypto-signer.ts'
@@ -127,6 +130,7 @@ function checkChoice({ label, id }: TokenKeyChoice): void {
 async function keyInSession(crypto: P11Crypto, kind: TokenKeyKind, id: string, known: KnownKey): Promise<P11Key> {
   if (known.in === crypto && known.key !== null) return known.key
   known.key = await findTokenKey(crypto, kind, { id })
+  // An AES key is read once more, to name the mode and the uses that Web Crypto will ask of it.
   if (kind === 'wrapping')
     known.key = await crypto.keyStorage.getItem(known.key.id, { name: 'AES-GCM' }, ['encrypt', 'decrypt'])
   known.in = crypto
@@ -156,6 +160,7 @@ function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKe
   const call =
     (operation: 'encrypt' | 'decrypt'): TokenWrappingKey['subtle']['encrypt'] =>
     async (parameters, { id }, bytes) => {
+      // The call may wait in the queue, so it works on a copy. The data may be a key, so `wipe` overwrites that copy.
       const [{ algorithm, data }, wipe] = copyWithKeys({ algorithm: parameters, data: bytes })
       return await turns
         .use(
@@ -212,6 +217,7 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     checkLabel(algorithm.label)
     return await turns.use('once', async (crypto) => {
       await checkLabelFree(crypto, algorithm.label)
+      // With `token`, the key outlasts the session. `sensitive` and the `false` for "extractable" keep it inside.
       const generated = await crypto.subtle.generateKey({ ...algorithm, token: true, sensitive: true }, false, usages)
       const key = 'privateKey' in generated ? generated.privateKey : generated
       await keepIfSafe(crypto, key)

@@ -4,9 +4,13 @@ import { isError } from '@leastwise/base'
 import { IdentityError, type IdentityErrorCode } from '../../../errors.ts'
 
 // Return values of PKCS #11 (version 2.40, section 5.1), grouped by how this package handles them.
+/** The slot is invalid, the device was removed, or the token (the container of keys) is absent or not recognized. */
 const TOKEN_GONE: readonly number[] = [0x03, 0x32, 0xe0, 0xe1]
+/** The device has failed, a handle or the session is invalid, the login has ended, or the library was finalized. */
 const SESSION_GONE: readonly number[] = [0x30, 0x60, 0x82, 0xb0, 0xb3, 0x101, 0x190]
+/** The PIN is wrong, invalid, of a wrong length, expired, locked, or was never set. */
 const PIN_REFUSED: readonly number[] = [0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0x102]
+/** This user or another one is logged in already. */
 const LOGGED_IN: readonly number[] = [0x100, 0x104]
 const ALREADY_INITIALIZED = 0x191
 

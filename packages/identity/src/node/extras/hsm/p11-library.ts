@@ -1,4 +1,6 @@
 // Loads the optional PKCS #11 addon and the library of an HSM's vendor, once for each process.
+//
+// In PKCS #11, a token is the container of keys, and a slot is a reader that may hold one token.
 
 import { realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'

@@ -1,5 +1,8 @@
 // This file declares the used parts of node-webcrypto-p11. That package need not be installed, and its own types need
 // the DOM types.
+//
+// In PKCS #11, a token is the container of keys in a hardware security module, and a slot is a reader that may hold one
+// token. CKA_ID is the attribute by which the token identifies a key.
 
 export interface P11Object {
   readonly getAttribute: (name: string) => unknown
@@ -64,6 +67,7 @@ export interface P11Library {
   readonly getSlots: (withToken: true) => { readonly length: number; readonly items: (index: number) => P11Slot }
 }
 
+/** One session on a token, with methods in the style of Web Crypto. */
 export interface P11Crypto {
   readonly slot: P11Slot
   readonly session: P11Session

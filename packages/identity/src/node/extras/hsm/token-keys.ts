@@ -38,6 +38,9 @@ const attributeOf = (key: P11Key, attribute: string): unknown => {
   }
 }
 
+/**
+ * Returns CKA_ID in hex. It is the last part of `key.id`, after the type of the key and its handle in this session.
+ */
 const idOf = (key: P11Key): string => key.id.slice(key.id.lastIndexOf('-') + 1)
 
 /**
@@ -47,6 +50,7 @@ const idOf = (key: P11Key): string => key.id.slice(key.id.lastIndexOf('-') + 1)
 const staysInside = (key: P11Key): boolean =>
   attributeOf(key, SENSITIVE) === true && attributeOf(key, EXTRACTABLE) === false
 
+/** Whether the token has generated the key itself (`local`), and the key could never leave it. */
 const wasBornInside = (key: P11Key): boolean =>
   staysInside(key) &&
   ['local', 'neverExtractable', 'alwaysSensitive'].every((attribute) => attributeOf(key, attribute) === true)

@@ -90,6 +90,7 @@ function login(session: P11Session, pin: string, time: LoginTime): void {
   try {
     session.login(pin)
   } catch (error) {
+    // The login may have outlasted the lost session. This PIN was accepted before, so that counts as a success.
     if (time === 'again' && isLoggedIn(error)) return
     session.close()
     // A login applies to the whole process. A login by other code does not show whether this PIN is right.

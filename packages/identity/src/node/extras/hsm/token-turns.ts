@@ -110,6 +110,7 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
           return await work(currentSession)
         } catch (error) {
           if (!isSessionGone(error)) throw tokenFailure(error)
+          // The work is not repeated if it may have had an effect, or if even a new session was lost.
           if (isNewSession || repeat === 'once') {
             closeSession(currentSession)
             crypto = null

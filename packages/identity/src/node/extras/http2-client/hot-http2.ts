@@ -120,6 +120,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
   }
   const open = (): CountedSession => {
     const socket = dial()
+    // The last argument gives up a connection that is not established yet, once no request waits for it.
     const opened = countRequests(connect(url, { ...settings, createConnection: () => socket }), url.host, () => {
       if (current === opened) current = null
       socket.destroy()
@@ -130,6 +131,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
       if (current === opened) current = null
       opened.finish()
     }
+    // The session is retired when the server announces that it will close, or when `hot` drains this connection.
     onDrainNotice(opened.session, finish)
     socket.once('secureConnect', () => {
       hot.finishWith(socket, finish)
@@ -144,6 +146,7 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
     current?.finish()
     current = null
   }
+  // `hot` calls `swap` after each change of the certificate or the roots.
   const stopFollowing = hot.follow({ swap: retire })
   return {
     authority: url.origin,

@@ -26,6 +26,7 @@ export async function issueRequest(
   serial: Uint8Array<ArrayBuffer>,
   now: number,
 ): Promise<Certificate> {
+  // The main thread has drawn the serial number already, so this random source only returns it.
   const options = { random: { bytes: () => serial }, now, verifier: systemVerifier, digest: systemDigest }
   return await issueCertificate(authority, parseCsr(csr), grant, options)
 }

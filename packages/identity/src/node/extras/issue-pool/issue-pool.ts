@@ -1,7 +1,10 @@
 // Implements `createIssuePool`, which spreads the signing of many certificates over worker threads.
 //
 // A batch is the requests of one call, and a share is a range of them. A chunk is the shares that a thread gets in one
-// message.
+// message. A thread's `inHand` counts the chunks that it has not answered. It has room below `CHUNKS_IN_HAND`.
+//
+// A key in an HSM or another service cannot be passed to a thread. `keyOfSigner` then returns null, and no thread
+// starts.
 
 import { IdentityError } from '../../../errors.ts'
 import type { Authority } from '../../../issuing/authority.ts'
@@ -88,7 +91,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
     for (const thread of threads) if (thread.inHand < (found?.inHand ?? CHUNKS_IN_HAND)) found = thread
     return found
   }
-  /** Returns the size of the next chunk. Chunks shrink with the queue, so that all threads finish together. */
+  /** Returns a quarter of a thread's part of the queue. So chunks shrink with it, and all threads finish together. */
   const chunkSize = (): number =>
     Math.min(LARGEST_CHUNK, Math.max(SMALLEST_CHUNK, Math.ceil(queue.size / (threads.size * 4))))
   /** Hands the waiting requests to the threads that have room. Without any thread, this thread issues them. */

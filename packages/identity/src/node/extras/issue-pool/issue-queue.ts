@@ -1,6 +1,7 @@
 // The queue of the requests that wait for a thread of an issue pool.
 //
 // A batch is the requests of one call. A share is a range of them, from the index `from` up to but not including `to`.
+// To settle a share is to mark its requests as done. With `null`, they get no results.
 
 import { type Share, settle } from './batch.ts'
 

@@ -22,6 +22,7 @@ export function observePeer(
 ): RootObservation | null {
   const presentedLeaf = certificateOf(socket)
   if (presentedLeaf === null) return null
+  // The chain that `peerOf` has verified is preferred. Without one, the chain is read from the socket.
   const chain = provenChainOf(socket) ?? presentedChain(presentedLeaf)
   return observePresented(chain, { roots, clusterId, now, verifier })
 }
