@@ -65,7 +65,8 @@ export async function requestCredentials(key: PendingKey, request: CertificateRe
   const credentials = credentialsOf({ privateKey: key.privateKey, certificateChain, trustBundle })
   const { roots } = parseTrustBundle(trustBundle)
   verifyPeerSync(chain, { roots, clusterId: credentials.clusterId, now: request.now(), verifier: systemVerifier })
-  // The path may skip a certificate that TLS cannot load. With that chain in its file, the identity would never open.
+  // The verification may have skipped a certificate of the chain that TLS cannot load. With that chain in its file, the
+  // identity would never open. This call throws for such a chain, and its result is not needed.
   if (chain.length > 1) secureContextOptions(credentials)
   return credentials
 }

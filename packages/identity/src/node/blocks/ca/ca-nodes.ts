@@ -68,7 +68,10 @@ export function recordedCertificateOf(node: NodeRecord): Certificate | undefined
 export const isRemembered = ({ latestNotAfter }: NodeRecord, { trustedTime }: CaTimes): boolean =>
   (latestNotAfter ?? 0) + EVICTION_MARGIN_MS >= trustedTime
 
-/** A certificate from a time at which the clock was ahead is not valid yet. It is neither repeated nor counted. */
+/**
+ * Returns the node's certificates whose validity has begun. One that was issued while the clock was ahead is not valid
+ * yet. It neither answers a retry nor counts towards the limit on renewals.
+ */
 const begunCertificatesOf = (node: NodeRecord, now: number): NodeRecord['certificates'] =>
   node.certificates.filter(({ at = 0, notAfter }) => at - backdateFor(notAfter - at) <= now)
 
@@ -79,7 +82,7 @@ function isRetry(state: CaState, node: NodeRecord, summary: string, { now, trust
   if (lastCertificate?.serial !== node.serial) return false
   const { serial, at: issuedAt = 0, notAfter } = lastCertificate
   const isInFirstHalf = now < (issuedAt + notAfter) / 2
-  // A join revokes a certificate that it withholds.
+  // If the token was revoked during a join, the CA has revoked that certificate too, and must not repeat it.
   return isInFirstHalf && !isSerialEvicted(state.book.set, serial, trustedTime)
 }
 
@@ -161,7 +164,8 @@ export function decideRole(state: CaState, nodeId: NodeId, role: Role, times: Ca
   const roleChange = { type: 'role-changed', nodeId, role, roleEpoch: node.roleEpoch + 1, at: times.now } as const
   if (node.role !== role)
     return [...decideWithdrawal(state, node.certificates, 'affiliation-changed', times), roleChange]
-  // After a restore, the node may have another role than the CA knows. The epoch lets this role replace its grant.
+  // The stored role is already the wanted one. But after a restore, the node may hold a certificate with another role.
+  // An epoch above 0 lets the stored role win at its renewal. `node-restored` only replaces the node's record.
   return node.roleEpoch > 0 ? [] : [{ type: 'node-restored', node: { ...node, roleEpoch: 1 } }]
 }
 
@@ -175,6 +179,7 @@ export function describeNode(state: CaState, node: NodeRecord | null, times: CaT
     ...(zone === undefined ? {} : { zone }),
     ...originOf(node),
     expiresAt: node.latestNotAfter ?? 0,
+    // The status `rotate` means that the node has to renew. It has nothing to do with a root rotation.
     awaitsRole: node.status === 'rotate',
     delaysRotation: delaysRotation(state, node, times),
   }

@@ -23,7 +23,7 @@ import { createListSigners } from './list-signer.ts'
 /** An unchanged list is reused for this long, so that many machines can ask for it often. */
 const REUSE_MS = 60_000
 
-/** The signed forms of one list. The whole list has no base. */
+/** The signed forms of one step, by their base. The whole list has the base `undefined`. */
 interface SignedLists {
   readonly step: ListStep
   readonly at: number
@@ -94,6 +94,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
     const state = log.state()
     const issuedAt = Math.floor(now / 1000) * 1000
     const validUntil = issuedAt + EVICTION_LIST_LIFETIME_MS
+    // In the signed format, the base 0 marks a whole list.
     const head = { clusterId, sequence: state.listNumber, base: base?.number ?? 0, issuedAt, validUntil }
     const entries = history.entries(base)
     const signer = await signers.signerFor(state, now)
@@ -108,6 +109,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
     const base = history.baseOf(heldMark, now)
     // The promise is kept, so that concurrent requests share one signature.
     const list = byBase.get(base) ?? signCurrentList(now, base)
+    // The machines choose the bases, so the cache has a limit. The whole list is always kept.
     if (base === undefined || byBase.size < MAX_REUSED) byBase.set(base, list)
     try {
       return { mark: markOf(step, signedAt), list: await list }
@@ -116,7 +118,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
       throw error
     }
   }
-  // A remote signer may fail, and each signature costs money. So its lists are kept for longer.
+  // A remote signer, such as a KMS, may fail, and each signature costs money. So its lists are kept for longer.
   const keptLists = keepLists(listSince, history, () => ({ step: currentStep(), now: log.times().now }))
 
   return {

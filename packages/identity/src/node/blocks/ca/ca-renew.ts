@@ -28,11 +28,11 @@ import type { RenewPeer } from './renew-peer.ts'
 import type { RunningJoins } from './running-joins.ts'
 import { lastRequestOf } from './stand-ins.ts'
 
-/** A recorded request gives nobody a key. Without this limit, its replay would keep a dead node a member. */
+/** A captured request gives its thief no key. But without this limit, a replay would keep a dead node a member. */
 // Limit (Certificates): difference between the clocks of `openCa` and of an expired node that returns | $ | `RECOVERY_CHALLENGE_EXPIRED`
 const MAX_RETURN_SKEW_MS = 3_600_000
 
-/** Returns the grace period, after the check that a manager makes too. */
+/** Returns the checked option `graceMs`: how long after its expiry a worker may still return. */
 export function graceOf({ graceMs = recoveries.initial.graceMs }: Pick<CaOptions, 'graceMs'>): number {
   // The decider throws for a period that is out of range. Its events are not needed.
   recoveries.decide(recoveries.initial, { type: 'set-recovery-grace', graceMs })

@@ -32,6 +32,7 @@ const issuedAt = ({ notBefore, notAfter }: ShownToCa): number =>
 /** Whether the state lacks a certificate that it would still hold without a restore. */
 function hasLost({ members, book }: CaState, shownCertificate: ShownToCa, { trustedTime }: CaTimes): boolean {
   const { nodeId, serial, notAfter } = shownCertificate
+  // The CA also forgets a certificate without a restore: a week after its expiry, or with the eviction of its node.
   if (notAfter + EVICTION_MARGIN_MS < trustedTime || isEvicted(members, nodeId)) return false
   const { certificates = [] } = nodeOf(members, nodeId) ?? {}
   if (certificates.some((certificate) => certificate.serial === serial)) return false

@@ -65,10 +65,14 @@ interface Subtle extends SubtleSigning<WebCryptoKey> {
 
 export const isKeyFile = (key: unknown): key is string | Uint8Array => typeof key === 'string' || isBytes(key)
 
-/** Copies options that may have keys. A provider may know the handle of a key by its identity, so that is not copied. */
+/**
+ * Copies options that may have keys. A key that is not bytes stays the same object, because a Web Crypto provider may
+ * recognize only the object that it has made.
+ */
 export function copyRootOptions<Options extends CaRootOptions>(givenOptions: Options): Options {
   const handles = ['key', 'nextKey'].filter((name) => !isBytes(Reflect.get(Object(givenOptions) as object, name)))
   const options = copySettings(givenOptions, [...handles, 'store', 'clock', 'crypto', 'unlockKey'])
+  // The host may later renew its client certificate for the external CA in place, and the copy must see that.
   if (options !== givenOptions) followRenewals(options.external, givenOptions.external, 'client')
   return options
 }

@@ -33,11 +33,11 @@ export const issuingPathOf = (state: CaState): string => issuingRootOf(state) + 
 /** Whether a rotation with the option `exposed` is under way. */
 export const isExposed = (state: CaState): boolean => authorityOf(state).rotation?.policy.isExposed === true
 
-/** Whether a verified peer may have a certificate of an exposed root. */
+/** Whether a verified peer may have a certificate of an exposed root: during that rotation, and for a day after it. */
 export const distrustsOldRoot = (state: CaState, { trustedTime }: CaTimes): boolean =>
   isExposed(state) || trustedTime < (state.exposedUntil ?? 0)
 
-/** Marks the rotation as exposed. A snapshot of release 0.9 keeps the policy. */
+/** Marks the rotation as exposed. The flag is in the policy, because a snapshot of release 0.9 keeps that. */
 export const markExposed = (at: number): CaEvent => ({
   type: 'rotation-planned',
   policy: { ...DEFAULT_ROTATION_POLICY, isExposed: true },
@@ -64,7 +64,10 @@ export function decideConfirmation(state: CaState, nodeId: string, now: number):
   return decideRotation(authorityOf(state), observeNode(nodeId, rootId, Math.floor(now)))
 }
 
-/** Whether the node's last certificate is from the root that issues now. Without a rotation, each stored one is. */
+/**
+ * Whether the node's last certificate is from the root that issues now. During a rotation, such a chain ends with the
+ * cross-signed root. Without a rotation, each stored chain passes.
+ */
 export const hasCurrentIssuer = (state: CaState, { certificate }: NodeRecord): boolean =>
   certificate?.endsWith(targetOf(state)?.crossSigned ?? '') === true
 
@@ -99,7 +102,9 @@ export function decideRotationEnd(state: CaState, times: CaTimes): readonly CaEv
   return eventsOfEnd(state, times.trustedTime)
 }
 
-/** Ends the rotation if the CA has signed a new certificate for each node. */
+/**
+ * Decides `ca.finishRotation`. It needs no confirmations, but the CA must have signed a new certificate for each node.
+ */
 export function decideManualEnd(state: CaState, times: CaTimes): readonly CaEvent[] {
   if (targetOf(state) === null) return []
   const lateNodes = [...valuesOf(state.members.nodes)].filter(

@@ -6,6 +6,8 @@
 //
 // For example, a CA stores the time, and starts again after 30 days. Its trusted time goes on from the stored one, with
 // a lead of 30 days. When the CA has run for longer than its longest entry lasts, it adds the lead to the trusted time.
+//
+// An entry is an eviction or the record of a node.
 
 import type { Clock } from '@leastwise/base'
 import { valuesOf } from '../../../collections/sharded-map.ts'
@@ -21,6 +23,7 @@ export const STORE_TIME_EVERY_MS = 3_600_000
 /** Returns a function that reads the clock and the trusted time. */
 export function createCaTimes(clock: Clock, readState: () => CaState): () => CaTimes {
   let storedTime = readState().storedTime
+  // A state of release 0.4 has no stored time, so its latest certificate gives the starting point.
   let lastReading = { time: storedTime > 0 ? storedTime : latestRecordedTime(readState()), uptime: performance.now() }
   return () => {
     const now = clock.now()
@@ -45,6 +48,7 @@ function longestStayOf({ book, members }: CaState): number {
   for (const { at, until } of evictionsIn(book)) longestMs = Math.max(longestMs, until - at)
   for (const node of valuesOf(members.nodes)) {
     const lifetimes = node.certificates.map(({ at = node.admittedAt, notAfter }) => notAfter - at)
+    // The lifetime is `NaN` in a record of release 0.4.
     const grantedMs = lastRequestOf(node).lifetimeMs || 0
     longestMs = Math.max(longestMs, Math.max(grantedMs, ...lifetimes) + EVICTION_MARGIN_MS)
   }
@@ -62,6 +66,7 @@ export function decideStoredTime(state: CaState, { now, trustedTime }: CaTimes):
   // `ms` is the lead that was first seen, and `since` is the trusted time at that moment.
   const { ms, since } = state.lead ?? { ms: leadMs, since: trustedTime }
   const hasRunFor = (spanMs: number): boolean => trustedTime - since >= spanMs
+  // The lead has shrunk by an hour or more only if somebody has set the clock back.
   const hasKeptLead = leadMs > ms - STORE_TIME_EVERY_MS
   const isLeadBelieved = hasKeptLead && hasRunFor(EVICTION_MARGIN_MS) && hasRunFor(longestStayOf(state))
   if (isLeadBelieved) return { type, past: trustedTime + Math.min(ms, leadMs), lead: null }

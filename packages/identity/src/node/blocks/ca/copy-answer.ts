@@ -8,6 +8,7 @@ export async function copyAnswer<Value>(
   answer: Value | Promise<Value>,
   copy: <Given>(value: Given) => Given = copyArgument,
 ): Promise<Value> {
+  // The first `copy` returns a promise unchanged, so the second one copies its result.
   const settledAnswer = await copy(answer)
   return copy(settledAnswer)
 }

@@ -55,10 +55,13 @@ function allKeysOf(value: object | null): readonly PropertyKey[] {
 export function copyGrant<Grant>(grant: Grant, knownFields: object = GRANT_FIELDS): Grant {
   if (typeof grant !== 'object') return grant
   const otherKeys = allKeysOf(grant).filter((key) => !Object.hasOwn(knownFields, key))
+  // `copyArgument` calls no getter of the fields in its second argument.
   return copyArgument(grant, otherKeys)
 }
 
+/** @param signerId - The id under which the CA signs its eviction lists. No node may get it. */
 export function checkGrant(grant: CaGrant, clusterId: string, signerId: string): void {
+  // This throws if `Object.prototype` has a `zone`, which each grant without a zone would inherit.
   checkNoInheritedZone()
   checkObject('grant', grant)
   // `tokens.redeem` gives such an id to the request of an expired node, so that this call refuses it.

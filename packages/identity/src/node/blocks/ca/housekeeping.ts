@@ -12,7 +12,10 @@ import { decideShorterLead, decideStoredTime, STORE_TIME_EVERY_MS } from './ca-t
 /** Returns the events of one commit, or throws to refuse it. It runs again if another process has written first. */
 export type Decide = (state: CaState, times: CaTimes) => readonly CaEvent[]
 
-/** The book is searched for needless entries, which revoke expired certificates, whenever it grows by this many. */
+/**
+ * The book is searched for needless entries whenever it grows by this many. Such an entry revokes a certificate that
+ * had already expired.
+ */
 const CLEANUP_STEP = MAX_EVICTIONS / 16
 
 /** Returns a decision that drops the needless entries of a large book, such as release 0.7 may have left. */
@@ -37,7 +40,8 @@ export function createHousekeeping(
   const decideCleanup = createCleanup()
   const decideChores: Decide = (state, times) => {
     const events: CaEvent[] = []
-    // A restored state has lower numbers than the lists that machines have seen. The time of this start is higher.
+    // A restored state has lower numbers than the lists that machines have seen. So each start raises the numbers to
+    // its time in milliseconds, which is above all earlier ones.
     if (state.listNumber < openedAt) events.push({ type: 'counters-raised', listNumber: openedAt })
     if (state.crlNumber < openedAt) events.push({ type: 'counters-raised', crlNumber: openedAt })
     if (times.trustedTime - state.storedTime >= STORE_TIME_EVERY_MS) {

@@ -13,12 +13,12 @@ import { asError } from '@leastwise/base'
 import { emitWarning, waitAtMost } from '@leastwise/base/node'
 import { type ListHistory, type ListStep, markOf } from './list-history.ts'
 
-/** The machines turn to another server while their list is still valid. */
+/** This is an hour less than the life of a list, so the machines turn to another server while theirs is valid. */
 // Limit (Certificates): age of a list that a server gives while the `Signer` of its root fails | $ | it delivers no secrets
 const MAX_AGE_MS = 82_800_000
 // Limit (Certificates): wait of a machine's request for a list from a `Signer` | $ | it gets the last list if that is still true, or else fails. The signing goes on
 const WAIT_MS = 10_000
-/** After a failure, the signer rests for this much real time: with a list to give, and without one. */
+/** How long a failed signer is not asked again, in real time. It depends on whether a kept list can answer. */
 const REST_MS = { withList: 60_000, without: 1000 }
 /** A machine chooses the list that it wants continued, so only this many continuations stay in memory. */
 export const MAX_REUSED = 64
@@ -32,7 +32,7 @@ interface MarkedList {
 
 interface KeptList extends MarkedList {
   readonly at: number
-  /** Rises with each request for a signature. */
+  /** The requests for a signature are numbered in their order, and this is the number for this list. */
   readonly turn: number
 }
 
@@ -63,7 +63,7 @@ export function keepLists(
   history: ListHistory,
   current: () => { readonly step: ListStep; readonly now: number },
 ): KeptLists {
-  /** The last list for each base. The whole list has none. */
+  /** The last list for each base. The whole list has the base `undefined`. */
   const listsByBase = new Map<ListStep | undefined, KeptList>()
   let lastTurn = 0
   let lastFailure = { error: undefined as unknown, at: -Infinity }
@@ -75,6 +75,7 @@ export function keepLists(
     if (list === undefined) return undefined
     const ageMs = now - list.at
     if (ageMs < 0 || ageMs >= MAX_AGE_MS) return undefined
+    // This is the step at which the kept list was signed. No entry may have been added after it.
     const step = history.baseOf(list.mark, now)
     const lacksNothing = step !== undefined && history.entries(step).length === 0
     return lacksNothing ? list : undefined

@@ -7,6 +7,8 @@ import { type EvictionBook, evictionsSince, packedIn } from '../../../eviction/e
 import { encodeEviction, entriesOf, isCoveredByNode } from '../../../eviction/eviction-codec.ts'
 import { encodeListRoots } from '../list-roots.ts'
 
+// A mark is a text of two fields, without a separator. The table gives them in their order.
+
 // Table (mark of the list of a CA):
 // - hash | 12 hex digits, from the number, the evictions and the roots of the list. The number alone would not do,
 //   because a restored CA can repeat it
@@ -21,7 +23,7 @@ const HASH_LENGTH = 12
 const HOUR_LENGTH = 6
 const HOUR_MS = 3_600_000
 
-/** What a list says. `roots` is the PEM for `encodeListRoots`. */
+/** What an eviction list says. `number` is its sequence number, and `roots` is the PEM of the roots in it. */
 export interface Listed {
   readonly number: number
   readonly book: EvictionBook
@@ -117,7 +119,7 @@ export function createListHistory(first: Listed): ListHistory {
       // The book is immutable, so the same object with the same number needs no new hash.
       const hash = book === formerBook && number === currentStep.number ? currentStep.hash : hashOf(listed)
       if (hash === currentStep.hash) return currentStep
-      // A number that has not risen belongs to another history.
+      // The content has changed. If the number has not risen with it, this list does not continue the last one.
       const added = number > currentStep.number ? addedEntries(formerBook, book) : null
       currentStep = { number, roots, hash, added: added ?? [] }
       // If the difference is unknown or too large, no earlier step can be continued, and the history begins again.
@@ -125,10 +127,11 @@ export function createListHistory(first: Listed): ListHistory {
       return currentStep
     },
     baseOf: (mark, now) => {
-      // While the clocks were ahead, the machine may have dropped evictions as expired. The whole list returns them.
+      // A mark from the future shows that the clocks were ahead. The machine may then have dropped evictions as
+      // expired, and the whole list brings them back. One hour is allowed for the difference between servers' clocks.
       if (!(hourIn(mark) <= hourOf(now) + 1)) return undefined
       const wantedHash = mark.slice(0, HASH_LENGTH)
-      // With the base 0, a part would pass for the whole list.
+      // A step with the number 0 cannot be a base, because a signed list with the base 0 counts as whole.
       return steps.findLast(({ hash, number }) => hash.startsWith(wantedHash) && number > 0)
     },
     entries: (base) => {

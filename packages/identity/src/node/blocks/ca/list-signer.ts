@@ -66,6 +66,7 @@ export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
     signerFor: async (state, now) => {
       const { certificate: root } = authorityOf(state).roots[0]
       const issuer = await issuers.forRoot(state, root)
+      // `local` means that the root's own key can sign here, so the list needs no chain.
       if (issuer.local !== null) return { signer: issuer.local.signer, chain: [] }
       rootWithListKey = root
       const storedKey = state.listKey?.root === root ? state.listKey : null
@@ -74,6 +75,7 @@ export function createListSigners(log: CaLog, issuers: Issuers): ListSigners {
     },
     isRemote: () => {
       const [root] = log.state().roots
+      // A root whose key is not stored has a signer of the host, unless it has turned out to be at an external CA.
       return root?.privateKey === null && root.certificate !== rootWithListKey
     },
   }

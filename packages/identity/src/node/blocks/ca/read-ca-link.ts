@@ -10,6 +10,7 @@ interface LinkedCa extends Omit<CaLink, 'evicted'> {
   readonly evicted: CaLink['evicted'] | undefined
 }
 
+/** The link as a CA of this or a former release has written it. */
 type ExchangedLink = Omit<CaLink, 'beginJoin' | 'evicted'> & Partial<CaLink>
 
 const trackNoJoin: CaLink['beginJoin'] = async () => await Promise.resolve(null)
@@ -18,6 +19,7 @@ const trackNoJoin: CaLink['beginJoin'] = async () => await Promise.resolve(null)
 export function linkOf(ca: Ca): LinkedCa {
   const link = Object.getOwnPropertyDescriptor(ca, CA_LINK)?.value as ExchangedLink | undefined
   if (link !== undefined) return { ...link, beginJoin: link.beginJoin ?? trackNoJoin, evicted: link.evicted }
+  // An object with only the second link is a CA of a release with another `CA_LINK`.
   const hint = Object.hasOwn(ca, LIST_WATCH)
     ? ' of this release, and is from another copy of leastwise; install only one'
     : '; await that call'

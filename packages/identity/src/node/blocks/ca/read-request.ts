@@ -21,7 +21,10 @@ interface RequestOptions {
 /** The options of each CA that has warned of host names. */
 const warnedOptions = new WeakSet<RequestOptions>()
 
-/** `serveHttps` checks a request before `ca.sign` does. With the same object, its signature is verified once. */
+/**
+ * The requests that this file has parsed. `serveHttps` checks a request before `ca.sign` does. If both get the same
+ * object, its signature is verified only once.
+ */
 const parsedRequests = new WeakSet<object>()
 
 /** Reads a request that the host has granted. It warns of the first request with host names, which the CA drops. */

@@ -45,7 +45,10 @@ interface Findings {
 
 const NOTHING_FOUND: Findings = { isProven: false, verdict: 'ordinary' }
 
-/** A change of role moves a node's certificates into the evictions, and newer certificates push older ones there. */
+/**
+ * Whether the CA has issued this serial number before. The evictions count too: a change of role moves a node's
+ * certificates there, and newer certificates push older ones there.
+ */
 function isEarlierCertificate(state: CaState, node: NodeRecord, serial: string, { trustedTime }: CaTimes): boolean {
   const isInRecord = node.certificates.some((certificate) => certificate.serial === serial)
   return isInRecord || isSerialEvicted(state.book.set, serial, trustedTime)
@@ -74,6 +77,7 @@ function compareWithRecord(state: CaState, { nodeId, serial, fingerprint }: Peer
   if (serial === undefined) return { isProven, verdict: 'ordinary' }
 
   const hasLastSerial = serial === node.serial
+  // A grant that the host has put together may have the serial number without the fingerprint.
   const fitsLastCertificate = showsLastCertificate || fingerprint === undefined
   const isRecorded = hasLastSerial ? fitsLastCertificate : isEarlierCertificate(state, node, serial, times)
   if (!isRecorded) return { isProven, verdict: 'unrecorded' }
@@ -89,14 +93,16 @@ function compareWithRecord(state: CaState, { nodeId, serial, fingerprint }: Peer
 /** Whether the node's last certificate may be from the root whose key has leaked. */
 function hasExposedRoot(state: CaState, node: NodeRecord, { trustedTime }: CaTimes): boolean {
   if (isExposed(state) && !hasCurrentIssuer(state, node)) return true
-  // The rotation ends only when each node has a certificate of the new root, or has expired.
+  // The rotation has ended only when each node had a certificate of the new root, or had expired. So only an expired
+  // certificate can still be from the old root.
   return (node.notAfter ?? 0) < trustedTime
 }
 
 /** Refuses each peer that may have got its certificate from the thief of the old root's key. */
 function checkProven(state: CaState, nodeId: string, { isProven, verdict }: Findings, times: CaTimes): void {
   const node = nodeOf(state.members, nodeId)
-  // The thief of a server has the key of its identity too. A process with the CA does not renew as a peer.
+  // Whoever has stolen the root's key from a server has the key of its identity too, so a manager can prove nothing.
+  // This does not stop a server with the CA, which does not renew as a peer.
   if (node?.role === 'manager' && hasExposedRoot(state, node, times))
     throw new IdentityError(
       'PEER_WRONG_ROLE',

@@ -18,7 +18,7 @@ import { checkPermitsRoles } from './permitted-roles.ts'
 
 type Rotation = CaRootOptions & { readonly exposed?: boolean }
 
-/** An older backup has the key of a former root, and so may a thief. */
+/** Refuses a new root with a key that this CA has used. An older backup has that key, and so may a thief. */
 function checkUnusedKey({ roots, formerRoots }: CaState, root: string): void {
   const { publicKey } = parseCertificate(root)
   const usedRoots = [...formerRoots, ...roots.map(({ certificate }) => certificate)]
@@ -54,7 +54,8 @@ export async function rotateRoot(
       'ROTATION_TARGET_UNFIT',
       'root is the current root; give another root, or pass key to openCa',
     )
-  // Only the retry of an exposed rotation that has ended may name the current root.
+  // Only the retry of an exposed rotation that has ended may name the current root. Without `exposedUntil`, there was
+  // no such rotation, and this check always throws, because the key of the current root is in use.
   if (exposed && wantsCurrentRoot && state.exposedUntil === undefined) checkUnusedKey(state, wantedRoot)
   // A program may repeat that call at each start, so a later leak of this root can only get a warning.
   if (exposed && wantsCurrentRoot)
@@ -82,7 +83,7 @@ export async function rotateRoot(
   if (signer === null) await tryExternalCa(caOptions, root.certificate, issuers.lifetimeMs, now)
 
   const currentIssuer = await issuers.forRoot(state, roots[0].certificate)
-  // An external CA has no local key, and signs with its own clock.
+  // The cross-signed copy is backdated like the new root. But an external CA signs with its own clock.
   const startedAt =
     currentIssuer.local === null
       ? Math.floor(now)
@@ -91,7 +92,7 @@ export async function rotateRoot(
   const crossSigned = await currentIssuer.crossSign({ ...root, signer }, startedAt)
   const nextIssuer = await issuers.add({ ...root, signer })
   if (nextIssuer.local !== null) checkPermitsRoles(state, nextIssuer.local)
-  // During the rotation, each chain also has the cross-signed root.
+  // Besides the intermediates, each chain of the rotation has the node's certificate and the cross-signed root.
   if (nextIssuer.intermediates.length + 2 > MAX_CHAIN_CERTIFICATES)
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',

@@ -62,7 +62,7 @@ async function syncFirstOpen(blocks: readonly OpenTokens[]): Promise<OpenTokens 
  * on. Such a host may also open the tokens for each request, so any of the blocks may close during the join.
  */
 async function checksAfterHostRedeem(blocks: readonly OpenTokens[], tokenId: string): Promise<TokenChecks> {
-  // The machine cannot repeat this join, so it must not depend on a further read of the store.
+  // With a revoked token, the machine cannot repeat this join. So a failed read of the store must not fail it.
   if (blocks[0]?.isRevoked(tokenId) === true) return NO_CHECKS
   const firstTokens = await syncFirstOpen(blocks)
   if (firstTokens === null || firstTokens.isRevoked(tokenId)) return NO_CHECKS
@@ -97,6 +97,7 @@ export function trackRunningJoins(): RunningJoins {
       // A machine keeps its key when it tries another token, and its earlier join may still be running.
       const joinsOfKey = [...runningJoins].filter((join) => equalBytes(join.publicKey, publicKey))
       const joinsOfToken = joinsOfKey.filter((join) => tokenId === undefined || join.tokenId === tokenId)
+      // A host's wrapper may have replaced the node id. The newest join of this key then counts.
       return joinsOfToken.findLast((join) => join.nodeId === nodeId) ?? joinsOfToken.at(-1)
     },
   }

@@ -47,7 +47,10 @@ export function withRequest(members: Membership, { nodeId, role, summary, origin
 export const withEvictedId = (members: Membership, nodeId: NodeId): Membership =>
   membership.evolve(members, { type: 'node-evicted', nodeId, reason: '', at: 0, until: 0 })
 
-/** Adds evictions that follow from a stored event. It is too late to refuse that event, so the book counts as empty. */
+/**
+ * Adds evictions that follow from a stored event. It is too late to refuse that event, so the book gets the size 0
+ * here, and its limit cannot apply.
+ */
 export const addBeyondLimit = (book: EvictionBook, evictions: readonly Eviction[]): readonly EvictionEvent[] =>
   evictionBook.decide({ ...book, size: 0 }, { type: 'add', evictions })
 
@@ -57,7 +60,10 @@ export const rootWithoutKey = (certificate: string): { readonly certificate: str
   privateKey: null,
 })
 
-/** The lifetime of certificates is an option of each start, and nothing reads the time of the founding. */
+/**
+ * Founds the authority with its first root. The lifetime and the time are stand-ins: the lifetime of certificates is an
+ * option of each start, and nothing reads the time of the founding.
+ */
 export const withFirstRoot = (authority: AuthorityState, clusterId: ClusterId, certificate: string): AuthorityState =>
   clusterAuthority.evolve(authority, {
     type: 'authority-founded',
@@ -67,11 +73,14 @@ export const withFirstRoot = (authority: AuthorityState, clusterId: ClusterId, c
     at: 0,
   })
 
-/** `openCa` shortens a certificate to the end of its root, so a rotation needs no room for a whole lifetime. */
+/**
+ * Decides a step of a rotation. The decider wants a root to last for a whole lifetime of certificates. `openCa`
+ * shortens a certificate to the end of its root instead, so it passes the lifetime 1.
+ */
 export const decideRotation = (authority: FoundedAuthority, command: RotationCommand): readonly RotationEvent[] =>
   clusterAuthority.decide({ ...authority, lifetimeMs: 1 }, command) as readonly RotationEvent[]
 
-/** Says that a node uses a root. A manager notes the expiry to extend its cross-signed root, which `openCa` drops. */
+/** Says that a node uses a root. `notAfter` is 0, because only a manager needs it, to extend its cross-signed root. */
 export const observeNode = (nodeId: string, rootId: string, now: number): RotationCommand => ({
   type: 'observe',
   nodes: [{ nodeId, rootId, notAfter: 0 }],

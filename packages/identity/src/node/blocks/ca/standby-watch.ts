@@ -27,7 +27,7 @@ function nextRecordDue(state: CaState): number {
 }
 
 export function watchForStandby(clock: Pick<Clock, 'now'>, readState: () => CaState): StandbyWatch {
-  // It is held weakly, because a state may be large.
+  // This set only tells whether the state is still that of the start. It is weak, because a state may be large.
   const stateAtStart = new WeakSet([readState()])
   // The first failed write, and the state at that time. Each new record replaces the state object.
   let firstFailure: { readonly state: CaState; readonly at: number } | null = null

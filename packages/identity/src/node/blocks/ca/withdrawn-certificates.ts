@@ -38,6 +38,7 @@ export function decideWithdrawal(
 ): readonly CaEvent[] {
   const recentCertificates = certificates.filter(({ notAfter }) => notAfter + EVICTION_MARGIN_MS >= trustedTime)
   const evictions = recentCertificates.flatMap((certificate) => {
+    // A revocation has whole seconds, and is not dated after the expiry of its certificate.
     const revokedAt = Math.floor(Math.min(now, certificate.notAfter) / 1000) * 1000
     return ofCertificates([certificate], reason, revokedAt)
   })
@@ -50,6 +51,7 @@ function dropOutlived(node: NodeRecord, now: number): CaEvent {
   // The membership calculates `accepted` again from the certificates.
   const { accepted: _accepted, ...facts } = node
   const certificates = node.certificates.filter((_, index) => !hasOutlived(node, index, now))
+  // Despite its name, this event only replaces the node's record.
   return { type: 'node-restored', node: { ...facts, certificates } }
 }
 

@@ -8,6 +8,7 @@ import { errorCodeOf } from '@leastwise/base'
 import { type Block, emitWarning, syncDirectory } from '@leastwise/base/node'
 import { IdentityError } from '../../../errors.ts'
 
+/** A node id and a cluster id, with any spaces or punctuation between them. */
 const ENTRY = /\b([0-9a-z]{25})\W+([0-9a-z]{25})\b/g
 const LINE_FEED = 0x0a
 

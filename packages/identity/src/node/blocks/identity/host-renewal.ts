@@ -1,5 +1,7 @@
 // Keeps the host certificate of an identity current. That is a TLS server certificate for the machine's DNS names, for
 // clients such as browsers. It has its own key, because a web server holds that key. A pair is the chain with that key.
+//
+// The identity also has its own certificate as a node. "Renewing the node" means a renewal of that one.
 
 import { awaitUnlessAborted, checkOption, createDeadline, equalBytes, errorCodeOf, OPTION_TYPES } from '@leastwise/base'
 import type { Certificate } from '../../../certificate/certificate.ts'
@@ -37,14 +39,20 @@ interface HostRenewal {
   readonly watch: (ask: AskHost, listener: Listener) => Promise<void>
   /** Does nothing without a listener. */
   readonly renewSoon: () => void
-  /** Takes the number of called servers that were evicted. A rise renews, because the pair may be from one of them. */
+  /**
+   * Takes how many of the servers that this machine has called are evicted. If that number has risen, it renews the
+   * pair, which may be from one of them.
+   */
   readonly followEvictedServers: (count: number) => void
 }
 
 // Limit (Certificates): wait of `watchHostCertificate` for the CA at a start | $ | it uses the stored certificate
 const START_TIMEOUT_MS = 5000
 
-/** Renews just after half of the lifetime, so that a certificate of a week outlasts an outage of three days. */
+/**
+ * A small jitter puts the renewal just after half of the lifetime. So a certificate of a week outlasts an outage of
+ * three days.
+ */
 const jitter = (): number => Math.random() / 5
 const leafIn = (chain: string): Certificate => leafOf(parseCertificateChain(chain))
 /** Whether the CA has withdrawn the node's host names. Any other failure may pass. */
@@ -61,7 +69,10 @@ function checkIssued(leaf: Certificate, publicKey: Uint8Array, now: number): voi
     )
 }
 
-/** A node may start after a change of its role, or after a restore of the CA. Its renewal ends both refusals. */
+/**
+ * Wraps `ask`. The CA refuses a node's certificate after a change of its role, or if a restore has lost it. The wrapper
+ * then renews the node, and asks once more.
+ */
 const renewingFirst =
   (ask: AskHost, { renewNode }: HostParts): AskHost =>
   async (csr, signal) =>
@@ -119,6 +130,7 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
     })
     return leafIn(pair.cert)
   }
+  /** Renews the pair until the identity closes, and gives each new one to the listener. */
   const run = async (ask: AskHost, listener: Listener, first: Validity): Promise<void> => {
     let currentCertificate = first
     let wasDenied = false

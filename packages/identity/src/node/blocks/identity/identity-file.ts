@@ -196,14 +196,19 @@ export const ONE_PROCESS = 'give each process and each machine its own directory
 const storeIsShared = (): IdentityError =>
   new IdentityError('ALREADY_RUNNING', `another process has replaced the identity in this store; ${ONE_PROCESS}`)
 
+/** Whether a write was refused because another process uses the same identity in the store. */
 export const isStoreShared = (error: unknown): boolean => errorCodeOf(error) === 'ALREADY_RUNNING'
 
-/** Returns a text that changes with the node's id, its key or its pending key. */
+/**
+ * Returns a text that changes with the node's id, its key or its pending key. It is only compared, to notice a write of
+ * another process.
+ */
 function keysIn({ credentials, pendingKey }: IdentityRecord): string {
   const privateKeys = [credentials, pendingKey].map((keyHolder) => keyHolder && base64(keyHolder.privateKey))
   return [credentials?.nodeId, ...privateKeys].join()
 }
 
+/** Keeps the record and the machine's view of the evictions as fields of one state in the store. */
 async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> {
   const stored = await openBlockState<StoredState, Partial<StoredState>>(block, {
     initial: NOTHING_STORED,
@@ -236,7 +241,8 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
         return [encode(next)]
       })
     },
-    // The examples up to release 0.10 let servers share one identity. Their own CA never takes them for copies.
+    // Servers get no `takeOver` and no check of their keys, because the examples up to release 0.10 let them share one
+    // identity. Their own CA never takes them for copies of a machine.
     ...(!hasCa && { takeOver }),
     openEvictions: async (clusterId) => {
       const viewIn = ({ evictions }: StoredState): EvictionView | null =>

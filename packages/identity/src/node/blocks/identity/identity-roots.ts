@@ -58,7 +58,8 @@ export function warnOfLaterRoots(joined: Credentials): void {
  */
 export async function rootsInList(listedPem: string, credentials: Credentials, now: number): Promise<Roots> {
   const unchangedRoots = { trustBundle: credentials.trustBundle, nextRoot: null }
-  // A list from before a rotation never takes the new root away, because the machine may have confirmed that root.
+  // The list has no roots, or only those with which the bundle begins. A list from before a rotation looks like that.
+  // It must not take the new root away, because the machine may have confirmed that root.
   if (credentials.trustBundle.startsWith(listedPem)) return unchangedRoots
   const [root, newRoot, crossSigned] = parseCertificateChain(listedPem)
   const trustBundle = (root?.pem ?? '') + (newRoot?.pem ?? '')
@@ -67,6 +68,7 @@ export async function rootsInList(listedPem: string, credentials: Credentials, n
   // The listed current root must already be trusted, and the machine's certificate must stay valid.
   if (root === undefined || !rootsOf(credentials.trustBundle).includes(root.pem) || !leadsTo(credentials, trustBundle))
     return unchangedRoots
+  // Without a cross-signed copy, the new root itself is checked. It passes only if the current root has signed it.
   if (newRoot !== undefined)
     await verifyCrossSigned(crossSigned ?? newRoot, { root: newRoot, roots: [root], now, verifier: systemVerifier })
   return listedRoots
@@ -78,6 +80,7 @@ export interface ConfirmingIdentity extends Pick<Trigger, 'wake'> {
   /** Returns the new root in PEM if the current certificate is from it, and otherwise null. */
   readonly adoptedRoot: () => string | null
   readonly current: () => Credentials
+  /** Whether a connection with an earlier certificate or earlier roots is still open. */
   readonly hasFormerConnections: () => boolean
   /** Stores the trust bundle, and sends a request through the host's `renew`. */
   readonly send: (csr: string, signal: AbortSignal) => Promise<void>

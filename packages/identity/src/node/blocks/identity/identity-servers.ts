@@ -14,7 +14,7 @@ export const serveGrpcWith =
   (hot: HotTls, serverOptions: () => TlsOptions, checkOpen: () => void): Identity['serveGrpc'] =>
   (grpc, service, ...rest: readonly unknown[]) => {
     checkOpen()
-    // An agent's `tls.serveGrpc` takes `{ admit }` here. Ignoring it would admit every caller.
+    // The manager's packages have a `serveGrpc` that takes `{ admit }` here. Ignoring it would admit every caller.
     if (rest[0] !== undefined)
       throw new TypeError('identity.serveGrpc takes no options; call identity.peerOf in each handler')
     return createGrpcServer('identity.serveGrpc', grpc, service, { options: serverOptions(), serve: () => hot })

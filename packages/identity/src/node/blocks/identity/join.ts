@@ -25,7 +25,7 @@ export interface Joining extends Pick<JoiningIdentityOptions, 'connect' | 'token
   readonly isOwn?: boolean
 }
 
-/** The options of a machine may still name a root that it has seen replaced. The key of that root may be stolen. */
+/** Removes the roots that this machine has seen replaced. Its options may still name one, and its key may be stolen. */
 function withoutFormerRoots(givenRoots: string, file: IdentityFile): string {
   const { credentials, formerRoots } = file.record()
   // A former root that the machine trusts again is not removed.

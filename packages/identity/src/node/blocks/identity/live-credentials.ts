@@ -18,7 +18,7 @@ export interface LiveCredentials {
   readonly hasNewestRoot: () => boolean
   /** Returns the new root of a running rotation if the certificate is from it, and otherwise null. */
   readonly adoptedRoot: () => string | null
-  /** Is requested when the result of `adoptedRoot` changes. */
+  /** Wakes its waiter when the result of `adoptedRoot` changes. */
   readonly rootChanged: Trigger
   /** Takes over the roots of the newest list, and stores them. */
   readonly followRoots: () => Promise<void>

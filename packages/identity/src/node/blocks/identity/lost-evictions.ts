@@ -1,5 +1,6 @@
 // A worker notices that a new list lacks an eviction which an earlier list had, and reports that to its server.
-// The CA was then probably restored. But a test copy looks the same, and a worker may lie, so both sides only warn.
+// The CA was then probably restored. But a copy of the CA for tests looks the same, and a worker may lie, so both sides
+// only warn.
 
 import { emitWarning } from '@leastwise/base/node'
 import type { Eviction } from '../../../eviction/eviction.ts'

@@ -33,7 +33,7 @@ export function dialThrough<Given extends Dialer>(connect: Connect, dialer: Give
   return Object.assign(dialer, { dial: dialInStream })
 }
 
-/** Returns an agent without a certificate. */
+/** Returns an HTTPS agent for a machine without a certificate. With `connect`, it uses the host's streams. */
 export function agentThrough(connect: Connect, options: AgentOptions): Agent {
   if (connect === undefined) return new Agent(options)
   const createConnection = (where: RequestOptions): Duplex =>

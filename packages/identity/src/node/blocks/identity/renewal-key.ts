@@ -25,7 +25,10 @@ export interface RenewalKeyParts {
 /** Returns the key of the next certificate, and the key links: signatures by which each key has named the next. */
 export type ChooseKey = (nextKey: NextKey, now: number) => Promise<{ key: PendingKey; keyLinks: Uint8Array }>
 
-/** No server accepts a certificate from a time at which the clocks were ahead. The previous one may still be valid. */
+/**
+ * Switches to the certificate that the renewal should show. One that was issued while the clocks were ahead is not
+ * valid yet, and no server accepts it. The node then goes back to its previous one, if that is valid.
+ */
 export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: number): void {
   const { credentials: lastIssued, previous } = file.record()
   // Normally the choice is the last certificate. So a node that has gone back returns to it once it is valid.
@@ -36,8 +39,9 @@ export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: n
 }
 
 export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): ChooseKey {
-  // A server that already has a pending key for these roots keeps it for each retry.
+  // The trust bundle at the last choice of a server. While it stays the same, each retry keeps the pending key.
   let rootsAtLastChoice = ''
+  // The pending key that this process has last taken. Another one in the file is from another process.
   let keyOfThisProcess = file.record().pendingKey
 
   /** The pending key of a server may have leaked with the old root's key. So each rotation replaces it once. */
@@ -82,7 +86,7 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
       if (pendingKey === null) await file.update(() => ({ pendingKey: key }))
       return { key, keyLinks }
     }
-    // The public type of the store hides `drop`.
+    // `nextKey` is the whole `keyStore`, but its public type hides `drop`.
     const keyStore = nextKey as PendingKeyStore
     const key = await (hasCa ? nextKeyOfServer(keyStore) : nextKeyOfWorker(keyStore, pendingKey, wantsLastKey))
     const linksToKey = await addKeyLink(keyLinks, { clusterId, nodeId, former: lastKey, nextKey: key.publicKey })

@@ -30,7 +30,10 @@ function clientOf(request: unknown): Client {
 /** These errors say nothing against the client. */
 const NO_REFUSALS: ReadonlySet<string> = new Set(['ALREADY_CLOSED', 'PEER_DISCONNECTED'])
 
-/** Returns the host's `peerOf`. `serveHttps` reports its own refusals, because it also probes each new connection. */
+/**
+ * Wraps the `peerOf` that the host calls. `serveHttps` uses the plain one and reports its own refusals, because it also
+ * calls `peerOf` only to test a new connection.
+ */
 export function reportRefusals(peerOf: OpenIdentity['peerOf'], emit: Emit | undefined): OpenIdentity['peerOf'] {
   if (emit === undefined) return peerOf
   // `peerOf` tells an omitted argument from an undefined one.

@@ -61,6 +61,7 @@ export const withClients =
     using clients = openClients(dialer)
     const { dispatcher, grpcChannel } = clients
     // Programs spread these options into those of other libraries, which may refuse or misread further names.
+    // So `dispatcher` and `grpcChannel` are not enumerable.
     const hidden = { enumerable: false }
     const options = Object.defineProperties(
       { ...refuseOtherAgents(), agent, signal, dispatcher, grpcChannel },
@@ -76,6 +77,7 @@ export function withoutCertificate(
   trustBundle: string,
   trust: ManagerTrust = {},
 ): { readonly send: RequestCertificate; readonly agent: Agent } & Disposable {
+  // `swarm-manager` is the TLS server name that only the certificate of a manager has.
   const agent = agentThrough(connect, anonymousContextOptions(trustBundle, 'swarm-manager', trust, ['http/1.1']))
   const dialer = {
     ...dialThrough(connect, createAnonymousDialer(trustBundle, trust)),

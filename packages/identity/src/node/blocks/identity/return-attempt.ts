@@ -3,6 +3,8 @@
 //
 // A key link is the signature by which a former key of the node has named its next key. It proves the node, because TLS
 // refuses an expired certificate.
+//
+// The claim is what a request says in its subject: the node's id, the time, and the key links.
 
 import { asError, equalBytes, errorCodeOf, saysEvicted } from '@leastwise/base'
 import { lastKeyLinkOf } from '../../../recovery/key-links.ts'
@@ -13,7 +15,7 @@ import { type CertificateRequest, type Credentials, requestCredentials } from '.
 import { createReturnRequest, type ReturnClaim, returnClaimOf } from '../return-request.ts'
 import type { IdentityFile } from './identity-file.ts'
 
-/** The CA accepts a request for an hour. The rest is for a difference between the clocks. */
+/** A stored request is repeated for 50 minutes. The CA accepts it for an hour, and its clock may differ. */
 const REPEAT_MS = 3_000_000
 
 /** Returns the stored requests, if they are for this key and still valid. */
@@ -27,7 +29,10 @@ function storedRequests(file: IdentityFile, { publicKey }: PendingKey, now: numb
   return equalBytes(csr.publicKey, publicKey) && isRecent ? requests : null
 }
 
-/** The older key links make a request too long for some servers, and only a restored CA needs them. */
+/**
+ * Creates and stores the short request, and the long one if there are older links. Those make a request too long for
+ * some servers, and only a restored CA needs them.
+ */
 async function createRequests(file: IdentityFile, key: PendingKey, claim: ReturnClaim): Promise<readonly string[]> {
   const newestLink = lastKeyLinkOf(claim.keyLinks)
   const hasOlderLinks = newestLink.length !== claim.keyLinks.length
@@ -59,7 +64,8 @@ export async function requestReturn(
     await ask(shortRequest).catch(async (error: unknown) => {
       if (longRequest === undefined || saysEvicted(error)) throw error
       return await ask(longRequest).catch((secondError: unknown) => {
-        // A refusal of the long request for its size would hide the cause. After an outage, it may still succeed.
+        // Normally the first error is thrown, because a refusal of the long request for its size would hide the cause.
+        // But an outage is reported as such, because the long request may succeed after it.
         throw errorCodeOf(secondError) === 'MANAGER_UNREACHABLE' ? secondError : error
       })
     })

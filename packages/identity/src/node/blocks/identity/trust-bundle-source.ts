@@ -61,10 +61,12 @@ async function load(source: Source, signal: AbortSignal): Promise<string | Uint8
 export function digestIn(token: string | Uint8Array): Uint8Array {
   const text = findCredential('join token', token, (message) => new IdentityError('TOKEN_MALFORMED', message))
   const { trustDigest, secret } = decodeJoinToken(text, IdentityError)
+  // Only the digest is needed, so the decoded secret is wiped.
   secret.fill(0)
   return trustDigest
 }
 
+/** A token may hold the digest of the bundle with other line ends, so each common spelling is tried. */
 export const hasDigest = (bundle: string, digest: Uint8Array): boolean =>
   pemSpellings(bundle).some((text) => equalBytes(systemDigest.sha256(Buffer.from(text)), digest))
 

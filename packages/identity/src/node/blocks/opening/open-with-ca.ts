@@ -18,7 +18,10 @@ import { watchOwnStanding } from './own-standing.ts'
 import { type RenewalListeners, runIdentity } from './running-identity.ts'
 import { caInProcess } from './upstream.ts'
 
-/** The id follows from the stored key. So a start that is killed leaves no second node, which would delay a rotation. */
+/**
+ * Derives the server's id from its stored key. A start that is killed then gets the same id again, and leaves no second
+ * node, which would delay a rotation.
+ */
 async function firstNodeId(file: IdentityFile): Promise<string> {
   const pendingKey = file.record().pendingKey ?? (await createPendingKey())
   await file.update(() => ({ pendingKey }))
@@ -57,6 +60,7 @@ export async function openWithCa(
     await ca.sign(csr, { nodeId, role: file.record().credentials?.role ?? 'manager' })
   const joining = { trustBundle: ca.trustBundle, join: sign, isOwn: true }
   const firstCredentials = storedCredentials ?? (await joinAndSave(joining, file, block.clock))
+  // This warns the operator if this server is later evicted or demoted.
   watchOwnStanding(block, ca, nodeId)
   return await runIdentity(firstCredentials, {
     listeners,
