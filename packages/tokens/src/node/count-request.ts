@@ -24,7 +24,7 @@ function decodeFirstBlock(csr: string | Uint8Array): Buffer {
   return Buffer.from(body, 'base64')
 }
 
-/** Decides how a request counts. Without a request, each call is a new join. */
+/** Decides how a certificate request counts. Without one, each call is a new join, and so gets a random hash. */
 export function countRequest(csr: string | Uint8Array | undefined): CountedRequest {
   // UTF-8 has the same bytes for all lone surrogates, so different texts would have one hash.
   if (csr === undefined || (typeof csr === 'string' && LONE_SURROGATE.test(csr))) {

@@ -7,12 +7,13 @@ const isAbsent = (error: unknown): boolean =>
   isError(error) && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR')
 
 /**
- * Reads a file, but at most `maxBytes + 1` bytes. Returns `null` if the file does not exist.
+ * Reads a file, but at most `maxBytes + 1` bytes. The extra byte shows the caller that the file is too large. Returns
+ * `null` if the file does not exist.
  *
  * @throws The error of the system call, or a TypeError if the path is not a regular file.
  */
 export async function readBounded(path: string, maxBytes: number): Promise<Uint8Array<ArrayBuffer> | null> {
-  // Without waiting, where a pipe lies in the file's place.
+  // Without `O_NONBLOCK`, a pipe in the file's place would block the call.
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch((error: unknown) => {
     if (isAbsent(error)) return null
     throw error

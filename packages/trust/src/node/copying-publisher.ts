@@ -14,7 +14,10 @@ const copying =
     }
   }
 
-/** Lets each asynchronous call of a publisher copy its arguments, because it waits for its turn before it reads them. */
+/**
+ * Lets each asynchronous call of a publisher copy its arguments at once. A call reads them only in its turn, and the
+ * host may have changed them by then.
+ */
 export const withCopiedArguments = <Calls extends { readonly beforePublishing?: unknown }>(
   publisher: Calls,
 ): Calls => ({

@@ -76,13 +76,13 @@ function parseChallenges(header: string): ReadonlyMap<string, ReadonlyMap<string
 const domainOf = ({ hostname }: URL): string =>
   isIP(hostname) === 0 ? hostname.split('.').slice(-2).join('.') : hostname
 
-/** Whether a token service may see the password: it has to belong to the server, and must not do with less TLS. */
+/** Whether a token service may see the password. It must belong to the server, and use TLS if the server does. */
 const isOwnService = (service: URL, server: URL, { tokenHost }: Credentials): boolean =>
   service.protocol === 'https:'
     ? domainOf(service) === domainOf(server) || service.hostname === tokenHost?.toLowerCase()
     : server.protocol === 'http:' && [server.hostname, tokenHost?.toLowerCase()].includes(service.hostname)
 
-/** The platform would quote a token in its error, if a header cannot hold it. */
+/** Whether a header can hold this token. Node would refuse any other one, and quote it in the error. */
 const isToken = (value: unknown): value is string => typeof value === 'string' && /^[!-~]+$/.test(value)
 
 function tokenIn(text: Uint8Array): string | null {

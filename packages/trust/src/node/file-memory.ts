@@ -4,7 +4,7 @@ import type { TrustMemory } from '../ports.ts'
 import { readBounded } from './bounded-read.ts'
 import { replaceFile } from './replace-file.ts'
 
-/** Every file of a repository at its largest does not fit; a repository that is in use has a few megabytes. */
+/** This is too little if each file of a repository has its largest size. But a real repository has a few megabytes. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 
 const failed = (cause: unknown): TrustError =>

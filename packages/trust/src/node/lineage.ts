@@ -1,5 +1,6 @@
-// Each publication lists the files that it has replaced. So two operators who have changed the same version notice
-// that.
+// A publication is one version of the signed metadata, with a file for each role. Its snapshot lists the files that it
+// and earlier publications have replaced. That list is its lineage. It reveals when two operators have each changed the
+// same version of a file.
 
 import { formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'

@@ -1,5 +1,6 @@
-// Keeps what a work check has seen. A check that began again with an empty memory would accept withdrawn work. So an
-// empty file beside the memory, the mark, shows that there was one. Nothing shows the loss of the whole directory.
+// Keeps the memory of `openWorkCheck`, which is a file with the newest signed metadata that the worker has verified. A
+// worker that began again without it would accept withdrawn work. So an empty file beside the memory, the mark, shows
+// that there was one. Nothing shows the loss of the whole directory.
 
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

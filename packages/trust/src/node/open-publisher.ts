@@ -67,6 +67,7 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
     ['targets', targets],
   ])
   const { publisher, publish } = workshop(copied)
+  // The null says that there is no earlier publication.
   await publish(edits, null)
   return publisher
 }
@@ -96,6 +97,7 @@ export async function openPublisher(
       )
     const { bytes } = readPinnedRoot(root, dialect)
     await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
+    // This operator has seen nothing but the root so far.
     await memory.save(encodeSeen({ root: bytes, versions: new Map(), time: 0, files: new Map() }))
   }
   return workshop(copied).publisher

@@ -15,7 +15,7 @@ const REMEDIES: Partial<Record<TrustErrorCode, string>> = {
     'get the newest folder public. If you have dropped your own changes on purpose, take keys/seen from another operator',
 }
 
-/** Reads and verifies the folder `public` of an operator's directory. */
+/** Reads and verifies the signed metadata in an operator's folder `public`. It must not be older than `seen`. */
 export const readOwnPublication = async (folder: string, seen: Seen): Promise<Publication> =>
   await readPublication(directorySource(folder), seen).catch((error: unknown) => {
     if (!(error instanceof TrustError)) throw error

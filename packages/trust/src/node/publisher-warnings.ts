@@ -8,6 +8,7 @@ import type { Publication } from './publication.ts'
 
 export function emitTrustWarning(message: string): void {
   process.emitWarning(message, {
+    // A publisher passes warnings on as plain text. So that of `describeBlankValue` is recognized by its first words.
     code: message.startsWith(BLANK_VALUE_TEXT) ? 'LEASTWISE_BLANK_VALUE' : 'LEASTWISE_TRUST',
   })
 }
@@ -18,6 +19,7 @@ export const unusableKeyWarnings = ({ rules }: Policy, now: number): readonly st
     .flatMap(({ signers }) => signers.filter(isPem))
     .flatMap((pem) => {
       try {
+        // The result is not needed. This throws for a key that is unreadable or weak.
         openImageKey(pem, now)
         return []
       } catch (error) {
@@ -25,7 +27,7 @@ export const unusableKeyWarnings = ({ rules }: Policy, now: number): readonly st
       }
     })
 
-/** Yields the warnings about what a new publication has changed. */
+/** Yields the warnings about what a new publication has changed. `desk.published` is the one before it, if any. */
 export function* changeWarnings({ top }: Publication, desk: Desk): Generator<string> {
   const before = desk.published?.top ?? top
   yield* clockWarnings(desk)

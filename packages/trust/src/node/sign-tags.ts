@@ -20,7 +20,7 @@ import { type Credentials, fetchAs, splitCredentials, statusError } from './fetc
 import { isSuccess } from './follow-redirects.ts'
 import { systemKeys } from './system-keys.ts'
 
-/** As long as Notary's own client has it. */
+/** A signed list is valid for three years, as with Notary's own client. */
 const LIFETIME_MS = 3 * 366 * 24 * 60 * 60 * 1000
 const UPLOAD_TIMEOUT_MS = 60_000
 const MAX_ANSWER_BYTES = 500
@@ -41,11 +41,11 @@ export interface TagSigning {
   readonly now?: () => number
 }
 
-/** A role that the key signs for, and its list before. */
+/** A role that the key signs for, and its present list of tags. */
 interface OwnRole extends Pick<Delegation, 'role' | 'covers'> {
   /** The id under which the role lists the key. */
   readonly keyId: string
-  /** `null` while it has none. */
+  /** It is `null` until the role has signed its first list. */
   readonly list: Targets | null
 }
 
@@ -64,9 +64,10 @@ function* rolesOf(fingerprint: string, { metadata, delegated }: Role): Generator
   }
 }
 
-/** An ECDSA signature with r and s side by side, which DER has as two integers without needless zeros. */
+/** Converts an ECDSA signature from DER to the form that Notary wants: r and then s, in 32 bytes each. */
 function plainOf(der: Uint8Array): Buffer {
   const halves = Buffer.alloc(2 * HALF_BYTES)
+  // The sequence and each of its two integers begin with two bytes: a tag and a length.
   let at = 2
   for (const end of [HALF_BYTES, 2 * HALF_BYTES]) {
     const length = der[at + 1] ?? 0
@@ -78,7 +79,7 @@ function plainOf(der: Uint8Array): Buffer {
   return halves
 }
 
-/** The role's next list, signed. */
+/** Returns the signed file of the role's next list. A target that is null removes its tag. */
 async function listWith(
   targets: readonly (readonly [string, object | null])[],
   { list, keyId }: OwnRole,
@@ -96,8 +97,8 @@ async function listWith(
   const signed = stamped(new Map([...before, ['targets', all]] as const), (list?.version ?? 0) + 1, now() + LIFETIME_MS)
   const sig = plainOf(await signer.sign(canonicalJson(signed))).toString('base64')
   const signatures = writeJson(jsonOf([{ keyid: keyId, method: 'ecdsa', sig }]))
-  // The server names a file by the digest of what it would write itself: in this order, and with no needless zero in an
-  // instant.
+  // The server names a file by the digest of the bytes that it would write itself. So these bytes must be the same,
+  // with `signed` before `signatures`, and with no needless zero in the time of expiry.
   return Buffer.concat([
     Buffer.from('{"signed":'),
     writeJson(signed),

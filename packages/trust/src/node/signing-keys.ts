@@ -79,7 +79,8 @@ const listedKeyOf = ({ publicKey }: Signer): OwnKey =>
  * The files are key files of `@leastwise/identity`, whose errors are passed on.
  */
 export function signingKeys(directory: string, wrapper: KeyWrapper, others: readonly Signer[]): SigningKeys {
-  // A draft keeps the first signature of each key, so an invalid one would never be replaced.
+  // Each signature of these signers is verified. A draft, which is a change that waits for signatures, keeps the first
+  // one of each key. So an invalid signature would never be replaced.
   const elsewhere = new Map(others.map((signer) => [listedKeyOf(signer).id, verifyingSigner(signer, systemVerifier)]))
   const opened = new Map<string, Signer>()
   const fileOf = (id: string): string => join(directory, `${id}.key`)
@@ -91,6 +92,7 @@ export function signingKeys(directory: string, wrapper: KeyWrapper, others: read
       const privateKey = exportPrivateKey(signer)
       try {
         await using file = await openKeyFile(fileOf(key.id))
+        // The format is that of a node's key file. A signing key needs none of its other fields.
         await file.save({ privateKey, certificateChain: null, trustBundle: '', companion: {} }, wrapper)
       } finally {
         privateKey.fill(0)

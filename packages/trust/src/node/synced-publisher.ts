@@ -4,7 +4,10 @@ import type { Sealer } from './sealed/sealer-types.ts'
 
 type WholePublisher = Publisher & Sealer & PublicationExchange
 
-/** Whether a call publishes, or returns files for a manager. A new call needs an entry, or the compiler refuses it. */
+/**
+ * Says which calls must sync with the manager: those that publish, and those that return files for the manager. A new
+ * call needs an entry, or the compiler refuses it.
+ */
 const NEEDS_MANAGER: Readonly<Record<keyof WholePublisher, boolean>> = {
   addReader: true,
   beforePublishing: false,

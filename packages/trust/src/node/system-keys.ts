@@ -24,7 +24,8 @@ function isOfScheme(key: KeyObject, scheme: WrittenKey['scheme']): boolean {
 }
 
 /**
- * Over what the key is, not over how it was written: a point may be compressed, and a number may have zeros before it.
+ * Hashes the numbers of a key, and not its encoding. One key has several encodings: a point may be compressed, and a
+ * number may have zeros before it.
  */
 function fingerprintOf(key: KeyObject): string {
   const { kty, crv, x, y, n } = key.export({ format: 'jwk' })

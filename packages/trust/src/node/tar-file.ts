@@ -55,6 +55,7 @@ async function list(file: FileHandle): Promise<ReadonlyMap<string, Place>> {
   let at = 0
   for (let entry = 0; entry < MAX_ENTRIES; entry += 1) {
     const block = await readAt(file, at, BLOCK)
+    // A block of zeros ends the archive.
     if (at > 0 && block.every((byte) => byte === 0)) return files
     const size = sizeIn(block)
     const type = String.fromCharCode(block[156] ?? 0)
@@ -62,6 +63,7 @@ async function list(file: FileHandle): Promise<ReadonlyMap<string, Place>> {
       longName =
         extendedName((await readAt(file, at + BLOCK, Math.min(size, MAX_NAME_BYTES))).toString(), type) ?? longName
     } else {
+      // Only the POSIX format, which has `ustar` and a zero byte at offset 257, has the prefix.
       const prefix = block.toString('latin1', 257, 263) === 'ustar\0' ? textIn(block, 345, 500) : ''
       const own = longName ?? `${prefix === '' ? '' : `${prefix}/`}${textIn(block, 0, 100)}`
       longName = null

@@ -124,7 +124,7 @@ export const factsOf = (content: Json): object => {
  * @throws {@link TrustError} `METADATA_MALFORMED`, and the codes of {@link resolveImage}.
  */
 export async function resolveWork(work: SignableWork, search: ImageSearch): Promise<ResolvedWork> {
-  // A word that was mistyped may forbid something.
+  // An unknown member is refused, because it may be a mistyped restriction.
   checkMembers(Object.keys(work), WORK_MEMBERS, 'work to sign')
   const { image, ...rest } = work
   if (image === undefined) return rest
@@ -142,10 +142,13 @@ export async function resolveWork(work: SignableWork, search: ImageSearch): Prom
  */
 export function workTarget(work: ResolvedWork, signed: number, former?: Target): object {
   const { command = [], handler, image, files = {}, may = {}, zone, openOutput, ...fields } = work
+  // The exact fields are those that a task must have with exactly these values, such as `env` and `sealed`.
   const exact = readExactFields(toJson(fields))
   if (zone !== undefined) parseZone(zone)
   if (Object.values<unknown>({ ...files }).includes(undefined))
     warnUnchecked("publisher.sign: a file's digest is undefined, so any content passes; give its SHA-256, or omit it")
+  // `custom` holds the statement, which describes the work. Release 0.4 would refuse a zone in the statement of work
+  // without sealed secrets. So that zone goes into a member beside the statement, which that release ignores.
   const outer = exact.sealed === undefined && zone !== undefined ? { [ZONE_MEMBER]: zone } : {}
   const kind = image === undefined ? (handler === undefined ? 'program' : 'function') : 'image'
   // Undefined members are left out. So work without the newer fields stays readable for older nodes.
@@ -171,6 +174,7 @@ function describeTarget(target: Target): Pick<ListedWork, 'signedAt' | 'work'> {
   const { sha256, length } = target
   const statement = statementOf(target)
   if (statement === 'malformed') return { signedAt: null, work: null }
+  // A target without our fields comes from another tool, and counts as an image.
   if (statement === null) return { signedAt: null, work: { image: { sha256, length } } }
   const { kind, handler, image, command, exact, files, may, signed, zone, openOutput } = statement
   const work = {

@@ -4,7 +4,10 @@ import { emitWarning } from '@leastwise/base/node'
 /** Brings the errors of a worker to its host. */
 export interface Reporter {
   readonly report: (error: unknown, taskId?: string) => void
-  /** Ends one round of the worker's loop. A warning that the previous round had too is not repeated. */
+  /**
+   * Ends one round of the worker's loop, which is one poll of the server, or one heartbeat of an open poll. A warning
+   * that the previous round had too is not repeated.
+   */
   readonly endRound: () => void
 }
 

@@ -17,7 +17,7 @@ export interface OutcomeRecord {
   readonly setupFailed: (program: object) => void
   /** A program has died of a stop signal that did not come from this process. Call it before `exited`. */
   readonly interrupted: () => void
-  /** `run` has returned a process of its own. It replaces a program that the machine could not isolate. */
+  /** `run` has returned a process of its own. That makes up for a program that the machine could not isolate. */
   readonly adopted: () => void
   readonly runFailed: (error: unknown) => void
   readonly read: () => Outcome
@@ -31,12 +31,14 @@ export interface OutcomeRecord {
 /** Returns an error and all its causes. They may form a cycle. */
 function chainOf(error: unknown): readonly unknown[] {
   const chain = new Set([error])
+  // The loop also visits the causes that it adds.
   for (const link of chain) chain.add((Object(link) as Partial<Error>).cause)
   return [...chain]
 }
 
 export function createOutcomeRecord(): OutcomeRecord {
-  // The error itself decides, because a wrong request has the code `ISOLATION_UNAVAILABLE` too.
+  // The errors of the probe, which is the test of this machine's isolation. They are recognized as objects and not by
+  // their code, because a wrong request has the code `ISOLATION_UNAVAILABLE` too.
   const probeErrors = new Set<unknown>()
   let startCount = 0
   let failedSetupCount = 0

@@ -1,8 +1,8 @@
 // Finds out how this machine can isolate programs. If it cannot keep one task from the files of another, `task.start`
 // fails: it never falls back to a program without isolation.
 //
-// A probe starts a small task at each level of isolation. A root is the directory in memory that holds the files of
-// tasks, and `restore` creates it again if it was removed.
+// A probe starts a small task at each level of isolation. The variable `root` is the directory in memory that holds the
+// files of tasks, and `restore` creates it again if it was removed. `isRoot` and "under root" mean the superuser.
 
 import { asError, errorCodeOf } from '@leastwise/base'
 import { type IsolationCapabilities, NO_ISOLATION_CAPABILITIES } from '../isolation/isolation-capabilities.ts'
@@ -43,6 +43,7 @@ const cannotIsolate = (isRoot: boolean, stderr = ''): Error =>
 
 async function probeMachine(tmpfs: string | undefined, signal: AbortSignal): Promise<Probed> {
   const isRoot = process.geteuid?.() === 0
+  // With `tasks`, the programs' own users may pass through the directory to their files.
   const root = await holdProcessRoot({ tmpfs, reach: isRoot ? 'tasks' : 'owner' })
   try {
     await root.restore()

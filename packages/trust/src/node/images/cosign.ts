@@ -24,7 +24,9 @@ const SIGNATURE_BYTES = 64
  * Verifies Ed25519ph (RFC 8032 section 5.1) without a context. Cosign 3 writes such signatures, and Node lacks them.
  */
 export function verifyEd25519ph(data: Uint8Array, key: KeyObject, signature: Uint8Array): boolean {
+  // The raw key is the end of its DER form.
   const publicKey = key.export({ format: 'der', type: 'spki' }).subarray(-KEY_BYTES)
+  // `zip215: false` selects the stricter rules of RFC 8032.
   return signature.length === SIGNATURE_BYTES && ed25519ph.verify(signature, data, publicKey, { zip215: false })
 }
 

@@ -72,6 +72,7 @@ export function sendWithDockerCertificates(host: string): Send {
     const send = async (roots: object) =>
       await sendHttpRequest(url, { ...request, keepAlive: true, tls: { ...client, ...roots } })
     if (ca.length === 0) return await send({})
+    // The option `ca` replaces the CAs of Node, so those need a second attempt.
     return await send({ ca }).catch(async (error: unknown) => {
       if (!isCertificateError(error)) throw error
       return await send({})

@@ -23,7 +23,10 @@ function keysOf(rules: readonly Rule[], now: number): readonly ImageKey[] {
   return opened.filter(({ key }, at) => opened.findIndex((other) => other.key.equals(key)) === at)
 }
 
-/** Returns the digest of a reference, with the tag if that leads there; `null` if the registry has no such image. */
+/**
+ * Returns the digest of an image, or `null` if the registry has no such image. A digest in the reference wins over its
+ * tag, so the result has the tag only if the registry resolves it to the same digest.
+ */
 async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference) {
   const tagged = tag === null ? null : await registry.manifest(tag)
   const found = tagged === null ? null : digestOf(tagged).slice('sha256:'.length)

@@ -85,7 +85,8 @@ export function isSignedCose(bytes: Uint8Array, digest: string, key: KeyObject, 
   // signature lasts for ever.
   const [critical, expiry = Infinity] = [protectedHeaders.get(2), protectedHeaders.get(EXPIRY)]
   if (!Array.isArray(critical) || typeof expiry !== 'number') return false
-  // An array of four: the context as text, the protected headers, no external data, and the payload.
+  // COSE signs an array of four: the text `Signature1`, the protected headers, empty external data, and the payload.
+  // In CBOR, 0x84 begins such an array, and 0x6a begins a text of ten bytes.
   const context = Buffer.concat([Buffer.of(0x84, 0x6a), Buffer.from('Signature1')])
   const signature = {
     algorithm: COSE_ALGORITHMS.get(protectedHeaders.get(1)),

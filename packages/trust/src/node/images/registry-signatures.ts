@@ -34,6 +34,7 @@ function verifierOf({ mediaType, annotations, size }: Fields, digest: string, no
   if (typeof mediaType !== 'string' || (typeof size === 'number' && size > MAX_SIGNATURE_BYTES)) return null
   const notation = NOTATION.get(mediaType)
   if (notation === undefined && mediaType !== COSIGN_TEXT && !COSIGN_BUNDLE.test(mediaType)) return null
+  // Only cosign's first format needs this. Its layer is the signed text, and the signature is in an annotation.
   const signature = String(fieldsOf(annotations)['dev.cosignproject.cosign/signature'])
   return (text: Uint8Array, { key }: ImageKey): boolean => {
     try {
@@ -68,7 +69,8 @@ export async function findRegistrySigners(
   }
   const readManifest = async (reference: string): Promise<void> => {
     reads += 1
-    // In cosign's own tag, the signatures of one image share their text, and the newest one is last.
+    // In cosign's own tag, the signatures of one image share their text, so each text is fetched only once. The newest
+    // signature is last, so the layers are read from the end.
     const texts = new Map<string, Uint8Array | null>()
     for (const layer of descriptorsIn(await registry.manifest(reference), 'layers').toReversed()) {
       const [verify, blob] = [verifierOf(layer, digest, now), layer['digest']]

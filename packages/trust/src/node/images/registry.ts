@@ -80,7 +80,10 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
   }
   let ask = connect(isLoopback(host) ? 'http' : 'https')
   let mayUseTls = isLoopback(host)
-  /** A registry on this machine may have TLS, too. It then answers a plain request with 400, or hangs up. */
+  /**
+   * A registry on this machine is first asked without TLS. If it has TLS, it answers with 400, or hangs up. The first
+   * request then tries HTTPS, and the later ones keep the scheme that has worked.
+   */
   const request = async (place: string): Promise<Answer> => {
     const plain = ask(place)
     const needsTls = mayUseTls && ((await plain.catch(() => null))?.status ?? 400) === 400

@@ -83,6 +83,7 @@ export async function resolveImage(
       'NAME_INVALID',
       'the registry has no image with this name and tag; push it, or correct the name',
     )
+  // The manifests of OCI and of today's Docker all have this version.
   if (parseFields(manifest)['schemaVersion'] !== 2)
     throw new TrustError(
       'SOURCE_UNREACHABLE',

@@ -30,6 +30,7 @@ export async function encrypt(recipient: string, value: string | Uint8Array): Pr
   return await encrypter.encrypt(value)
 }
 
+/** Tests a text by encrypting for it. The library is loaded first, so that a failure to load it is still thrown. */
 export async function isRecipient(text: string): Promise<boolean> {
   await loadAge()
   return await encrypt(text, '').then(

@@ -88,11 +88,13 @@ export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKe
           'SEALED_VALUE_REFUSED',
           `the signed metadata has no sealed secret of this name for the zone ${zone}; seal it, and publish the metadata`,
         )
+      // `sealedFor` marks a value that could not be sealed again when the zone got a new key.
       if (secret.sealedFor !== undefined)
         throw new TrustError('SEALED_VALUE_REFUSED', 'the value is sealed for a former zone key; seal it again')
       // The copy keeps the caller from changing the file between the check and the decryption.
       const checked = Uint8Array.from(file)
       const sha256 = formatHex(systemDigest.sha256(checked))
+      // During a rotation, the `next` value is valid beside the current one.
       if (sha256 !== secret.current.sha256 && sha256 !== secret.next?.sha256)
         throw new TrustError(
           'SEALED_VALUE_REFUSED',

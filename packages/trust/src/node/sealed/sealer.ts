@@ -1,5 +1,8 @@
-// A sealed secret is encrypted for the key of one zone, so that only that zone's nodes can read it. Its file is saved
-// under a temporary name, and its digest is signed and published. To settle is then to give the file its final name.
+// Builds the publisher's calls for sealed secrets. A sealed secret is encrypted for the key of one zone, so that only
+// that zone's nodes can read it.
+//
+// A change has three steps. The new file is saved under a temporary name. Its digest is then signed and published, in
+// the list of the role `targets` (`TOP`). Last, the file is settled, which means that it gets its final name.
 
 import { checkOptions } from '@leastwise/base'
 import { type KeyWrapper, parseZone } from '@leastwise/identity/internal'
@@ -21,7 +24,9 @@ interface SealerParts {
   readonly warn: (message: string) => void
   readonly directory: string
   readonly wrapper: KeyWrapper
+  /** Signs the edits, and publishes them. If other operators must sign too, they wait as a draft. */
   readonly change: (edit: (published: Publication) => Promise<Edits>) => Promise<unknown>
+  /** Runs `work` on the present publication. It does not wait for a draft. */
   readonly whenPublished: <Value>(work: (published: Publication, hasDraft: boolean) => Promise<Value>) => Promise<Value>
   /** Runs `save` when the change is signed, and before it is published. */
   readonly saveWhenSigned: (save: () => Promise<void>) => void
@@ -45,6 +50,7 @@ export function createSealer({ directory, wrapper, change, whenPublished, saveWh
     await change(async (published) => {
       const changes = await plan(published, files)
       const { targets } = published.top.metadata
+      // Zones and sealed values share their list with signed work, and must not replace any.
       const [taken] = changes.find(([each]) => targets.has(each) && !isSealingTarget(targets.get(each))) ?? []
       if (taken !== undefined)
         throw new TrustError('NAME_INVALID', `signed work has the name ${taken}; revoke it first`)
@@ -61,9 +67,11 @@ export function createSealer({ directory, wrapper, change, whenPublished, saveWh
       const files = filesOf(zone)
       await settle(zone)
       return await whenPublished(async (published) => {
+        // This throws for an unknown zone.
         requireZone(published, zone)
         const all = new Map<string, Uint8Array>()
         for (const [name, { current, sealedFor }] of secretsOfZone(published.top.metadata, zone))
+          // A value with `sealedFor` is sealed for a former key of the zone, so no reader accepts it.
           if (sealedFor === undefined) all.set(name, await files.readValue(name, current))
         return all
       })

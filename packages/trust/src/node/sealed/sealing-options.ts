@@ -2,7 +2,7 @@ import { checkOptions, OPTION_TYPES, type OptionTable } from '@leastwise/base'
 import { TrustError } from '../../errors.ts'
 import type { SealedName } from './sealer-types.ts'
 
-/** The rule for the names of secrets. Readers follow it, too. */
+/** The rule for the names of sealed secrets, and of reader keys. */
 const NAME = /^[a-z0-9](?:[a-z0-9._-]{0,62}[a-z0-9])?$/i
 
 export const TYPES: typeof OPTION_TYPES & Record<'true or false' | "'former' or 'new'", (value: unknown) => boolean> = {

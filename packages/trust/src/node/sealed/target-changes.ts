@@ -1,4 +1,7 @@
 // Builds the signed entries, called targets, that describe a zone and its sealed values.
+//
+// Each target has a length, a digest, and our own fields in `custom`. A secret has those of its current file. A zone
+// has no file, so `factsOf` computes them from its `custom`.
 
 import { customOf } from '../../admit/statement.ts'
 import { TrustError } from '../../errors.ts'

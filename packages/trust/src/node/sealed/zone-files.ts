@@ -43,7 +43,10 @@ const ENDINGS = [
   ['current', '.age'],
   ['next', '.age.next'],
 ] as const
-/** A value that was saved before its publication, or the temporary file of an interrupted write. */
+/**
+ * Matches a value that was saved before its publication, or the temporary file of an interrupted `replaceFile`. Each of
+ * the two groups is the name of the secret.
+ */
 const LEFTOVER_FILE = /^(?:([^.].*)\.age\.[0-9a-f]{64}|\.(.+)\.age(?:\.\w+)?\.[0-9a-f]{16})$/
 
 const sha256Of = (file: Uint8Array): string => formatHex(systemDigest.sha256(file))
@@ -69,6 +72,7 @@ export function openZoneFiles(directory: string, zone: string, wrapper: KeyWrapp
   const values = join(sealed, zone)
   const keyPath = (recipient: string): string => join(directory, 'keys', `${zone}.${encodeURIComponent(recipient)}.key`)
   const makeDirectories = async (): Promise<void> => {
+    // `mkdir` returns undefined if the directory exists. Only a new one must be made durable.
     if ((await mkdir(values, { recursive: true, mode: 0o700 })) === undefined) return
     for (const parent of [sealed, directory]) await systemFiles.syncDirectory(parent)
   }

@@ -39,8 +39,8 @@ const copyFor = async (recipient: string, identity: string): Promise<ZoneKeyCopy
 })
 
 /**
- * Seals the valid values of secrets for `recipient`. If a file or its zone key is missing, the secret is marked as lost.
- * That must not keep a stolen reader key valid.
+ * Seals the valid values of secrets for `recipient`, and drops the values that were kept for a rollback. If a file or
+ * its zone key is missing, the secret is marked as lost. An error in that case would keep a stolen reader key valid.
  */
 async function sealAgain(
   { zone, recipient }: { readonly zone: string; readonly recipient: string },
@@ -80,6 +80,7 @@ async function replaceZoneKey(
   { files, onNewKey }: { readonly files: ZoneFiles; readonly onNewKey: (key: AgeKey) => void },
 ): Promise<readonly TargetChange[]> {
   const key = await createAgeKey()
+  // A new zone has no former key, and no secret that would need one.
   const [secrets, former] = [secretsOfZone(metadata, zone), findZone(metadata, zone)?.recipient ?? '']
   const changes = await sealAgain({ zone, recipient: key.recipient }, secrets, former, files)
   onNewKey(key)

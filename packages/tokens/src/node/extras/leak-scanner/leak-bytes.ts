@@ -87,10 +87,11 @@ export function createByteScanner(): ByteScanner {
     const leaks: KnownLeak[] = []
     for (const part of mayLeak(bytes) ? partsIn(bytes.toString('latin1')) : []) {
       const { start, stride, length, kind, digestPrefix, fingerprint } = part
-      // This leak was reported with an earlier chunk.
+      // A leak whose last character begins inside the carry was reported with an earlier chunk.
       if (start + (length - 1) * stride < carry.length) continue
       for (const counter of [wideLines, byteLines]) counter.advance(bytes, carryOffset, carryOffset + start)
       // Zero bytes alone do not indicate UTF-16 or UTF-32, because binary files contain them too.
+      // So characters are counted only for a wide leak, or if the stream begins with a byte order mark.
       const lines = stride > 1 || wideLines.isMarked() ? wideLines : byteLines
       const inLetters = (offset: number): number => Math.floor(offset / stride)
       const column = inLetters(carryOffset + start - lines.lineOffset()) + 1

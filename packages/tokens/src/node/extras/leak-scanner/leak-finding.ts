@@ -74,6 +74,7 @@ export type FileFinding = FileLeak | FileUnread | FileScanned
  * parent directory, and were already reported for that directory.
  */
 export function leaksInName(path: string, nameLength: number = path.length): readonly FileLeak[] {
+  // Each token or key begins with `SWM`, and each share of a key with `LWS`.
   if (!path.includes('SWM') && !path.includes('LWS')) return []
   const start = path.length - nameLength
   return findLeaks(path)

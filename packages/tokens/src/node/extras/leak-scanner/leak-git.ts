@@ -115,6 +115,7 @@ export async function* scanObjects(
         for (const found of scanner.push(chunk)) yield { type: 'leak', path: shown, place, ...found, ...origin }
         left -= chunk.length
       }
+      // The line feed after a complete object is read as an empty line.
       if (left > 0 || (await reader.line()) !== '') yield { type: 'unread', path: shown, reason: 'failed', ...origin }
       else if (pointer !== null)
         for await (const finding of scanKept(pointer, shown, signal)) yield { ...finding, ...origin }

@@ -36,6 +36,7 @@ async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<string, v
 export async function* scanHistory(options: { readonly signal: AbortSignal }): AsyncGenerator<FileFinding, void, void> {
   // A shallow clone lacks the older commits. That is reported, so that its history does not count as free of leaks.
   const shallow = await textOf(['rev-parse', '--is-shallow-repository', '--git-path', 'shallow'], options)
+  // The second line is the path of the file by which git marks a clone as shallow.
   const [isCut, mark = ''] = shallow.split('\n')
   if (isCut === 'true') yield { type: 'unread', path: mark, reason: 'history-cut' }
   // A file name recurs in the trees of later commits, and is reported only once.

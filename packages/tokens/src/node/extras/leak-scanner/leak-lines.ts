@@ -4,6 +4,10 @@
 // Plain text has one byte for each ASCII character. Wide text is UTF-16 or UTF-32, with a stride of two or four bytes.
 // `at` is the offset in the stream of the first byte that is not counted yet. `bytes` is the part of the stream
 // that is in memory, and `base` is its offset.
+//
+// `createLineCounter` begins with plain text, unless a byte order mark says otherwise. It switches to wide text at a
+// zero byte, and back at a long run of ASCII. In plain text, it looks for that zero up to two bytes beyond `until`, as
+// the byte before a zero may belong to the same character. A zero at the start of a code unit means big-endian text.
 
 const LINE_FEED = 10
 const CARRIAGE_RETURN = 13

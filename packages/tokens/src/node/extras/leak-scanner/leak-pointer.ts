@@ -8,6 +8,7 @@ const MAX_POINTER_BYTES = 1024
 
 /** Returns the object id if the content is a pointer file of Git LFS, and `null` otherwise. */
 export const pointedAt = (content: Buffer): string | null =>
+  // 0x76 is the `v` of `version`. That check saves the decoding of most other files.
   content.length < MAX_POINTER_BYTES && content[0] === 0x76
     ? (POINTER.exec(content.toString('latin1'))?.[1] ?? null)
     : null

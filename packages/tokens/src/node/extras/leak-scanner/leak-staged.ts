@@ -51,6 +51,7 @@ export async function listStaged(
  * deleted since the last commit count as known.
  */
 async function checkPaths(paths: readonly string[], options: { readonly signal: AbortSignal }): Promise<void> {
+  // Before the first commit there is no `HEAD`, and this command fails.
   const last = await textOf(['rev-parse', '--quiet', '--verify', 'HEAD'], options).catch((error: unknown) => {
     if (error instanceof GitError) return ''
     throw error
