@@ -16,10 +16,14 @@ export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<vo
   }
 }
 
-/** An abort of `node:timers/promises` would end a process that has frozen `Error.prototype`. */
+/**
+ * Resolves after `ms`, or when the signal aborts. It does not use `node:timers/promises`, because an abort there would
+ * end a process that has frozen `Error.prototype`.
+ */
 const timeOrAbort = async (ms: number, signal: AbortSignal): Promise<void> =>
   await new Promise((resolve) => {
-    // Fake timers that begin during the wait could not clear this timer, and the process would never exit.
+    // A host's test may install fake timers during the wait, and so replace the imported `clearTimer`. The fake could
+    // not clear this timer, and the process would never exit. So the present function is kept.
     const clear = clearTimer
     const end = (): void => {
       clear(timer)

@@ -6,7 +6,7 @@ import { copySettings } from '../copies/copy-argument.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Names the holder of a certificate or of a login. */
+/** Names the holder of a credential: the subject of its certificate, or else the host and the user of its login. */
 function holderOf({ certificateChain, host, username }: Fields): string {
   try {
     return new X509Certificate(certificateChain as string).subject
@@ -19,6 +19,7 @@ function holderOf({ certificateChain, host, username }: Fields): string {
 function followingCopyOf(hostValue: unknown): unknown {
   if (Array.isArray(hostValue)) return hostValue.map(followingCopyOf)
   const hostObject = hostValue as Fields
+  // A member `managers`, as in the options of `HotTls`, is shared with the host's object, and is not copied.
   let lastCopy = copySettings(hostObject, ['managers'])
   // A value that is not plain data is never copied.
   if (lastCopy === hostObject) return hostValue

@@ -13,7 +13,10 @@ export async function nextTurn(): Promise<void> {
   port1.close()
 }
 
-/** The timer keeps the process alive. The signal ends the pause if that timer is fake. */
+/**
+ * Waits for `ms`, with two timers. The first one keeps the process alive. The timer of `AbortSignal.timeout` does not,
+ * but it also ends the pause if a test has faked the first one.
+ */
 export async function pause(ms: number): Promise<void> {
   await Promise.race([setTimeout(ms), once(AbortSignal.timeout(Math.ceil(ms)), 'abort')])
 }

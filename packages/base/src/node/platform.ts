@@ -3,6 +3,8 @@ import { closeSync, constants, existsSync, fdatasync, fsync, openSync, readFileS
 import type { FileHandle } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
 
+// The table lists each system and runtime, what works there, and how that was tested.
+
 // Table (systems and runtimes):
 // - Linux, Node 20.19 to 26 | everything | the tests with peers on Node 22, all others on 24, and some also on 20 and 26
 // - macOS | all but tmpfs and isolation; secret files only for development | on Linux without `/proc` and tmpfs; no real Mac

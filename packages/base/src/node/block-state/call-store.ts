@@ -22,6 +22,7 @@ export interface BlockStore {
   readonly trim: (before: number) => Promise<void>
 }
 
+/** Whether each item has bytes, and the indexes have no gap. After a `trim`, the first index may be above `from`. */
 const isInOrder = (records: readonly Partial<StoredRecord>[], from: number): boolean =>
   records.every((item, offset) => {
     const { index, record } = Object(item) as Partial<StoredRecord>
@@ -29,22 +30,29 @@ const isInOrder = (records: readonly Partial<StoredRecord>[], from: number): boo
     return Number.isSafeInteger(index) && isNext && isBytes(record)
   })
 
-/** Whether the record begins a snapshot that no unlock key protects. The line of a part may come first. */
+/**
+ * Whether the record begins a snapshot that no unlock key protects. Its first line then has the word `clear` and the
+ * key. The pattern has no anchor, because each part of a split record begins with a header line of its own.
+ */
 const hasClearKey = (record: Uint8Array): boolean =>
   /leastwise-[a-z]+ \d+ clear /.test(String.fromCharCode(...record.subarray(0, 128)))
 
 interface StoreCalls extends BlockStore {
   readonly pollMs: number
-  /** Like the queue of the block. A job fails at once if the store has fallen silent while the job waited. */
+  /**
+   * Like the queue of the block. A job fails at once if the store has fallen silent while the job waited. The store
+   * counts as silent when two calls in a row have timed out.
+   */
   readonly inTurn: SerialQueue
   /** Whether this is the error of a call without an answer, after another such call. */
   readonly isSilence: (error: unknown) => boolean
 }
 
 export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
-  // A store without `trim` is read back too, because the host discards the former key after a `lock`.
+  // `withVerifiedTrim` reads a new snapshot back before it trims. A store without `trim` needs that check too, because
+  // the host discards the former unlock key after a `lock`.
   const store = withVerifiedTrim(outsideCallersContext(hostStore))
-  /** It is shorter after one timeout, so that the waiting calls soon learn that the store is down. */
+  /** The time limit of the next call. It is shorter after a timeout, so that waiting calls soon learn of an outage. */
   let nextLimitMs = STORE_TIMEOUT_MS
   /** The error of the last call that was the second in a row without a response. */
   let silenceError: Error | null = null

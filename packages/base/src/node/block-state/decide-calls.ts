@@ -18,7 +18,7 @@ export interface Decision<State, Event> {
 }
 
 export interface Call<State, Event> {
-  /** Returns the call's events. A read has one only if it also stores housekeeping events. */
+  /** Returns the call's events. It is null for a read, unless that read also stores housekeeping events. */
   readonly decide: Decide<State, Event> | null
   /** A read need not wait to learn whether an earlier, failed write was stored after all. */
   readonly isRead: boolean
@@ -26,7 +26,10 @@ export interface Call<State, Event> {
   readonly reject: (error: unknown) => void
 }
 
-/** What a call gets if the write succeeds: the state after its events, or the error of its `decide`. */
+/**
+ * What a call gets if the write succeeds: the state after its events, or the error of its `decide`. `writes` says
+ * whether the call needs that write.
+ */
 export type Outcome<State, Event> = { readonly call: Call<State, Event> } & (
   | { readonly state: State; readonly writes: boolean }
   | { readonly refusal: unknown }

@@ -1,6 +1,8 @@
 // `moveBlocks` leaves a marker in the source and in the target of a move, so that no block opens a state that has moved
 // away or has not arrived yet. This file has the form of those markers.
 
+// The table defines the line of each marker. `NAME` is the name of the block.
+
 // Table (marker of a move):
 // - target | `leastwise-NAME 4 reserved ID` and LF, as the whole file or as the only record. `ID` is a random UUID
 // - source | `leastwise-NAME 4 moved ID.PROOF` and LF, before the file's unchanged content or as the last record
@@ -16,6 +18,7 @@ export interface MoveMarker {
   readonly id: string
 }
 
+/** For each marker, the end of the error message that a block gives if it finds this marker when it opens. */
 export const MARKER_PROBLEMS = {
   moved: 'has moved; open the target of moveBlocks, or see its option targetIsLost',
   reserved: 'has not arrived yet; wait for moveBlocks, or repeat it',

@@ -48,6 +48,7 @@ export function parseRecord(json: Buffer, longest: number = constants.MAX_STRING
   const listStart = json.indexOf(OPEN_LIST)
   const listEnd = json.lastIndexOf(CLOSE_LIST)
   const events = parseItems(json.subarray(listStart + 1, listEnd))
+  // A state file's record is only the list. In a store's record, the fields around the list are parsed without it.
   if (listStart === 0) return events
   const withoutEvents = json.toString('utf8', 0, listStart + 1) + json.toString('utf8', listEnd)
   return { ...(JSON.parse(withoutEvents) as object), events }

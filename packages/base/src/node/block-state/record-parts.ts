@@ -14,6 +14,9 @@ import type { StoredRecord } from '../stores/store.ts'
 import type { BlockStore } from './call-store.ts'
 import { isSnapshot } from './store-records.ts'
 
+// The table describes the parts for a journal, which stores nothing else. The parts of other blocks have the same form,
+// after their mark if they have one. A claim is a record that asks other writers to wait.
+
 // Table (records of a journal in a store):
 // - name | `journal`, or `journal.NAME`
 // - record | a line `NUMBER ID PART COUNT` with LF, and one of `COUNT` parts of a whole record. `NUMBER` counts the whole
@@ -27,7 +30,7 @@ import { isSnapshot } from './store-records.ts'
 const PART_BYTES = 256 * 1024
 /** A driver reads a record as one string of hex or base64. So a larger record might be stored, and never be read. */
 const MAX_WHOLE_BYTES = 128 * 1024 * 1024
-/** Each read repeats the last part. So a record above this size ends with an empty part. */
+/** Each read fetches the last known part again. So a record above this size ends with an empty part. */
 const MAX_LAST_PART_BYTES = 32 * 1024
 /** A write waits for the parts of another process, unless they have paused for this long. */
 const PATIENCE_MS = 2000
@@ -49,18 +52,22 @@ function splitIntoParts(record: Uint8Array): Uint8Array[] {
   return Array.from({ length: count }, (_, offset) => record.subarray(offset * PART_BYTES, (offset + 1) * PART_BYTES))
 }
 
-/** Returns the header of a part and its fields, or nothing for any other record. */
+/** Returns the header line of a part, and then its four fields. For any other record, the list is empty. */
 function headerOf({ record }: StoredRecord, mark: string): readonly string[] {
   const head = Buffer.from(record.subarray(0, mark.length + MAX_HEADER_BYTES)).toString('latin1')
   return HEADER.exec(head.startsWith(mark) ? head.slice(mark.length) : '') ?? []
 }
 
+/** Builds the part for the index after `lastPart`, or for the index 0 if the store is empty. */
 const partAfter = (lastPart: StoredRecord | null, line: string, data: readonly Uint8Array[] = []): StoredRecord => ({
   index: (lastPart?.index ?? -1) + 1,
   record: Buffer.concat([Buffer.from(`${line}\n`), ...data]),
 })
 
-/** Whether a read from a known part on shows that it is lost. If the read begins later, it was only trimmed. */
+/**
+ * Whether the store has lost or replaced a known part. `firstRead` is the first result of a read from that part's index
+ * on. If the result begins at a later index, the known part was only trimmed.
+ */
 function hasLost(knownPart: StoredRecord, firstRead: StoredRecord | undefined): boolean {
   if (firstRead === undefined) return true
   return firstRead.index === knownPart.index && Buffer.compare(firstRead.record, knownPart.record) !== 0
@@ -136,7 +143,10 @@ export interface PartedStore extends BlockStore {
   readonly isOversized: (record: Uint8Array) => boolean
   /** Stores all further records in parts. */
   readonly useParts: () => void
-  /** Asks the writers of release 0.7 to wait for the next record, if the records are in parts. */
+  /**
+   * Asks the writers of release 0.7 to wait for the next record, if the mark is empty. They wait only for an unfinished
+   * attempt, so this stores part 0 of 2, and never the other part.
+   */
   readonly announce: () => Promise<void>
 }
 
@@ -156,7 +166,7 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
   let lastPart: StoredRecord | null = null
   /** Whether the store has lost a known part. Reads are then empty for good, so the caller notices the rollback. */
   let hasGoneBack = false
-  /** A lost `append` has just read the store. With a second read, the next attempt would come too late again. */
+  /** Whether a lost `append` has just read the store. `read` then skips its query, or the retry would lose again. */
   let hasJustRead = false
   const { newId, isOthersTurn } = createAttemptIds(attempts)
   const { noteSnapshot, trim } = trimByParts(store, () => wholeRecords)
@@ -172,7 +182,7 @@ export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap'
     hasParts = true
     writesParts = true
     if (partNumber === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
-    // The first parts of a lost attempt may be trimmed.
+    // An unknown attempt has lost the race for its record, and its first parts may be trimmed. It is ignored.
     const attempt = attempts.get(id)
     if (attempt === undefined) return
     attempt.seenAt = performance.now()

@@ -49,7 +49,7 @@ export async function stateOfSnapshot<State, Event>(
 const LARGE_BYTES = 128 * 1024 * 1024
 const warnedBlocks = new WeakSet<Block>()
 
-/** Warns once for each block. A refusal would also stop its evictions. */
+/** Warns of a large snapshot, once for each block. To refuse the write would also stop the block's evictions. */
 export function warnIfLarge(block: Block, bytes: number): void {
   if (bytes <= LARGE_BYTES || warnedBlocks.has(block)) return
   warnedBlocks.add(block)

@@ -11,6 +11,8 @@ import type { Block } from '../block/open-block.ts'
 import { MARKER_PROBLEMS, markerIn } from './move-marker.ts'
 import { parseRecord } from './parse-record.ts'
 
+// The table defines the file `NAME.state`. A box is data that was encrypted and authenticated by `aes-box.ts`.
+
 // Table (state file of a block):
 // - first line | `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
 //   separated by spaces
@@ -25,10 +27,14 @@ import { parseRecord } from './parse-record.ts'
 // - box | a nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
 // - line end | LF. An incomplete last line is an interrupted write, and is ignored
 
+/** For each block, the highest version of the format that this release reads. */
 export const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, secrets: 1, tokens: 1 } as const
 const HEADER = /^leastwise-([a-z]+) ([1-9][0-9]*) (.*)$/
 const KEY_FIELDS = /^(clear|locked) ([A-Za-z0-9+/=]+)$/
-/** A multiple of 3 and of 4, so that only the last piece of a line has padding. */
+/**
+ * A long line is encoded and decoded in pieces of this length. It is a multiple of 3 and of 4, so that only the last
+ * piece has padding.
+ */
 const BASE64_STEP = 3 * 256 * 1024
 
 /** The first line of a state file, and the key that it holds. */
@@ -162,6 +168,7 @@ function* linesOf(bytes: Buffer): Generator<Buffer, void, void> {
 async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFile> {
   const [headerLine, ...lines] = linesOf(bytes)
   const header = await decodeHeader(block, headerLine?.toString('latin1') ?? '')
+  // The tail is what follows the last LF. It is empty if the file ends with a complete record.
   const tail = lines.pop() ?? Buffer.of()
   const records = lines.map((line, number) => {
     const events = decodeRecord(header, number, line)
@@ -177,7 +184,7 @@ async function decodeLines(block: Block, bytes: Buffer): Promise<DecodedStateFil
   return { header, records, isComplete: tail.length === 0 }
 }
 
-/** Reads and authenticates a state file. */
+/** Reads and authenticates a state file. If the file is empty or was converted as text, the error says so. */
 export const decodeStateFile = async (block: Block, bytes: Buffer): Promise<DecodedStateFile> =>
   await decodeLines(block, bytes).catch((error: unknown) => {
     const knownCause = bytes.length === 0 ? 'is empty; restore it from a backup' : describeConversion(bytes)

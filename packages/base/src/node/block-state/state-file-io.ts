@@ -46,6 +46,7 @@ export async function appendDurably(path: string, line: string): Promise<void> {
     await new Promise<void>((resolve, reject) =>
       writeFile(file, line, (error) => (error === null ? resolve() : reject(error))),
     )
+    // The flag is 0 on a system where no flag makes the write itself durable.
     if (DURABLE_WRITES_FLAG === 0) await syncDescriptor(file)
   } finally {
     closeSync(file)
@@ -72,8 +73,9 @@ export async function cutBack(path: string, formerBytes: number): Promise<boolea
 }
 
 /**
- * Replaces the file by a copy of itself, if the last process has died or could not cut back. A flush is not enough,
- * because Linux takes the pages of a failed write for written. Returns whether records may be appended to the file.
+ * Replaces the file by a copy of itself, if the last process has died or its `cutBack` has failed. The file may then
+ * have bytes that are readable, but not on the disk. A flush would not help, because Linux treats the pages of a failed
+ * write as written. Returns whether records may be appended to the file.
  */
 export async function renewIfUnflushed(block: Block, content: Buffer): Promise<boolean> {
   if (!block.stateFile.mayBeUnflushed) return true

@@ -103,7 +103,8 @@ async function writeSnapshot<State, Event>(
 ): Promise<void> {
   const snapshot = await listSnapshot(file.rules, state)
   await replaceFile(file, snapshot, wrapper, minVersion)
-  // The change counts at once. Forgetting what the snapshot leaves out can take several turns of the event loop.
+  // The state is published twice. The first call makes the change count at once. The second one forgets what the
+  // snapshot leaves out, and computing that state can take several turns of the event loop.
   publish(file, state)
   publish(file, await stateOfSnapshot(file.rules, state, snapshot))
 }
@@ -159,6 +160,7 @@ async function loadFile<State, Event>(file: StateFile<State, Event>, content: Bu
   file.state = await replay(rules, file.state, records.flat())
   await rm(block.pathOf('state.tmp'), { force: true })
   const takesAppends = await renewIfUnflushed(block, content)
+  // The snapshot is the line after the header, so it ends at the second LF.
   const snapshotBytes = content.indexOf('\n', header.line.length + 1)
   if (isComplete && takesAppends) file.end = endAfter(header, records.length, content.length, snapshotBytes)
   const hasFormerUnlockKey = header.wrapper !== block.wrapper()
@@ -192,6 +194,7 @@ export async function openStateFile<State, Event>(
     await commitGroup(file, group)
     return true
   }
+  // A rewrite replaces the whole file, also without events, so that removed data leaves the disk.
   const rewrite = async ({ decide }: Group<State, Event>): Promise<boolean> => {
     const decision = decide(file.state)
     if (decision.accepted > 0 || file.isInDoubt) await writeSnapshot(file, decision.state)

@@ -14,7 +14,9 @@ const inLoadingContext = keepLoadingContext()
 
 export type StoreMethods = Required<Omit<Store, 'pollMs'>>
 
-/** The result of a host's `read` is not checked yet. */
+/**
+ * Returns the items with bytes in the result of a host's `read`. That result is not checked yet, and may be anything.
+ */
 export const recordsIn = (result: unknown): readonly StoredRecord[] =>
   Array.isArray(result) ? (result as StoredRecord[]).filter((row) => isBytes((Object(row) as StoredRecord).record)) : []
 
@@ -22,8 +24,8 @@ export const digestOf = ({ record }: StoredRecord): string => hash('sha256', rec
 
 /**
  * Returns the store of one manager or block, whose calls never run in the async context of their caller. They run in
- * the present context, which may name a tenant. If that was a transaction and has ended, they go on outside any
- * request.
+ * the context in which this function was called, the opening's context, because that may name the host's tenant. If the
+ * opening ran in a transaction that has since ended, the calls go on outside any request.
  */
 export function outsideCallersContext(store: Store): StoreMethods {
   let inContext = keepAsyncContext()

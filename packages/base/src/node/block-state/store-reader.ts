@@ -35,8 +35,9 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
 }
 
 /**
- * With a pair of unlock keys, a thief of the former key could forge a snapshot. So a change of the key gives a warning.
- * A refusal would stop a rolling restart, in which the key may change in both directions.
+ * Warns if a record has another unlock key than the one before it. While the host gives a pair of keys, a thief of the
+ * former key could forge a snapshot. This is only a warning, because the key may change in both directions during a
+ * rolling restart.
  */
 function warnOfOtherKey({ name, formerWrapper }: Block, before: Position, { header }: Position): void {
   if (formerWrapper() === null || header.wrapper === before.header.wrapper) return
@@ -46,7 +47,10 @@ function warnOfOtherKey({ name, formerWrapper }: Block, before: Position, { head
   )
 }
 
-/** Whether a read from a known record on shows that it is lost. If the read begins later, it was only trimmed. */
+/**
+ * Whether the store has lost or replaced a known record, judged by a read from that record's index on. If the result
+ * begins at a later index, the known record was only trimmed.
+ */
 function hasLost(knownPosition: Position, [firstRecord]: readonly StoredRecord[]): boolean {
   if (firstRecord === undefined) return true
   return firstRecord.index === knownPosition.index && tagOf(firstRecord) !== knownPosition.tag
@@ -88,6 +92,7 @@ export function createStoreReader<State, Event>(
     const start = Math.max(0, newRecords.findLastIndex(isSnapshot))
     await inSlices(newRecords.slice(start), async (stored) => {
       const openedRecord = await openRecord(block, last?.position ?? null, stored, offeredWrapper)
+      // A state keeps its random id. Another id means that the store now holds another state under this name.
       const isOtherState = knownPosition !== undefined && openedRecord.position.id !== knownPosition.id
       if (isOtherState) throw rolledBack()
       if (last !== null) warnOfOtherKey(block, last.position, openedRecord.position)
@@ -126,7 +131,8 @@ export function createStoreReader<State, Event>(
     isFailing: () => isFailing,
     isRolledBack: () => rollbackError !== null,
     listen: changed.listen,
-    // The last time at which the state is known to be current. While reads succeed, that time has no end.
+    // The last time at which the state is known to be current. While reads succeed, that time has no end. After a
+    // record that does not open, the state is known to be outdated, so there is no such time.
     currentUntil: () => {
       if (isBehind) return -Infinity
       return isFailing ? lastReadAt : Infinity

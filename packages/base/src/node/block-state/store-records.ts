@@ -10,6 +10,9 @@ import { parseRecord } from './parse-record.ts'
 import { MIN_GROWTH_BYTES, warnIfLarge } from './snapshots.ts'
 import { createHeader, damaged, decodeHeader, type FileHeader } from './state-file-codec.ts'
 
+// The table defines the records of a block in a store. A box is data that `aes-box.ts` has encrypted, and its last 16
+// bytes are its authentication tag. `state-file-codec.ts` defines the first line of a state file.
+
 // Table (records of a store):
 // - name | `ca`, `tokens` or `identity`
 // - snapshot | the first line of a state file, LF, and a box under that line's file key. The box has the JSON
@@ -34,7 +37,7 @@ export interface Position {
   readonly tag: string
   readonly header: FileHeader
   readonly id: string
-  /** The bytes that may be appended before the next snapshot. */
+  /** The bytes that may be appended before the next snapshot is due. It is negative while that is overdue. */
   readonly roomBytes: number
   readonly snapshotBytes: number
   readonly snapshotIndex: number
@@ -51,6 +54,7 @@ export interface OpenRecord extends SealedRecord {
   readonly events: readonly unknown[]
 }
 
+/** A snapshot begins with its header line. Any other record begins with LF. */
 export const isSnapshot = ({ record }: StoredRecord): boolean => record[0] !== LF
 
 export const tagOf = ({ record }: StoredRecord): string => Buffer.from(record.subarray(-TAG_BYTES)).toString('hex')

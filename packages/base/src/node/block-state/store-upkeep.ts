@@ -39,7 +39,10 @@ interface Trim {
 
 const TRIM_PAUSE_MS = 60_000
 
-/** Old records may hold a removed secret, or have a former unlock key. So a failed `trim` warns, and is repeated. */
+/**
+ * A trim deletes the records that a snapshot has replaced. They may hold a removed secret, or have a former unlock key.
+ * So a failed `trim` warns, and `repeatTrim` tries it again, at most once a minute.
+ */
 export function createTrim(store: BlockStore, clock: Block['clock']): Trim {
   /** It is set before each attempt, and cleared by a success. */
   let failedTrim: { readonly before: number; readonly at: number } | null = null

@@ -6,7 +6,10 @@ import { reasonOfStoreFailure } from '../../errors/failure-reason.ts'
 import type { StoredRecord } from '../stores/store.ts'
 import { digestOf, recordsIn, type StoreMethods } from './store-context.ts'
 
-/** Ciphertext of this length has each byte value. A shorter record can pass a faulty driver by chance. */
+/**
+ * Only a record of at least this length proves that the driver keeps bytes unchanged, because its ciphertext has each
+ * byte value. A shorter record can pass a faulty driver by chance.
+ */
 const MIN_SAMPLE_BYTES = 4096
 /** A read that fails or lags proves no damage, so it is repeated after each of these pauses. */
 const RETRY_PAUSES_MS = [0, 50, 250]

@@ -1,5 +1,5 @@
 // A database may store a change after its caller has got an error, as after a timeout. The change then counts, but
-// nobody has emitted its events. This file notices that, and tells the host's audit log by the event `missed`.
+// nobody has emitted its audit events. This file notices that, and tells the host's audit log by the event `missed`.
 
 import { isRefusedWrite } from '../../errors/failure-reason.ts'
 import { bindContext } from '../bind-context.ts'

@@ -29,7 +29,10 @@ function keyObjectOf(key: Uint8Array): KeyObject {
   return keyObject
 }
 
-/** A restored virtual machine repeats its random bytes. So a nonce is a hash of secret random bytes and the content. */
+/**
+ * Begins the hash from which a nonce is cut. A restored virtual machine repeats its random bytes, so the caller also
+ * adds the content. Different contents then never share a nonce.
+ */
 const beginNonce = (context: string): Hash => createHash('sha256').update(randomBytes(32)).update(`${context}\n`)
 
 /** Encrypts and authenticates data. The result is the nonce, the ciphertext and the tag. */

@@ -11,7 +11,7 @@ type Listener = (event: BlockEvent) => unknown
 
 const INTERVAL_MS = 10_000
 const MAX_EQUAL_EVENTS = 16
-/** Each of these follows a stored change, so no client can repeat it. */
+/** These events are never limited. Each follows a stored change, so no client can repeat it. */
 const UNLIMITED: ReadonlySet<EventFacts['event']> = new Set(['changed', 'node-removed', 'root-rotation', 'task-ended'])
 
 /** Calls the listener at once, and does not await it. Its failures give one warning in each interval. */
@@ -34,7 +34,10 @@ function callListener(onEvent: Listener, clock: Pick<Clock, 'now'>): Emit {
   }
 }
 
-/** Creates the `emit` of a block. It limits equal events, and reports the number of the others as `missed`. */
+/**
+ * Creates the `emit` of a block. It drops the equal events of an interval beyond a limit. At the end of the interval,
+ * the event `missed` reports how many were dropped.
+ */
 export function createEmit(onEvent: Listener, clock: Pick<Clock, 'now'>, closing: AbortSignal): Emit {
   const send = callListener(onEvent, clock)
   /** How often each event has occurred in the present interval. The first event begins an interval. */
@@ -57,7 +60,8 @@ export function createEmit(onEvent: Listener, clock: Pick<Clock, 'now'>, closing
       // `clock.sleep` would keep the process alive.
       timer = setTimeout(endInterval, INTERVAL_MS).unref()
     }
-    // A flood hides no other node, token, secret or version. A client can vary its address, so that does not count.
+    // Events are equal only if all their facts are, so a flood hides no other node, token, secret or version. The
+    // address is left out, because a client can vary it.
     const key = JSON.stringify({ ...facts, from: undefined })
     const count = (counts.get(key) ?? 0) + 1
     counts.set(key, count)

@@ -171,6 +171,7 @@ async function holdStorage(name: BlockName, options: WithStorage<BlockOptions>, 
       checkOption(CALLS[name], `store.${method}`, store[method], 'a function', OPTION_TYPES)
     const nothing = (): void => undefined
     return {
+      // `directory` is only a label for messages here.
       directory: 'the store',
       path: '',
       stateFile: { mayBeUnflushed: false },
@@ -228,7 +229,13 @@ function throwUnlessKeyFitsLock(
   if (!isFileLocked && wrapper !== null) throw new Refusal('NOT_LOCKED', describeMissingLock(name, label))
 }
 
-/** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
+/**
+ * Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released.
+ *
+ * `open` gets the {@link Block}, which this function builds: the queue of the writes, the wrappers of the unlock keys,
+ * and the methods `lock` and `close`. Closing has two stages. At once, `ending` aborts, and new calls are refused. The
+ * directory is released only after the work that has begun.
+ */
 export async function openBlock<Opened>(
   name: BlockName,
   options: WithStorage<BlockOptions>,
@@ -287,7 +294,7 @@ export async function openBlock<Opened>(
         wrapper = next
         formerWrapper = null
       }
-      // A state in a store takes a turn for each attempt, so that other calls pass in between.
+      // With a store, `rewrap` takes a turn of its own for each attempt, so `change` must not run inside a turn.
       const changed = store === null ? inTurn(change) : locks(change)
       holdOpen(changed)
       await changed

@@ -5,7 +5,7 @@ import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel'
 
 /** What a CA may ask of a result of `openJoinTokens`. Only `sync` reads the store. */
 export interface OpenTokens {
-  /** The block's own method, by which a server recognizes a wrapper of the host. */
+  /** The block's original method. If a server's `redeem` differs from it, the host has wrapped that method. */
   readonly redeem: unknown
   /** When `redeem` has last succeeded, by `performance.now()`. */
   readonly redeemedAt: () => number
@@ -13,7 +13,7 @@ export interface OpenTokens {
   readonly has: (tokenId: string) => boolean
   /** It is also true for a token that was pruned, because that token may have been revoked. */
   readonly isRevoked: (tokenId: string) => boolean
-  /** Whether the token has drawn this node id for this request. It is false for an id that the host has chosen. */
+  /** Whether the token has created this node id for this CSR. It is false for an id that the host has chosen. */
   readonly hasDrawn: (tokenId: string, csr: string | Uint8Array, nodeId: string) => boolean
 }
 

@@ -48,11 +48,13 @@ export class ClientSession extends Http2SessionManager {
   readonly #streamCounters = new WeakMap<object, (stream: ClientHttp2Stream) => void>()
 
   constructor(...[url, pings, options]: ConstructorParameters<typeof Http2SessionManager>) {
-    // Connect starts its idle timer also for a connection that has ended, and so keeps that connection in memory.
+    // Connect's idle timer is turned off, and `closeWhenIdle` replaces it. Connect starts that timer also for a
+    // connection that has ended, and so keeps the connection in memory.
     super(url, { ...pings, idleConnectionTimeoutMs: Number.POSITIVE_INFINITY }, options)
     this.#idleMs = pings?.idleConnectionTimeoutMs ?? DEFAULT_IDLE_MS
   }
 
+  /** Sets up a connection, once: it gets the listener for errors, our idle timer and the receive window. */
   #watch(session: ClientHttp2Session | undefined): void {
     if (session === undefined) return
     const isWatched = session.listeners('error').includes(ignoreError)
@@ -60,8 +62,8 @@ export class ClientSession extends Http2SessionManager {
     session.on('error', ignoreError)
     this.#streamCounters.set(session, closeWhenIdle(session, this.#idleMs))
     if (this.windowBytes !== null) session.setLocalWindowSize(this.windowBytes)
-    // After a pause Connect sends a ping, and waits for its answer or an error. A clean close is neither, so every
-    // later call would wait for ever.
+    // After a pause, Connect sends a ping, and waits for its answer or an error. A clean close is neither, so every
+    // later call would wait for ever. So a close is reported as an error too.
     session.once('close', () => session.emit('error', new Error('the connection has ended')))
   }
 

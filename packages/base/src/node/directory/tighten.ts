@@ -25,6 +25,7 @@ function hasExcessGroupPermissions(found: Stats): boolean {
  */
 export function tightenPermissions(path: string): void {
   if (!hasExcessGroupPermissions(lstatSync(path))) return
+  // The path may be replaced after that check. So the check is repeated on the open file, and only that one is changed.
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const opened = fstatSync(descriptor)

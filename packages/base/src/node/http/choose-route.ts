@@ -50,6 +50,7 @@ export async function sendDirectlyOrThroughProxy<Response extends { readonly sta
   const hasProxyWon = (): boolean => direct.signal.aborted
   const isKnownAsProxied = proxiedOrigins.has(origin)
   const directResponse = sendDirectly(direct.signal, proxied.abort)
+  // `directEnd` resolves when the direct attempt has ended. An error from the server itself ends the other route.
   const directEnd = directResponse.catch((error: unknown) => {
     if (hasReachedServer(error)) proxied.abort()
   })

@@ -37,6 +37,7 @@ function isListedInNoProxy(url: URL): boolean {
  * `'invalid'` if the value is not the URL of an HTTP proxy.
  */
 export function findProxy(url: URL): ProxyAddress | 'invalid' | null {
+  // `protocol` ends with a colon, which the variable's name lacks.
   const named = readVariable(`${url.protocol.slice(0, -1)}_proxy`) ?? readVariable('all_proxy')
   if (named === undefined || url.hostname === '' || isListedInNoProxy(url)) return null
   try {

@@ -36,8 +36,9 @@ const FINISH_OR_UNDO =
 /**
  * Names the side in an error of a storage. Both sides may be stores, whose errors look the same.
  *
- * @param stage - At `halfway`, the source is closed, and the target is not open yet. From then on, the usual remedy,
- * such as a restore, is the wrong one.
+ * @param stage - At `begun`, no source waits for its target yet. At `halfway`, a source is closed, and its target is
+ * not open yet. At `written`, all targets are filled. At these two stages, the usual remedy, such as a restore, is the
+ * wrong one.
  */
 export function withSideName(
   Refusal: MoveErrorClass,
@@ -49,9 +50,11 @@ export function withSideName(
   const code = String(errorCodeOf(error))
   // Undoing the move needs the key too.
   const keepsRemedy = stage === 'begun' || code.startsWith('KEY_FILE_')
-  // An undo beside a target that opens would give two CAs. So it is only for a target that reads back damaged.
+  // An undo beside a target that opens would give two CAs. So once the target is written, the undo is advised only if
+  // that target reads back damaged.
   const mayOpen = stage === 'written' && (side === 'source' || code === 'STORE_FAILED')
   const remedy = mayOpen ? KEEP_BOTH : FINISH_OR_UNDO
+  // Each of our messages has its remedy after the last semicolon. That part is replaced.
   const text = keepsRemedy ? error.message : `${error.message.replace(/; [^;]*$/, '')}; ${remedy}`
   const cause = 'cause' in error ? { cause: error.cause } : {}
   return new (Refusal as ErrorClass<string>)(code, `moveBlocks: in the ${side}, ${text}`, cause)

@@ -17,7 +17,7 @@ export interface MoveBlocksOptions {
   readonly blocks?: readonly ('ca' | 'secrets' | 'tokens')[]
 }
 
-/** The CA is the first to close and the last to open. So no server starts with a part of the blocks. */
+/** The CA is the first to close and the last to open. So no server starts with only some of the blocks. */
 const NAMES = ['ca', 'secrets', 'tokens'] as const
 export type MovableBlock = (typeof NAMES)[number]
 

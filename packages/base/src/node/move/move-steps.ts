@@ -58,20 +58,27 @@ async function catchUp({ source, target }: Move): Promise<void> {
 
 const eventsOf = async (side: Side): Promise<readonly unknown[]> => (await side.read()).records.flat()
 
-/** The snapshot must also fit the source, because `targetIsLost` writes it there. */
+/**
+ * Checks that the source opens, and that its events fit into one snapshot of the target. That snapshot must also fit
+ * the source, because `targetIsLost` writes it there.
+ */
 async function checkSource({ name, source, target, Refusal }: Move): Promise<void> {
   const maxBytes = Math.min(source.maxSnapshotBytes, target.maxSnapshotBytes)
   let bytes = 0
   await inSlices(await eventsOf(source), (event) => {
+    // The further byte is the comma between two events.
     bytes += Buffer.byteLength(JSON.stringify(event)) + 1
   })
   if (bytes > maxBytes) throw moveError(Refusal, 'STATE_TOO_LARGE', name)
 }
 
 /**
- * Proves that the target has the state of this source, because the operator will delete the source. Two sources can
- * share a reservation. A file has no id, so its snapshot must have the source's events. Servers replace that snapshot
- * at any time, so it counts only until the move has ended.
+ * Proves that the target has the state of this source, because the operator will delete the source. The reservation
+ * does not prove that, because two sources can share one.
+ *
+ * In a store, the state must have the id of the source's marker. A file has no id, so its snapshot must have the
+ * source's events. A server may replace that snapshot at any time. So a file proves nothing if `hasEnded`, which says
+ * that an earlier call has moved all blocks.
  */
 async function checkArrival(move: Move, hasEnded: boolean): Promise<void> {
   const { id, records } = await move.target.read()
@@ -113,7 +120,7 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
     await catchUp(move)
     if (!arrived.includes(move) && nextStep(move).step === 'done') await checkArrival(move, false)
   }
-  // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA.
+  // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA. The fence prevents that.
   for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
   // Step 3: retire. A marker is written again if a running server has taken its index.
   // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is retired.

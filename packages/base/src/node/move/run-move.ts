@@ -24,7 +24,10 @@ interface Run {
   readonly Refusal: MoveErrorClass
   /** The blocks whose sides are open. */
   readonly moves: Move[]
-  /** After the last write to a target, the markers no longer show that the targets have yet to be read back. */
+  /**
+   * Whether the run was halfway before its last write to a target. After that write, the markers no longer show that
+   * the targets have yet to be read back.
+   */
   wasHalfway: boolean
 }
 
@@ -36,7 +39,8 @@ export async function runMove(options: MoveBlocksOptions, Refusal: MoveErrorClas
   try {
     await withOpenBlocks(run, names, async () => await runSteps(run.moves))
   } catch (error) {
-    // The lock of the source also holds a target in the same place. The operator would look for a server in vain.
+    // If both sides are one directory, our own lock of the source refuses the target. The usual message would make the
+    // operator look for a running server.
     if (errorCodeOf(error) === 'ALREADY_RUNNING' && (await isSameDirectory(from, to)))
       throw new Refusal(
         'ALREADY_RUNNING',
@@ -93,11 +97,13 @@ async function withOpenSide(
       fence: async () => await side.fence?.().catch(fail),
       finish: async () => await side.finish?.().catch(fail),
     })
+    // Only `close` is used. `methods` requires a function for `lock`, so `settled` stands in for it, and is never
+    // called.
     await block.methods(block.settled).close()
   })
 }
 
-/** Writes the state of a block, and keeps the stage of the run true. */
+/** Writes the state of a block. It keeps `wasHalfway` and the target's status current, because `stageOf` needs both. */
 async function fillTarget(run: Run, target: Side, events: readonly unknown[], id: string): Promise<void> {
   run.wasHalfway = run.moves.some(isHalfway)
   try {

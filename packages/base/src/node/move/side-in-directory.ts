@@ -43,6 +43,7 @@ export async function sideInDirectory(block: Block): Promise<Side> {
       const start = status().kind === 'moved' ? file.indexOf('\n') + 1 : 0
       return { records: (await decodeStateFile(block, file.subarray(start))).records, id: null }
     },
+    // The marker comes before the former content. A target has none.
     mark: async (marker) => await write([encodeMarker(block.name, marker), bytes ?? Buffer.of()]),
     fill: async (events) => {
       // A move does not interpret the events, so it cannot tell whether an older version would do.

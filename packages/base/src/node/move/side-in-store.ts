@@ -22,7 +22,8 @@ function statusOf({ name }: Block, records: readonly StoredRecord[]): ReturnType
   const last = records.at(-1)
   if (last === undefined) return { kind: 'empty' }
   const marker = markerIn(name, last.record)
-  // Anyone can forge a marker. A fill behind a state would roll back the running servers unnoticed.
+  // A marker is not authenticated, so `reserved` counts only as the sole record. Behind a state, a forged one would let
+  // the move replace that state, and roll back its running servers unnoticed.
   const isOnlyRecord = last.index === 0 && records.length === 1
   return marker !== null && (marker.kind === 'moved' || isOnlyRecord) ? marker : { kind: 'live' }
 }
@@ -35,12 +36,13 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
   let store = connect()
   /** The last records of the store. */
   let known = await store.read(0)
-  /** The end of the state at the last `read`. */
+  /** The position of the state's last record at the last `read`. A marker does not count. */
   let end: Position | null = null
   const lastIndex = (): number => known.at(-1)?.index ?? -1
   const append = async (next: StoredRecord): Promise<void> => {
     if (store.isOversized(next.record)) store.useParts()
-    // A delayed first part can take the index without adding a record. The second attempt is then in parts.
+    // The append may be refused although no record has its index, because a delayed first part of an earlier write has
+    // taken the place. The store then knows that there are parts, so a second attempt is in parts, and follows it.
     if (!(await store.append(next)) && (await store.read(next.index)).length === 0) await store.append(next)
     const added = await store.read(next.index)
     if (added.length === 0)
@@ -85,7 +87,8 @@ export async function sideInStore(block: Block, given: Store): Promise<Side> {
       else if (end?.index === lastIndex()) await append(sealEvents(end, '[]'))
     },
     finish: async () => {
-      // Each poll of a server repeats the last record, so that one must be small.
+      // Each poll of a server fetches the last record again. So an empty record follows the large snapshot. If this
+      // append is refused, another record follows the snapshot already.
       if (end?.snapshotIndex === lastIndex()) await store.append(sealEvents(end, '[]'))
     },
   }

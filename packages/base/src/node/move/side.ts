@@ -13,9 +13,9 @@ export interface Content {
 
 /** The source or the target of one block in a move. A write that loses a race only updates `status`. */
 export interface Side {
-  /** Release 0.12 could not read the JSON of a larger snapshot. */
+  /** The size limit for the JSON of a snapshot. Release 0.12 could not read a larger one. */
   readonly maxSnapshotBytes: number
-  /** What the storage had at the last read or write. */
+  /** What the storage had at the last read or write: a marker, nothing (`empty`), or a state that opens (`live`). */
   readonly status: () => MoveMarker | { readonly kind: 'empty' | 'live' }
   /** Updates `status`, if other processes can write the storage. */
   readonly refresh?: () => Promise<void>
@@ -24,8 +24,14 @@ export interface Side {
   readonly mark: (marker: MoveMarker) => Promise<void>
   /** Puts a state in the place of the marker, in one atomic step. */
   readonly fill: (events: readonly unknown[], id: string) => Promise<void>
-  /** Takes the next index, so that a delayed write cannot change `status`. In a live state, it must follow `read`. */
+  /**
+   * Only in a store: writes a record that changes nothing. It takes the next index, so that a delayed write cannot
+   * change `status`. In a live state, it must follow `read`.
+   */
   readonly fence?: () => Promise<void>
-  /** Completes a fill, also that of an earlier call. It must follow `read`. */
+  /**
+   * Only in a store: adds a small record after the snapshot of a `fill`, also of an earlier call. It must follow
+   * `read`.
+   */
   readonly finish?: () => Promise<void>
 }

@@ -20,7 +20,10 @@ function check(isTrue: boolean, rule: string): void {
   if (!isTrue) throw new Error(`checkStore: ${rule}`)
 }
 
-/** The record is a view into a larger buffer, and it has each byte value. */
+/**
+ * Returns a test record with each byte value. It is a view into a larger buffer, so a store that writes the whole
+ * buffer fails.
+ */
 const sample = (seed: number, length = 300): Uint8Array =>
   Uint8Array.from({ length: length + 2 }, (_, at) => (seed + at) % 256).subarray(1, -1)
 
@@ -68,6 +71,7 @@ async function checkSequence({ stores: [store, other], name }: Subject): Promise
   }
   for (const index of [0, 11]) await expectAppend(other, name, index, sample(99), 'append must refuse a used index')
   await expectAppend(other, name, 13, sample(99), 'append must refuse an index that leaves a gap')
+  // A second name begins with the first one. Its record must not appear in the reads below.
   await expectAppend(other, `${name}.b`, 0, sample(99))
   for (const from of [0, 9, 12])
     await expectRead(
@@ -83,6 +87,7 @@ async function checkLargeRecords({ stores: [store, other], name }: Subject): Pro
   const records = Array.from({ length: 4 }, (_, index) => sample(index, LARGE_BYTES))
   for (const [index, record] of records.entries()) await expectAppend(store, name, index, record)
   await expectRead(other, name, 0, records, 'read must give all records, also if the database answers in pages')
+  // This only cleans up. A small record comes last, so that the large ones can be trimmed.
   await expectAppend(store, name, records.length, sample(0))
   await store.trim?.(name, records.length)
 }
@@ -101,6 +106,7 @@ async function checkTrim({ stores: [store, other], name }: Subject): Promise<voi
   const records = [0, 1, 2].map((index) => sample(index))
   for (const each of [name, `${name}.b`])
     for (const [index, record] of records.entries()) await expectAppend(store, each, index, record)
+  // A repeated trim, and a later one with a lower index, must change nothing.
   for (const before of [2, 2, 1]) await store.trim(name, before)
   const indexes = (await other.read(name, 0)).map(({ index }) => index)
   check(indexes.join() === '2', 'trim must delete exactly the records before the index')

@@ -1,4 +1,5 @@
-// Drivers and ORMs are known only by their shapes, so none of them is a dependency.
+// Recognizes the library behind a handle, which is the pool, client or ORM object that a host gives to a ready-made
+// store. Drivers and ORMs are known only by their shapes, so none of them is a dependency.
 
 type Method = (...given: never) => unknown
 
@@ -56,7 +57,7 @@ export const hasMethod = (handle: unknown, name: string): boolean => typeof memb
  */
 const OF_ONE_CONNECTION = ['beginTransaction', 'escapeLiteral', 'release', 'rollback', 'savepoint']
 
-/** The host's rollback would take back a record that was acknowledged. */
+/** Refuses a single connection or a transaction. The host's rollback there would undo an acknowledged record. */
 function refuseOneConnection(call: string, handle: unknown): void {
   const isTransaction = memberOf(handle, 'isTransaction') === true || memberOf(handle, 'queryRunner') !== undefined
   if (isTransaction || OF_ONE_CONNECTION.some((name) => hasMethod(handle, name)))
@@ -96,7 +97,8 @@ export function recognizeServer(call: string, given: unknown): SqlDatabase {
 }
 
 /**
- * The package `sqlite3` has `parallelize`. A statement on its connection would join an open transaction of the host.
+ * Whether this is a database of `node:sqlite` or `better-sqlite3`. The package `sqlite3`, which has `parallelize`, is
+ * excluded, because a statement on its connection would join an open transaction of the host.
  */
 const isSynchronousSqlite = (handle: unknown): boolean =>
   hasMethod(handle, 'prepare') && hasMethod(handle, 'exec') && !hasMethod(handle, 'parallelize')
@@ -108,7 +110,7 @@ export function recognizeSqlite(given: unknown): SqlDatabase {
       return { library: 'sqlite-file', handle: given }
     throw new TypeError('sqliteStore: a path needs Node 22.13 or newer; give a database of better-sqlite3')
   }
-  // A database of `node:sqlite` has `isTransaction`, and throws for it while it is closed.
+  // A database of `node:sqlite` skips `unwrap`, which reads `isTransaction`. That getter throws on a closed database.
   const handle = isSynchronousSqlite(given) ? given : unwrap('sqliteStore', given)
   if (isSynchronousSqlite(handle)) return { library: 'sqlite', handle }
   if (isKnex(handle)) {

@@ -7,6 +7,8 @@ import { type Findings, IS_REPLICA, withServerChecks } from './server-checks.ts'
 import type { StoredRecord } from './store.ts'
 import type { ReadyStore } from './store-options.ts'
 
+// The table defines both kinds of documents. The first kind is the head.
+
 // Table (records in MongoDB):
 // - MongoDB, the newest record | `{ _id: NAME, first, index, record }` in the collection `block_records`. The records
 //   before `first` are trimmed
@@ -47,6 +49,7 @@ const DURABLE = {
   readConcern: { level: 'majority' },
   writeConcern: { w: 'majority', journal: true },
 }
+/** With these settings, a write waits until one server has flushed its journal. */
 const JOURNALED = { writeConcern: { w: 1, journal: true } }
 /** The host's client may have other settings for the form of documents. */
 const PLAIN_VALUES = { raw: false, promoteValues: true }
@@ -58,6 +61,7 @@ const LINEARIZABLE = { readConcern: { level: 'linearizable' }, maxTimeMS: 30_000
 const DUPLICATE_KEY = '11000'
 const UNAUTHORIZED = '13'
 
+/** The index has leading zeros, so that the ids of one name sort in the order of their indexes. */
 const idOf = (name: string, index: number): string => `${name}/${String(index).padStart(16, '0')}`
 
 const between = (name: string, from: number, end: number): object => ({
@@ -79,7 +83,7 @@ const unlessDuplicate = async (write: Promise<unknown>): Promise<boolean> =>
     },
   )
 
-/** A user with the role `read` cannot flush. */
+/** Ignores the refusal that a user with only the role `read` gets for a flush, which is a write. */
 function unlessUnauthorized(error: unknown): void {
   if (reasonOf(error).code !== UNAUTHORIZED) throw error
 }
@@ -122,7 +126,8 @@ function storeIn(documents: Collection, findHead: (name: string, from: number) =
       const copy = { index: last.index, record: head.record }
       await unlessDuplicate(documents.replaceOne({ _id: idOf(name, last.index) }, copy, { upsert: true }))
       if ((await documents.updateOne(last, { $set: { index, record } })).matchedCount === 1) return true
-      // A slow loser may have copied a record that is trimmed.
+      // Another append has won. The copy above may have brought back a record that was trimmed meanwhile, so all
+      // trimmed records are deleted again.
       await documents.deleteMany(between(name, 0, (await documents.findOne({ _id: name }))?.first ?? 0))
       return false
     },
@@ -142,8 +147,9 @@ function openInDatabase(db: Database, collectionName: string): ReadyStore {
     isReplicated = setName !== undefined || msg === 'isdbgrid'
     return { unsafe: [], hiding: secondary === true ? IS_REPLICA : undefined }
   }
-  // A single server of MongoDB 8 acknowledges `w: 'majority'` before it has flushed its journal. With `w: 1` it flushes
-  // all earlier writes, also for this update, which changes nothing. That is safe on a server of any kind.
+  // Makes all earlier writes durable. A single server of MongoDB 8 acknowledges `w: 'majority'` before it has flushed
+  // its journal. An update with `JOURNALED` makes it flush, even this one, which changes nothing. That is harmless on a
+  // replica set, so it may also run before `inspect` has answered.
   const flush = async (_id: string): Promise<void> => {
     if (!isReplicated) await documents.updateOne({ _id }, { $max: { first: 0 } }, JOURNALED)
   }
@@ -192,7 +198,7 @@ export function openMongoStore(handle: MongoHandle, prefix: string): ReadyStore 
   // A collection of Mongoose drops the settings for reads and writes. Its `db` is a new one after each `openUri`.
   let opened: { readonly db: Database; readonly store: ReadyStore } | null = null
   const open = async (): Promise<ReadyStore> => {
-    // Mongoose holds this query back until it has connected, or fails it.
+    // This query only waits for the connection: Mongoose holds it back until it has connected, or fails it.
     if (given.db === undefined)
       await (given.collection(collectionName as never, {} as never) as Collection).findOne({ _id: '' })
     const db = given.db ?? given

@@ -23,6 +23,7 @@ function checkPlace(name: string, index: number): void {
   if (!Number.isSafeInteger(index) || index < 0) throw new TypeError('store: the index is not valid; give 0 or more')
 }
 
+/** Returns a store whose first call imports the code of the stores, and calls `open`. */
 function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engines) => ReadyStore): ReadyStore {
   if (pollMs !== undefined && !isPollMs(pollMs)) throw new RangeError(`pollMs must be ${describePollMs()}`)
   let opened: ReadyStore | null = null
@@ -35,6 +36,7 @@ function loadOnFirstCall({ pollMs }: StoreOptions, open: (engines: typeof Engine
   return {
     read: async (name, from) => await (await load(name, from)).read(name, from),
     append: async (name, index, record) => {
+      // The copy is made before the first `await`, because the caller may change its bytes afterwards.
       const own = copyBytes(record)
       return await (await load(name, index)).append(name, index, own)
     },
@@ -116,6 +118,8 @@ function storeInMemory(handle: object, prefix: string): ReadyStore {
  */
 export function sqliteStore(database: SqliteHandle, options: SqlStoreOptions = {}): ReadyStore {
   if (!isSequelizeInMemory(database)) return sqlStore('sqlite', recognizeSqlite(database), options)
+  // Sequelize has only one connection to a database in memory, so the host's rollback would undo our writes. Such a
+  // database ends with the process anyway, so a store in memory replaces it.
   const store = storeInMemory(database, readSqlPrefix('sqliteStore', options))
   return loadOnFirstCall(options, () => store)
 }

@@ -23,8 +23,10 @@ export const warnNotDurable = (call: string, remedies: readonly string[]): void 
   })
 
 /**
- * Warns of unsafe settings, after the first call that succeeds. No call waits for that. A read that lacks a known record
- * looks like a rollback, which ends a manager or block. So that read fails instead, if the server only hides the record.
+ * Warns of unsafe settings, after the first call that succeeds. No call waits for that.
+ *
+ * It also checks each read that lacks a known record. To a manager or block, that looks like a rollback, after which it
+ * stops for good. If the server only hides the record, as a lagging replica does, the read fails with that reason.
  *
  * @param inspect - May fail or never end, because a hosted server can refuse the question.
  */

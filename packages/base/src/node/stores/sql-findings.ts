@@ -10,7 +10,10 @@ import { query, type Statement, type Statements, splitPrefix, type Writes } from
 import { isLostConnection } from './sql-tables.ts'
 import { quotePrefix, type SqlDialect } from './store-tables.ts'
 
-/** For each text, the rest of a query that has a row if the text applies. */
+/**
+ * The questions to a server. Each key is the text of a finding. Its value is what follows `SELECT …` in a query that
+ * has a row if the finding applies.
+ */
 type Questions = Readonly<Record<keyof Findings, Readonly<Record<string, string>>>>
 
 function askPostgres(prefix: string): Questions {
@@ -70,6 +73,7 @@ export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix:
   const questions = Object.entries({ ...unsafe, ...hiding })
   // Each question that applies gives one row with its own number.
   const union = questions.map(([, rest], at) => `SELECT 'finding ${at}' AS found ${rest}`).join(' UNION ALL ')
+  // The limit is never reached. It overrides a host's `sql_select_limit`, which MySQL applies to a query without one.
   const found = valuesIn(await run(query(`${union} LIMIT 100`)))
   const texts = questions.flatMap(([text], at) => (found.includes(`finding ${at}`) ? [text] : []))
   return { unsafe: texts.filter((text) => text in unsafe), hiding: texts.find((text) => text in hiding) }
@@ -119,8 +123,12 @@ export async function explainSqliteFailure(run: RunStatement, prefix: string, er
 }
 
 /**
- * Returns a function that chooses the statements for a write. It asks the server beforehand, because the host's `query`
- * may hide why a write has failed. Without an answer, as from an emulation of PostgreSQL, it asks again for the next write.
+ * Returns a function that chooses the statements for a write. In PostgreSQL, the durable ones turn on
+ * `synchronous_commit` for themselves, which a role may be forbidden to do. The plain ones are used then, with a
+ * warning.
+ *
+ * The function asks the server beforehand, because the host's `query` may hide why a write has failed. Without an
+ * answer, as from an emulation of PostgreSQL, it asks again for the next write.
  */
 export function createWriteChooser(run: RunStatement, statements: Statements): () => Promise<Writes> {
   const { durable } = statements
@@ -153,7 +161,8 @@ export function createWriteChooser(run: RunStatement, statements: Statements): (
  */
 export async function warnOfOtherSchemas(run: RunStatement, prefix: string): Promise<void> {
   const { schema, start } = splitPrefix(prefix)
-  // One snapshot has both tables, also while another process creates them.
+  // `place` is the position of a schema in the search path, or null if it is not there. A single query sees all schemas
+  // at one moment, also while another process creates the table.
   const sql = `WITH tables AS (SELECT nspname, array_position(current_schemas(false), nspname) AS place
       FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relname = '${start}block_records')
     SELECT 'the schema ' || nspname AS found FROM tables WHERE ${

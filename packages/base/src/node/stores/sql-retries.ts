@@ -23,6 +23,7 @@ export function isBusy(error: unknown): boolean {
   return BUSY_CODES.test(code) || BUSY_MESSAGES.test(message)
 }
 
+/** Runs a statement, and repeats it after growing pauses while the database is busy, for `BUSY_MS` at most. */
 export async function runPatiently(runOnce: RunStatement, statement: Statement): Promise<unknown> {
   const began = performance.now()
   for (let pauseMs = 2; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
@@ -36,10 +37,12 @@ export async function runPatiently(runOnce: RunStatement, statement: Statement):
 }
 
 /**
- * Callers give up on a statement that waits for a lock on the table, and send it again. Each copy would hold a
- * connection, until the host's pool is empty. So while an overdue copy waits for a lock, a statement waits without one.
+ * Keeps the copies of a blocked statement from using up the host's pool. Callers give up on a statement that waits for
+ * a lock on the table, and send it again. Each copy would hold a connection. So while an overdue copy waits for a lock,
+ * a further copy waits in this function, where it needs no connection.
  *
- * @param findLockWait - Returns a row in that case. Otherwise the overdue copies are on lost connections.
+ * @param findLockWait - Returns a row if a statement waits for such a lock. If none does, the overdue copies are on
+ * lost connections.
  */
 export function withoutPileUp(runOnce: RunStatement, findLockWait: Statement): RunStatement {
   const running = new Set<{ readonly sql: string; readonly began: number }>()

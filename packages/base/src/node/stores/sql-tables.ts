@@ -7,9 +7,11 @@ import type { Statements } from './sql-statements.ts'
 
 const MISSING_TABLE = /42P01|NO_SUCH_TABLE|no such table|(?:relation|table) .*(?:not|n't) exist/i
 const MISSING_SCHEMA = /ER_BAD_DB_ERROR|Unknown database/
-/** PostgreSQL has the table or the schema. The role may still have the rights for the statement of its call. */
+/**
+ * PostgreSQL has denied the probe, so the table or its schema exists. The role may still be allowed the real statement.
+ */
 const NOT_PERMITTED = /^42501 /
-/** The code of a server. A host's own code or message does not count. */
+/** Any error code of a database server. A host's own code or message does not count. */
 const OTHER_FAILURE = /^(?:\d\d[\dA-Z]{3}|ER_\w+|SQLITE_\w+) /
 /** The code of a server, a driver or the network, or a message for which `pg` or Knex has no code. */
 const LOST_CONNECTION =
@@ -27,7 +29,8 @@ export async function lacksTables(run: RunStatement, { probe }: Statements): Pro
       if (hasReason(error, MISSING_TABLE) || hasReason(error, MISSING_SCHEMA)) return true
       if (hasReason(error, NOT_PERMITTED)) return false
       if (isBusy(error) || (isRetry && (hasReason(error, OTHER_FAILURE) || isLostConnection(error)))) throw error
-      // The host's function `query` may replace each error by one of its own.
+      // After the retry, an error of an unknown form counts as a missing table. The host's function `query` may replace
+      // each error by one of its own.
       if (isRetry) return true
     }
 }

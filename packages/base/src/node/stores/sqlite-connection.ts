@@ -28,14 +28,18 @@ const pragmasFor = (schema: string): Record<string, number> => ({
 /** The prefix of a store may name an attached database, which has its own file and settings. */
 const schemaOf = ({ sql }: Statement): string => /\b(\w+)\.\w*block_records/.exec(sql)?.[1] ?? 'main'
 
-/** Only the garbage collector frees a prepared statement, and it does not see how much native memory that holds. */
+/**
+ * The prepared statements of each connection, by their SQL. They are reused, because only the garbage collector frees
+ * one, and it does not see how much native memory that holds.
+ */
 const preparedOf = new WeakMap<SqliteConnection, Map<string, Prepared>>()
 
 function runPrepared(db: SqliteConnection, { sql, values, returnsRows }: Statement): unknown {
   const cache = preparedOf.get(db) ?? new Map<string, Prepared>()
   const cached = cache.get(sql)
   const prepared = cached ?? db.prepare(sql)
-  // The databases of the drivers have `open`. A host's own adapter may lead to another database at each call.
+  // Only the database of a driver, which has `open`, gets a cache. A host's own adapter may lead to another database at
+  // each call.
   if ('open' in db) preparedOf.set(db, cache.set(sql, prepared))
   try {
     prepared.setReturnArrays?.(false)
@@ -65,7 +69,10 @@ function meetsOpenStatement(db: SqliteConnection, sql: string): boolean {
   }
 }
 
-/** Reads through a second connection where an iterator pins a snapshot, which may lack an eviction. */
+/**
+ * Reads the newest records while the host has an open iterator. In WAL mode, that iterator keeps its connection on an
+ * old view of the database, which may lack an eviction. So the read then uses a second connection.
+ */
 function readNewest(db: SqliteConnection, statement: Statement): unknown {
   const schema = schemaOf(statement)
   const databases = runPrepared(db, query('PRAGMA database_list')) as readonly Record<'file' | 'name', string>[]
@@ -75,6 +82,7 @@ function readNewest(db: SqliteConnection, statement: Statement): unknown {
   if (!mayBeStale || !existsSync(file)) return runPrepared(db, statement)
   const fresh = openSqliteFile(file) as SqliteConnection & { readonly close: () => void }
   try {
+    // The second connection has this file as its main database, so the statement must not name the schema.
     return fresh.prepare(statement.sql.replaceAll(` ${schema}.`, ' ')).all(...statement.values)
   } catch (error) {
     // A name without a schema also finds a temporary table, or one in an attached database.
@@ -87,7 +95,10 @@ function readNewest(db: SqliteConnection, statement: Statement): unknown {
 
 const warned = new WeakSet<SqliteConnection>()
 
-/** An open `iterate()` of `node:sqlite` is an implicit transaction. The host may await the store inside its loop. */
+/**
+ * Runs a statement while the host has an open `iterate()` of `node:sqlite`, which is an implicit transaction. The
+ * statement cannot wait for its end, because the host may await the store inside its loop.
+ */
 function runBesideIterator(db: SqliteConnection, statement: Statement): unknown {
   const isRead = /^\s*SELECT/.test(statement.sql)
   // Only a statement that writes prevents a savepoint. It holds the write lock, so each read is current.

@@ -1,4 +1,5 @@
-// This folder is loaded on demand. It imports only types from outside, so that its bundle shares no file with others.
+// The code of the ready-made stores. `ready-stores.ts` imports this file at the first call of a store, so that a host
+// without such a store never loads it.
 export { withPlainErrors } from './database-errors.ts'
 export { openMongoStore } from './mongo-store.ts'
 export { openRedisStore } from './redis-store.ts'

@@ -25,7 +25,10 @@ const RESERVED_WORDS = `all analyse analyze and any array as asc asymmetric auth
   references returning right select session_user similar some symmetric system_user table tablesample then to trailing
   true union unique user using variadic verbose when where window with`
 
-/** Returns the prefix as a statement needs it. Any other schema stays without quotes, as in earlier migrations. */
+/**
+ * Returns the prefix as a statement needs it. Only a schema that is a reserved word of PostgreSQL gets quotes. Any
+ * other schema stays without them, as in earlier migrations.
+ */
 export const quotePrefix = (dialect: SqlDialect, prefix: string): string =>
   prefix.replace(/^\w+(?=\.)/, (schema) =>
     dialect === 'postgres' && RESERVED_WORDS.split(/\s+/).includes(schema) ? `"${schema}"` : schema,

@@ -39,7 +39,7 @@ export interface ListKey {
   readonly chain: string
 }
 
-/** The times and numbers of a CA. The numbers only rise. */
+/** The times and numbers that the event `counters-raised` stores. The two sequence numbers only rise. */
 interface Counters {
   /** By how much the clock has been ahead of the trusted time, at least, and since when. Release 0.7 ignores it. */
   readonly lead: { readonly ms: number; readonly since: number } | null
@@ -61,7 +61,10 @@ export interface CertificateIssued {
   /** The summary of the request: the hash of the public key, and the wanted lifetime. */
   readonly request?: string
   readonly chain?: string
-  /** These two count only in the first event of a node. Release 0.8 ignores them, and its snapshot drops them. */
+  /**
+   * The token and the time of the node's join. Both count only in the first event of a node. Release 0.8 ignores them,
+   * and its snapshot drops them.
+   */
   readonly tokenId?: string
   readonly admittedAt?: number
 }
@@ -114,7 +117,7 @@ export interface CaTimes {
   readonly trustedTime: number
 }
 
-/** The call lets a host's bundler leave the deciders out of a worker. */
+/** The state before the first event. The pure call lets a host's bundler leave the deciders out of a worker. */
 export const NO_CA: CaState = /* @__PURE__ */ (() => ({
   authority: clusterAuthority.initial,
   roots: [],
@@ -131,13 +134,17 @@ export const NO_CA: CaState = /* @__PURE__ */ (() => ({
 /** `openCa` refuses a state without a root, so the authority is founded. */
 export const authorityOf = ({ authority }: CaState): FoundedAuthority => authority as FoundedAuthority
 
-/** Whether a certificate had expired already when a renewal evicted it. Release 0.7 adds those after an outage. */
+/**
+ * Whether an eviction is needless, because its certificate had expired already when a renewal evicted it. Release 0.7
+ * adds such evictions after an outage. An event with `dropsNeedless` removes them from the book.
+ */
 export const isNeedless = ({ reason, at, until }: Eviction): boolean =>
   reason === 'superseded' && until - EVICTION_MARGIN_MS < at
 
 /** Applies an event of the membership, and evicts the certificates that the event withdraws. */
 function withMembership(state: CaState, event: MembershipEvent, at: number): CaState {
-  // An eviction lasts a margin beyond its certificate. A certificate that has already expired needs none.
+  // An eviction lasts a margin beyond its certificate, so `until` minus that margin is the certificate's expiry. A
+  // certificate that has already expired needs no eviction.
   const withdrawals = evictionsFrom(state.members, event, at).filter(
     ({ until }) => until - EVICTION_MARGIN_MS >= state.storedTime,
   )
@@ -160,6 +167,7 @@ function withRotationEvent(state: CaState, event: RotationEvent): CaState {
   const nextState = { ...state, authority: clusterAuthority.evolve(state.authority, event) }
   if (event.type === 'rotation-started') return { ...nextState, listNumber: state.listNumber + 1 }
   if (event.type !== 'rotation-finished') return nextState
+  // The old root becomes a former one. The key that has signed the lists under it, if there is one, is dropped too.
   const formerRoots = [...state.formerRoots, authorityOf(state).roots[0].certificate]
   return { ...nextState, roots: state.roots.slice(1), formerRoots, listKey: null, listNumber: state.listNumber + 1 }
 }

@@ -42,12 +42,17 @@ function checkRequester(state: CaState, requester: Requester, csr: Csr, times: C
   const { role } = knownNode(state.members, requester.nodeId)
   // Only a peer has a serial number. The identity of this process needs no proof.
   if ('serial' in requester) checkExposedPeer(state, requester, csr, times)
-  // `peerOf()` admits a certificate that a change of role has withdrawn, so that its node can renew.
+  // The TLS layer admits a certificate that a change of role has withdrawn, so that its node can renew. So the role is
+  // compared here.
   if (role !== requester.role)
     throw new IdentityError('PEER_WRONG_ROLE', 'the role of this node has changed; renew its certificate first')
 }
 
-/** A node's chain has the cross-signed root until its next renewal. Clients with the old root get that time too. */
+/**
+ * Returns the PEM that follows a host certificate in its chain. During a rotation, that is the cross-signed root. After
+ * the rotation, a node's own chain keeps that root until its next renewal. Its host certificates get it for as long, so
+ * that clients with only the old root have that time too.
+ */
 function crossSignedFor(state: CaState, requester?: Requester): string {
   const chain = (requester && knownNode(state.members, requester.nodeId).certificate) ?? ''
   const ofRunningRotation = targetOf(state)?.crossSigned
@@ -61,7 +66,7 @@ export function createHostSigning(
   options: Pick<CaOptions, 'hosts' | 'rsa'>,
   emit: Emit | undefined,
 ): HostSigning {
-  /** The certificate ends with the root and at `endsBy` at the latest, but has at least the shortest lifetime. */
+  /** The certificate lasts no longer than the root, or than `endsBy`. But it always gets the minimum lifetime. */
   const issue = async (state: CaState, csr: Csr, grant: HostGrant, endsBy = Infinity): Promise<Certificate> => {
     const { local } = await issuers.forRoot(state, issuingRootOf(state))
     if (local === null)
@@ -77,7 +82,8 @@ export function createHostSigning(
     grant: HostGrant,
     requester?: Requester,
   ): Promise<string> => {
-    // The expiry of the node comes from its certificate, because the one in a restored record may be over.
+    // A node's host certificate ends with the certificate that the node has shown. The CA's record is not used for
+    // that, because after a restore it may name an older certificate that has expired.
     const { pem, serial, notAfter } = await issue(stateBeforeSigning, csr, grant, requester?.notAfter)
     // The option `hosts` and a key service take time. After an eviction, a change of role or a rotation in that time,
     // the certificate never leaves this function.
