@@ -1,5 +1,7 @@
 // A log stops for good after a failed write. This file lets its owner replace it with a new opening, once the disk
 // works again. A new opening with fewer entries is refused, because those entries were acknowledged.
+//
+// An opening is one result of `openLog`. While the disk is full, an opening that only reads can take its place.
 
 import { open, rm } from 'node:fs/promises'
 import { asError } from '@leastwise/base'
@@ -17,6 +19,7 @@ const TEST_WRITE_BYTES = 131_072
 export interface ReopenableLogOptions {
   /** Returns the options for reading the log, with the key wrapper that is current. */
   readonly options: () => LogOptions
+  /** `isFirst` is true at the start, when the log may still have to be created. */
   readonly openForWriting: (isFirst: boolean) => Promise<SealedLog>
   /** If true, a log on a full disk is opened for reading. */
   readonly mayOpenForReading: boolean
@@ -38,7 +41,10 @@ const doNothing = (): Promise<void> => Promise.resolve()
 const refuseWrite = (): Promise<never> =>
   Promise.reject(new RaftLogError('DISK_FULL', 'the log is open only for reading; make room on its disk'))
 
-/** Even the lock file needs room. The caller keeps a second process out of the directory. */
+/**
+ * Returns the log's files in a form that writes nothing. It takes no lock, because even the lock file needs room. So
+ * the caller must keep a second process out of the directory.
+ */
 function createReadOnlyFiles(directory: string): LogFiles {
   const { enter, list, open } = nodeFiles(directory)
   return {
@@ -55,8 +61,8 @@ function createReadOnlyFiles(directory: string): LogFiles {
 }
 
 /**
- * Verifies the log against its rollback anchor, the outside record of how far the log has come. The anchor does not
- * move, because the newest entries may not be durable.
+ * Opens the log without any write. The log is still verified against its rollback anchor, the outside record of how far
+ * it has come. The anchor does not move, because the newest entries may not be durable.
  */
 const openForReading = async ({ anchoring, keys, ...options }: LogOptions): Promise<SealedLog> =>
   await openLog({
@@ -72,7 +78,7 @@ const openForReading = async ({ anchoring, keys, ...options }: LogOptions): Prom
         }),
   })
 
-/** The bytes are random, because a file system may compress zeros. */
+/** Tests that the disk has room. The bytes are random, because a file system may compress zeros. */
 async function writeAndRemove(path: string): Promise<void> {
   await rm(path, { force: true })
   const file = await open(path, 'wx', 0o600)

@@ -1,4 +1,7 @@
 // Warns of the worker's files that a program can reach. They stay visible, because the program may need them.
+//
+// `cwd`, `share` and `hide` are options of `task.start`: the program's working directory, the further directories that
+// it may use, and the paths that it must not see. Each `problem` completes "the programs of tasks can ...".
 
 import { accessSync, constants, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -62,9 +65,11 @@ export function warnOfExposedFiles(
   { hide, share, cwd }: Required<Pick<IsolationRequest, 'cwd' | 'hide' | 'share'>>,
   isRoot: boolean,
 ): void {
+  // `shared[0]` is the real path of `cwd`.
   const shared = realPathsOf([cwd, ...share])
   warnOf(
     'read this file once it is replaced, and new files beside it; hide its directory',
+    // SQLite keeps further files with these suffixes beside a database.
     hide.flatMap((path) => [path, ...SIDE_SUFFIXES.map((suffix) => path + suffix)]),
     (real) =>
       statSync(real).isFile() &&

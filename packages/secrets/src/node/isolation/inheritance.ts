@@ -1,5 +1,8 @@
 // Keeps a task's program from inheriting what the worker has: open files, the kernel's keyring, and the right to gain
 // privileges.
+//
+// A plan is the task's command line, as `planIsolation` has made it for one level of isolation. At level `namespace`,
+// the task has its own namespaces. At `uid`, it has only its own user, and at `directory` it has neither.
 
 import type { StdioOptions } from 'node:child_process'
 import { accessSync, closeSync, constants, existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
@@ -48,7 +51,7 @@ export function withoutInheritedFiles<Result>(
   const inherited = openToChildren()
   if (inherited.length === 0) return start(givenStdio)
   const streams = typeof givenStdio === 'string' ? [givenStdio, givenStdio, givenStdio] : [...givenStdio]
-  // Deno cannot pass one descriptor in two places.
+  // `/dev/null` is opened once for each place, because Deno cannot pass one descriptor in two places.
   const opened: number[] = []
   try {
     for (const descriptor of inherited) {
@@ -77,9 +80,9 @@ const KEYCTL: Readonly<Partial<Record<string, number>>> = {
   x64: 250,
 }
 /**
- * A Perl script that joins a new, empty session keyring, and then executes the task. It ignores EPERM and ENOSYS: they
- * mean that keyrings are forbidden, and then the task cannot use them either. No program that is on every machine can
- * do this, and Perl is more common than keyctl(1).
+ * A Perl script that joins a new, empty session keyring (operation 1 of keyctl), and then executes the task. It ignores
+ * EPERM (1) and ENOSYS (38): they mean that keyrings are forbidden, and then the task cannot use them either. No
+ * program that is on every machine can do this, and Perl is more common than keyctl(1).
  */
 const FRESH_KEYRING =
   'my $call = shift; syscall($call, 1, 0) < 0 && $! != 1 && $! != 38 && die "no keyring for the task: $!\\n"; exec { $ARGV[0] } @ARGV; exit 127'
@@ -118,9 +121,13 @@ export interface Launch {
  */
 const exitIfOrphaned = (): string => `[ "$PPID" = ${process.pid} ] || exit 1`
 
+/** Whether this machine's `setpriv` lacks `--pdeathsig`. It is tested at the first use. */
 let isLimited: boolean | undefined
 
-/** The `setpriv` of BusyBox, and of util-linux before 2.33, lacks `--pdeathsig`. Only level `directory` does without. */
+/**
+ * Returns the options of `setpriv` for a task. The `setpriv` of BusyBox, and of util-linux before 2.33, lacks
+ * `--pdeathsig`. Only level `directory` starts a task without that option.
+ */
 function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] {
   const deathSignal = ['--pdeathsig', 'KILL']
   if (level === 'directory' && (isLimited ??= lacksOption(setpriv, deathSignal))) return ['--no-new-privs']
@@ -140,7 +147,8 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
   const sh = findProgram('sh')
   if (plan.level === 'namespace') {
     const words = [...plan.args]
-    // A host may have changed the plan. Its own program could fork, and further options belong to `setpriv`.
+    // A host may have changed the plan, and then it gets no check for a dead worker. Behind a program that forks, the
+    // check would see the wrong parent. Before a further option, it would cut that option off from `setpriv`.
     const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
     // The check for a dead worker goes directly after `--pdeathsig KILL`.
     if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')

@@ -1,4 +1,5 @@
-// Explains a failed probe. Versions and settings only choose the message: the probe alone decides what works.
+// Says what to change on a machine that cannot isolate tasks. A probe has found that out before, by starting a small
+// task. The versions and settings that this file reads only choose the message.
 
 import { existsSync, readFileSync } from 'node:fs'
 import { findProgram, lacksOption } from '../system-programs.ts'
@@ -14,9 +15,13 @@ function readSetting(path: string): string | null {
 const isContainer = (): boolean =>
   ['/.dockerenv', '/run/.containerenv'].some(existsSync) || 'KUBERNETES_SERVICE_HOST' in process.env
 
+/** The mode 2 of seccomp means that a filter is installed. */
 const hasSystemCallFilter = (): boolean => /^Seccomp:\s*2$/m.test(readSetting('self/status') ?? '')
 
-/** The programs of each user, with the newest option that they need. Level `uid` is enough for root. */
+/**
+ * The programs that isolation needs, each with the newest option that it must know. Root needs fewer, because it can
+ * give each task its own user, and so needs no namespaces.
+ */
 const FOR_ROOT = { sh: [], setpriv: ['--pdeathsig', 'KILL'] }
 const FOR_OTHERS = { ...FOR_ROOT, unshare: ['--keep-caps'], mount: [], pivot_root: [], find: [] }
 
@@ -54,6 +59,7 @@ function remedyForRoot(): string {
   return `give root the capabilities CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID and SETUID${how}, and let each user enter the directory of the tmpfs`
 }
 
+/** Lists the likely causes when none of `SETTINGS` forbids user namespaces. */
 function remedyWithoutSetting(): string {
   const mounts = readSetting('self/mountinfo') ?? ''
   // The kernel refuses a new /proc while a part of the present one is covered. Each container covers such parts too.

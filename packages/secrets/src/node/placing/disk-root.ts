@@ -50,8 +50,11 @@ function newRootPath(tmpfs: string | undefined): string {
 
 async function openRoot({ tmpfs, reach }: ProcessRootOptions): Promise<FileRoot> {
   const path = newRootPath(tmpfs)
+  // This creates the directory if it is missing, and throws unless it is private. Mode 0711 lets a task with another
+  // user open a path that it knows.
   const prove = (): void => provePrivate(path, reach === 'tasks' ? 0o711 : 0o700)
   prove()
+  // The files are on the disk anyway, so they count as swappable. `tieToProcess` has them wiped when this process ends.
   const root = await tieToProcess({ ...openDiskMount(path), swappable: true }, prove)
   if (!hasWarned)
     emitWarning(

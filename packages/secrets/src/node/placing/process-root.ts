@@ -1,5 +1,8 @@
 // Secret files must not outlive their process, even after SIGKILL. So a shell waits for the end of this process, and
 // then wipes its directory. If the shell is killed too, the next process finds and wipes the directory.
+//
+// That directory is called a root. A mount is the object that writes and wipes the files in it. The process listens on
+// a socket beside its root, so that other processes can tell whether it still lives.
 
 import { randomBytes } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
@@ -85,6 +88,7 @@ export function startWiper(root: string): () => void {
 
 /** Arranges that a shell or a later process wipes a root. Returns a function that cancels both. */
 async function wipeAfterExit(root: string): Promise<() => void> {
+  // Besides wiping the roots of dead processes, this call opens the socket that marks `root` as in use.
   const unmark = await wipeAbandonedRoots(root, () => undefined)
   const cancel = startWiper(root)
   return () => {
@@ -107,6 +111,7 @@ async function openRoot(
   if (fixedName !== undefined) checkTarget(fixedName)
   const where = tmpfs === undefined ? {} : { directory: rootIn(tmpfs, fixedName ?? `leastwise-${name}`) }
   const mount = chooseTmpfs({ name, reach, ...where })
+  // To create the root again, a second mount is opened and closed at once. Its opening creates and verifies the root.
   return await tieToProcess(mount, () => openTmpfsMount(mount.root, { reach })[Symbol.dispose]())
 }
 

@@ -1,4 +1,7 @@
 // Finds out which levels of isolation work on this machine, by trying each with a small task.
+//
+// In this file, `root` says whether the worker is the superuser, but `mount.root` is the directory with the files of
+// all tasks. `runSecrets` says whether a task sees its files at `/run/secrets`.
 
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -53,6 +56,7 @@ async function attempt(
       [probeName, first],
       [other, second],
     ] as const) {
+      // Only the superuser can give files to another user. A null id leaves them to the worker's user.
       const user = root ? taskUser : { uid: null, gid: null }
       const directory = { uid: null, gid: user.gid, mode: root ? 0o550 : 0o500 }
       using value = Secret.copyOf(new TextEncoder().encode('own'))
@@ -110,7 +114,10 @@ export async function probeIsolation(
   return (await probeLevels(mount, signal)).capabilities
 }
 
-/** Does the work of {@link probeIsolation}. `stderr` has the errors of the wrappers in one line. */
+/**
+ * Does the work of {@link probeIsolation}. `stderr` has, in one line, the errors that programs such as `unshare` have
+ * printed during the attempts.
+ */
 export async function probeLevels(
   mount: TmpfsMount,
   signal: AbortSignal,
@@ -123,6 +130,7 @@ export async function probeLevels(
     mount: findProgram('mount'),
     sh: findProgram('sh'),
   }
+  /** `planIsolation` refuses a level that the capabilities lack, so each attempt claims the level that it tests. */
   const assume = (levels: readonly IsolationLevel[], runSecrets: boolean): IsolationCapabilities => ({
     root,
     levels,

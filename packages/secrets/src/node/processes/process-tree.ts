@@ -92,9 +92,10 @@ export function programsOf(processes: Processes, { pid, level }: TaskRoot): read
   if (level !== 'namespace') return trees
   // The started process is `unshare`, and its child is the shell that is process 1 of the namespace.
   const first = trees[0]?.children[0]
-  // The first process of the namespace sets its traps when the mounts are done. Until its child calls exec, that child
-  // has the same traps and the same command line. It then ignores some signals, until `env` has reset them.
+  // That shell runs a script of `isolation-script.ts`, which sets its traps, also on SIGUSR2, when the mounts are done.
   if (first?.handles('SIGUSR2') !== true) return []
+  // Two kinds of child are not the program yet. One has not called exec, and so has the shell's command line and traps.
+  // The other is `env` with the option `RESET_SIGNALS`, which still ignores some signals.
   return first.children.filter(({ words }) => words.join('\0') !== first.words.join('\0') && words[1] !== RESET_SIGNALS)
 }
 

@@ -23,6 +23,7 @@ const HELPERS =
 /** These shells catch a signal only if a script sets a trap. Other shells also catch signals without a trap. */
 const CATCHES_ONLY_FOR_TRAPS = /^-?(?:a|ba|da)?sh$/
 
+/** Returns the name of the program. For an interpreter that runs a tool, it is the name of that tool. */
 function nameOf({ words: [first = '', second = ''] }: TaskProcess): string {
   const name = basename(first)
   const isInterpreter = name === 'busybox' || name === 'perl' || (name === 'node' && second.includes('node_modules/'))
@@ -73,7 +74,8 @@ function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals, paren
       return { receivers: [], unreached: [process] }
     if (reloads(process, signal)) return { receivers: [process], unreached: [] }
     const below = audienceOf(process.children, signal, process)
-    // A shell forks for each command. Until the child calls exec, it has the same handlers as the shell.
+    // A shell forks for each command. Until the child calls exec, it has the shell's command line and handlers. Such a
+    // copy is no real receiver. So this is true if the shell has no real receiver below it.
     const hasOnlyCopies = below.receivers.every(({ words }) => words.join('\0') === process.words.join('\0'))
     if (hasOnlyCopies && isLastResort(process, signal)) return { receivers: [process], unreached: [] }
     const isUnreached = below.receivers.length === 0 && isReader(process)
@@ -111,7 +113,7 @@ const isInWait = (processes: Processes, shell: TaskProcess): boolean =>
  */
 function deferralOf(shell: TaskProcess): (later: TaskProcess) => boolean {
   const known = new Set(shell.children.map(({ pid }) => pid))
-  // The foreground command was started after all background children.
+  // The children are sorted by age. The foreground command is younger than the last background child, if there is one.
   const from = shell.children.findLastIndex((child) => isInBackground(shell, child)) + 1
   const awaited = new Set(shell.children.slice(from).map(({ pid }) => pid))
   return ({ children }) => children.every(({ pid }) => known.has(pid)) && children.some(({ pid }) => awaited.has(pid))

@@ -1,5 +1,8 @@
 // Reads the script of a running shell, to predict what the shell does on a signal. The kernel shows only that a shell
 // catches a signal, and not whether its trap reloads or exits.
+//
+// It also tells whether the shell has started a child in the background. Both answers are guesses from patterns in the
+// text, because the script is not parsed.
 
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -62,6 +65,7 @@ function cleansUp(shell: TaskProcess, action: string): boolean {
   const definition = isFunction ? new RegExp(`\\b${action}\\s*(?:\\(\\))?\\s*\\{[^]*?[;\\s]\\}`) : null
   // If the script does not contain the function's definition, assume that the function cleans up.
   const body = definition === null ? action : (definition.exec(scriptOf(shell))?.[0] ?? 'exit')
+  // A `kill` with SIGHUP (1), SIGUSR1 or SIGUSR2 only passes a reload on, so it does not count.
   return /\bexit\b|\bkill\b(?! +-(?:s +)?(?:SIG)?(?:HUP|USR|1\b))/.test(body)
 }
 
@@ -100,6 +104,7 @@ const wordsOf = (text: string): readonly string[] => text.split(/[\s"':]+/).map(
 function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
   // This removes line continuations, and each `&` that starts no background command, as in `&&` and `2>&1`.
   const script = scriptOf(shell).replace(/\\\n|&&|\|\||[<>]&|&>/g, ' ')
+  // The text also has the shell's own arguments, such as `sh` and `-c`. Those are left out.
   const commands = script.split(/(?<=[\n;&])/).filter((command) => !shell.words.includes(command.trim()))
   const background = commands.filter((command) => command.endsWith('&'))
   if (background.length === 0 || !/\bwait\b/.test(script)) return false
@@ -110,7 +115,9 @@ function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
   )
   // The script starts this program with `&` at least as often as it runs. So each such child is in the background.
   if (naming.length >= shell.children.filter(({ words }) => words[0] === child.words[0]).length) return true
-  // The child's name may differ from its command. It then counts as background only if no foreground command matches.
+  // The child's name may differ from its command. It then counts as background only if the background commands, with
+  // each part of a pipeline, are enough for all children, and no foreground command could be this child. A command that
+  // begins with a variable could be any program.
   const couldFit = (command: string): boolean =>
     /^\s*"?\$/.test(command) || wordsOf(command).some((word) => names.includes(word))
   return (

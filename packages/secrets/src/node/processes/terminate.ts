@@ -1,5 +1,8 @@
 // Stops the processes of a task gracefully. A wrapper, such as a shell or `npm`, would end at SIGTERM before the
 // program below it has finished. So each wrapper is paused, and its programs get the signal first.
+//
+// A `Handle` refers to one process, also if its pid is reused later. It has nothing to do with `handles` of a
+// `TaskProcess`, which says whether the process has a handler for a signal.
 
 import { constants, lstatSync, readlinkSync } from 'node:fs'
 import { parseExitCode, parseProcessStat, showsExitCode } from '../../linux/proc-text.ts'
@@ -87,7 +90,8 @@ async function letRead(stop: Stop, wrapper: Handle, child: Handle): Promise<void
 }
 
 /**
- * A shell opens the pipe of a command substitution on the lowest free descriptor. Its script has a higher descriptor.
+ * The descriptors on which a shell may read the output of `$(program)`. It opens that pipe on the lowest free
+ * descriptor, and keeps its script open on a descriptor above 9.
  */
 const LOW_DESCRIPTORS = [3, 4, 5, 6, 7, 8, 9]
 
@@ -168,6 +172,7 @@ async function terminateSiblings(stop: Stop, trees: readonly TaskProcess[]): Pro
   const awaited = [...first].filter((tree) => hasHandler([tree]))
   await terminateTrees(stop, [...first])
   await until(processes, () => stop.isOver() || !awaited.some(lives))
+  // The other children get a moment to read the remaining output, and to end by themselves. Then it is their turn.
   const others = trees.filter((tree) => !first.has(tree))
   await briefly(stop, DRAIN_LOOKS, () => !others.some(lives))
   if (others.some(lives)) await terminateSiblings(stop, others.filter(lives))
@@ -241,7 +246,8 @@ async function terminateTrees(stop: Stop, trees: readonly TaskProcess[]): Promis
 export async function terminate(processes: Processes, root: TaskRoot, options: TerminateOptions): Promise<void> {
   try {
     let trees: readonly TaskProcess[] = []
-    // A task has no programs while its namespaces are being set up, so this waits for the first one.
+    // A task has no programs while its namespaces are being set up, so this waits for the first one. The read only
+    // tests whether this system lists the children of a process.
     if (processes.read(root.pid, `task/${root.pid}/children`) !== null)
       await until(processes, () => options.isOver() || (trees = programsOf(processes, root)).length > 0)
     if (options.isOver()) return

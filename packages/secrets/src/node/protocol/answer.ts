@@ -11,6 +11,8 @@ import { SecretsError } from '../../errors.ts'
 import { checkId } from '../../limits.ts'
 import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
 
+// The table below lists the fields of that message. A grant assigns a task to a node, and has a random id.
+
 // Table (answer of secrets.assignments):
 // - nodeId | the node that the answer is for. The answer is a JSON object
 // - tag | the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a

@@ -40,6 +40,7 @@ export function readPutArguments(
   checkOption('secrets.put', 'value', value, 'a string or bytes', TYPES)
   // `zones: undefined` is refused, because it would open the secret to each zone.
   const zonesType = 'zones' in Object(options) ? 'a list of zones' : 'a list of zones?'
+  // `checkReach` validates the names of the zones, and returns them sorted and without duplicates.
   const { zones } = checkReach(checkOptions('secrets.put', options, { zones: zonesType }, TYPES))
   checkValueSize(value.length)
   return zones
@@ -54,6 +55,7 @@ export function readGrant(task: Parameters<Secrets['grant']>[0]): WantedGrant {
   explainJobOption(task)
   const { taskId, nodeId, files } = checkOptions('secrets.grant', task, GRANT, TYPES)
   const sortedFiles = Object.entries(files).sort(([a], [b]) => (a < b ? -1 : 1))
+  // This refuses names such as `..data`, which the worker needs for itself in the task's directory.
   checkSetNames(sortedFiles.map(([name]) => ({ name })))
   return { taskId, nodeId, files: sortedFiles }
 }

@@ -35,6 +35,7 @@ export function createDeliveryEvents({ stored, emit }: ServerParts): DeliveryEve
       confirmedHashes.delete(nodeId)
       emitFor('secrets-sent', request, view)
     } else if (isNewReceipt(request, view)) {
+      // `forget` is called when a node loses its last task. An entry that is added after that would stay for ever.
       if (hasTasks(stored.state(), nodeId)) confirmedHashes.set(nodeId, view.hash)
       emitFor('secrets-received', request, view)
     }

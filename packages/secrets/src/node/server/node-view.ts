@@ -2,6 +2,9 @@
 // task allow its zone. It gets only the secrets of those tasks.
 //
 // The result is the node's view. To save time, it is computed from the changes since an earlier one, the base view.
+//
+// The catalogue is the stored state of the secrets and their grants, and `partsOf` returns its maps. A change replaces
+// a map by a new one, so `===` shows that a map is unchanged.
 
 import { checkNoInheritedZone, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/base/node'
@@ -63,6 +66,7 @@ const secretIdsOf = (tasks: readonly GrantedTask[]): ReadonlySet<string> =>
 
 /** Whether a view is still right, apart from the tasks that were granted or released since. */
 function isReusable({ source, tasks, secrets }: NodeView, allSecrets: AllSecrets, zone: string): boolean {
+  // A task that was left out for its zone may be allowed by now. The checks below see only the listed secrets.
   const omitsTasks = tasks.length !== source.grantedTasks.size
   if (omitsTasks || source.zone !== zone) return false
   if (source.allSecrets.deref() === allSecrets) return true
@@ -118,6 +122,7 @@ function listSecrets(
  * @param lastView - Another view of that node. It only saves time: the result is the same without it.
  */
 export function computeView(state: SecretsState, nodeId: string, zone: string, lastView?: NodeView): NodeView {
+  // A secret without zones lacks that field, so this throws if `Object.prototype` is polluted with one.
   checkNoInheritedZone()
   const { secrets: allSecrets, tasksByNode } = partsOf(state.catalogue)
   const grantedTasks: TaskSet = tasksByNode.get(nodeId) ?? PersistentMap.empty()

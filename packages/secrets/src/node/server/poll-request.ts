@@ -9,7 +9,10 @@
 
 import type { NodeView } from './node-view.ts'
 
-/** The digits of the hash that `held` keeps. In a `tag`, the other digits are the mark of no list. */
+/**
+ * The number of digits of the hash that `held` keeps. The mark follows them. For a plain `tag`, `listMarkOf` returns
+ * the rest of the hash. That matches no mark, so the worker gets the whole list.
+ */
 const KEPT_DIGITS = 14
 
 export interface PollRequest {

@@ -38,7 +38,7 @@ function* jsonOfItems({ catalogue, grantIds }: SecretsState): Generator<Uint8Arr
 /** Drops the first comma. The result must be a copy, because it is encrypted in place. */
 const joinJson = (batch: readonly Uint8Array[]): Buffer => Buffer.concat(batch).subarray(1)
 
-/** Yields the events of a snapshot as pieces of JSON. */
+/** Yields the events of a snapshot in pieces. Each piece has the JSON of whole events, with commas between them. */
 export function* snapshotOfSecrets(state: SecretsState): Generator<Buffer, void, void> {
   let batch: Uint8Array[] = []
   let batchBytes = 0

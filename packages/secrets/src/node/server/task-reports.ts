@@ -1,4 +1,6 @@
 // What a worker says of its tasks. It speaks only for its own grants, and never for a later grant of the same task.
+//
+// A worker names each task by the random id of its grant. `exitCodes` has the same order as `ended`.
 
 import { byText } from '../../catalogue/catalogue-history.ts'
 import { partsOf } from '../../catalogue/catalogue-state.ts'
@@ -6,6 +8,7 @@ import { endedWith, endTasks } from './end-tasks.ts'
 import type { SecretsState } from './secrets-state.ts'
 import type { ServerParts } from './server-parts.ts'
 
+/** An honest worker names no more than this in one poll; see `MAX_IN_REQUEST` in `ended-tasks.ts`. */
 const MAX_BLOCKED_IN_POLL = 200
 
 interface ReportedTask {

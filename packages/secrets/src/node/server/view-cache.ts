@@ -1,6 +1,9 @@
 // Remembers two views for each node with tasks, so that a poll can get only the changes. A view lists the tasks and the
 // versions of secrets that a node should hold. A worker's cursor is the hash of the view that it holds. A cursor is
 // looked up only among the views of the node that has sent it.
+//
+// A set is what the worker gets: all tasks and values of a view (complete), or only the changes (incremental). Its
+// `resultsIn` becomes the worker's next cursor.
 
 import type { AssignmentSet } from '../../assignments/assignment-set.ts'
 import type { SentTask } from '../protocol/answer.ts'
@@ -10,6 +13,7 @@ import { hasTasks, type SecretsState } from './secrets-state.ts'
 import { completeSetOf, incrementalSetOf } from './view-sets.ts'
 
 interface CachedViews {
+  /** The view that was computed last. The next one is computed from it. */
   readonly lastView: NodeView
   /** The view that the worker's cursor names. It stays until the next cursor, because a response may get lost. */
   readonly heldView: NodeView | undefined
@@ -37,6 +41,7 @@ export function createViewCache(newestState: () => SecretsState): ViewCache {
       const { nodeId } = request
       let view = computeView(state, nodeId, zone, viewsByNode.get(nodeId)?.lastView)
       if (newestState() !== state) view = withoutWithdrawnTasks(view, newestState())
+      // `forget` is called when a node loses its last task. An entry that is added after that would stay for ever.
       if (hasTasks(newestState(), nodeId)) remember(request, view)
       return view
     },

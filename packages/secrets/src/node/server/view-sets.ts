@@ -34,7 +34,7 @@ function setWithValues(
 ): AssignmentSet<SentTask> {
   const allSecrets = partsOf(state.catalogue).secrets
   const storedSecrets = secretIds.flatMap((id) => allSecrets.get(id) ?? [])
-  // The blocks never reuse a secret's id, so their protocol has no `createdAt`.
+  // `createdAt` is left out. It tells two secrets with the same id apart, and `openSecrets` never reuses an id.
   const secrets = storedSecrets.map(({ id, name, value, valueVersion }) => ({ id, name, value, valueVersion }))
   return completeSet({ secrets, tasks })
 }

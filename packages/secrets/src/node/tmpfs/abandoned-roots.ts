@@ -104,6 +104,7 @@ export async function wipeOtherRoots(
     try {
       onWipe(root, failure)
     } catch (error) {
+      // If the listener throws for a successful wipe, it is called once more with that error. Other errors pass.
       if (failure !== null) throw error
       onWipe(root, asError(error))
     }
@@ -122,6 +123,7 @@ export async function wipeAbandonedRoots(
   onWipe: (root: string, error: Error | null) => void,
 ): Promise<() => void> {
   let releaseSocket: (() => void) | null = null
+  // Other processes search only for the default names, so a directory with another name needs no socket.
   if (DELIVERY_ROOT_NAME_PATTERN.test(basename(ownRoot)))
     for (let tries = 0; releaseSocket === null && tries < MAX_BIND_ATTEMPTS; tries += 1) {
       releaseSocket = await acquireSocketLock(ownRoot + SOCKET_SUFFIX)

@@ -1,10 +1,15 @@
-// A set is a directory with one version of all files of a task. An exchange points the link `..data` to another set.
-// This file tells file watchers of it. A watch on `..data` stays with the set to which that link pointed at its start.
-// If that set was reused, its events came before the new values could be read. So after the swap, each set gets an
-// event for each file.
+// Tells file watchers that the files of a task have changed.
 //
-// Former sets are kept for reuse, as `redirected` or `free`. `inTurns` works in batches, so each of its steps returns
-// the number of bytes that it has written. chokidar is a widely used library for watching files.
+// A set is a directory with one version of all files of a task. An exchange fills another set, and then points the link
+// `..data` to it. That last step is the swap. A watcher can miss it in two ways.
+//
+// A watch on `..data` stays with the set to which the link pointed when the watch began, which may be a former set by
+// now. And if an exchange reuses that set, the watcher gets its events during the filling, before `..data` leads to the
+// new values. So after the swap, each file of each set gets an event.
+//
+// The files of a former set become links to the current ones. Such a set is `redirected` while it still has its old
+// values, and `free` for reuse once they are gone. `inTurns` works in batches, so each of its steps returns the number
+// of bytes that it has written. chokidar is a widely used library for watching files.
 
 import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'
@@ -18,8 +23,9 @@ import { COMING_FILE, removeIfPresent, type SetWork, whileOpen, whileWritable } 
 export const REMINDER_DELAY_MS = 25
 
 /**
- * Sets the times of a file. The time of access is the later one. Otherwise chokidar takes an event before the next swap
- * for the change, and drops the real change as a repetition.
+ * Gives a file an event by setting its times. The time of access is 1 ms after the time of modification. Otherwise
+ * chokidar would take any later event of the file for a change. If that event came just before the next swap, chokidar
+ * would drop the real change as a repetition.
  */
 function touch(path: string): void {
   const now = Date.now()

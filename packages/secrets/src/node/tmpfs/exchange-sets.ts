@@ -2,6 +2,9 @@
 //
 // A set is a subdirectory with one version of all files, and the link `..data` points to the current one. A free set is
 // a former one whose values are wiped. `mayGoOn` throws if the work must stop.
+//
+// `COMING_FILE` and `COMING_LINK` are the temporary names of a file and a link before their rename. `inTurns` works in
+// batches, so each of its steps returns the number of bytes that it has written.
 
 import { readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'
@@ -40,6 +43,7 @@ async function fillSet(
       renameSync(`${setPath}/${COMING_FILE}`, `${setPath}/${file.name}`)
       return file.value.sizeBytes
     })
+    // A reused set may still have links for files that the task no longer gets.
     const names = namesOf(files)
     for (const name of readdirSync(setPath)) if (!names.has(name)) unlinkSync(`${setPath}/${name}`)
   })

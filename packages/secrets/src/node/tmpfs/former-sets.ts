@@ -4,6 +4,10 @@
 //
 // The links are symbolic. Replacing a hard link would give a watcher of the current file an event just before the next
 // swap, and chokidar 3 could then drop the real event as a repetition.
+//
+// That can take two steps. `redirectSet` turns the names into links, and keeps the old values under reserved names such
+// as `..0`. `freeSet` removes the old values, after which the set is free for reuse. `COMING_LINK` is the temporary
+// name of a new link.
 
 import { linkSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { inTurns } from './in-turns.ts'
@@ -49,6 +53,7 @@ export async function redirectSet(work: SetWork, formerSet: string): Promise<voi
   await whileWritable(`${directory}/${formerSet}`, sets.owner, async (setPath) => {
     const names = listFiles(setPath).filter((name) => !isReservedName(name))
     await inTurns(names.entries(), mayGoOn, ([index, name]) => {
+      // This second name keeps the old value reachable, so that `freeSet` can overwrite it later.
       linkSync(`${setPath}/${name}`, `${setPath}/..${index}`)
       linkToCurrent(setPath, name)
       return NO_BYTES

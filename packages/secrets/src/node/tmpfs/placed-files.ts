@@ -16,7 +16,10 @@ export function isOwnDirectory(path: string): boolean {
   }
 }
 
-/** A worker checks all its files every ten seconds. In memory, a synchronous call costs much less than the thread pool. */
+/**
+ * Whether a file has the expected mode and value. It throws if the file cannot be opened. The calls are synchronous,
+ * because a worker checks all its files every ten seconds, and on a tmpfs the thread pool would cost much more.
+ */
 export function isInPlace(directory: string, { name, value, mode }: SecretFile): boolean {
   const descriptor = openSync(join(directory, name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   const fileBytes = new Uint8Array(value.sizeBytes)

@@ -11,9 +11,13 @@ import { openInside } from './anchor.ts'
 import { COMING_FILE, OWNER_CHANGES, removeIfPresent } from './task-sets.ts'
 import { giveTo, writeSecretFile } from './write-secret-file.ts'
 
+/** Without a user or a group, an entry stays the worker's own, and can be created in its place. */
 const namesOwner = ({ uid, gid }: FileOwner): boolean => uid !== null || gid !== null
 
-/** Other tasks cannot list the root, but could open a name that they know. No task id starts with a dot. */
+/**
+ * Returns a random name for an entry in the root, the parent of all tasks' directories. Other tasks cannot list the
+ * root, but could open a name that they know. No task id starts with a dot.
+ */
 const drawStagingName = (): string => `.staging-${randomUUID()}`
 
 /** Writes {@link COMING_FILE} into `directory`, which is the task's directory or one of its sets. */

@@ -40,7 +40,8 @@ export function createTaskWorks(checkOpen: () => void): TaskWorks {
     }
     using stopping = joinSignals(signal)
     const mayGoOn = (): void => {
-      // After `close`, the number of the descriptor may refer to another directory.
+      // The paths of an operation lead through the mount's open descriptor. After `close`, the number of that
+      // descriptor may refer to another directory.
       checkOpen()
       if (signal !== undefined) stopping.signal.throwIfAborted()
     }

@@ -1,5 +1,7 @@
 // Overwrites secret files with zeros, and removes them. A malicious task may own these files, and may have replaced
 // them. So the wipe follows no symbolic link, stays on one file system, and goes on after an error.
+//
+// An anchor is a path through the open descriptor of a directory. It leads there even if the directory is replaced.
 
 import {
   chmodSync,

@@ -44,8 +44,10 @@ export function createPollPosition(clock: Clock, countEvictedServers: (() => num
   return {
     hasLostServer,
     beginPoll: (heldCursor) => {
+      // The age counts up to the last set, and not up to now. So a worker that gets no changes fetches nothing again.
       const isCompleteSetOld = Math.abs(lastSetAt - lastCompleteSetAt) >= MAX_INCREMENTS_MS
-      // An evicted server may have sent its own tasks with the true tag.
+      // An evicted server may have sent forged tasks with the true tag. An honest server would then see no reason to
+      // answer, so the worker forgets its tag.
       if (hasLostServer() || isCompleteSetOld) {
         after = ''
         lastTag = ''

@@ -46,8 +46,9 @@ export function cachedReader(reader: SecretReader, { ttlMs, maxBytes, clock }: C
     maxSize: maxBytes,
     sizeCalculation: (secret) => Math.max(1, secret.sizeBytes),
     ttl: ttlMs,
-    // Without this, `LRUCache` would cache the time with a real timer. It treats the time 0 as unset, so add 1.
+    // Without this, `LRUCache` would cache the time with a real timer.
     ttlResolution: 0,
+    // `LRUCache` treats the time 0 as unset. So each time that it gets, here and in `start` below, is 1 higher.
     perf: { now: () => clock.now() + 1 },
     dispose: (secret) => {
       secret[Symbol.dispose]()

@@ -11,7 +11,10 @@ export interface GroupSignals {
   readonly close: () => void
 }
 
-/** Starts a shell in this process group. The result ends the shell, and tells whether a signal had ended it before. */
+/**
+ * Starts a probe: a shell in this process group that only waits for a line. The returned function ends the shell, and
+ * tells whether a signal had ended it before. `ulimit` keeps SIGQUIT from leaving a core dump.
+ */
 function startProbe(sh: string): () => Promise<boolean> {
   const probe = spawn(sh, ['-c', 'ulimit -c 0; read -r line'], {
     stdio: ['pipe', 'ignore', 'ignore'],

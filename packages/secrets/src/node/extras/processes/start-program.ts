@@ -99,6 +99,7 @@ export async function startProgram(
   })
   const { pid = 0 } = child
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null
+  // The level `directory` says that the program is the started process itself, with no namespace around it.
   const readProcessTrees = (): readonly TaskProcess[] =>
     (isRunning() ? ifPermitted(() => programsOf(systemProcesses, { pid, level: 'directory' })) : null) ?? []
   /** The start times of the program's known processes. They tell a process from a later one with the same pid. */
@@ -106,6 +107,7 @@ export async function startProgram(
   const remember = (pids: readonly number[]): void => {
     for (const otherPid of pids) known.set(otherPid, startOf(systemProcesses, otherPid))
   }
+  /** Adds the members of the program's group to the known processes, and returns those that still live. */
   const remaining = (): readonly number[] => {
     if (hasMembers(pid)) remember(systemProcesses.list().filter((otherPid) => groupOf(otherPid).groupId === pid))
     return [...known].flatMap(([otherPid, startedAt]) =>
@@ -132,7 +134,7 @@ export async function startProgram(
   const forward = async (name: NodeJS.Signals): Promise<void> => {
     if (isOver) return
     if ((await groupSignals?.hasReachedGroup(name)) !== true) signal(name)
-    // A program such as `timeout` makes a group of its own. The terminal sends nothing to that group.
+    // The signal has reached our group. But a program such as `timeout` makes a group of its own, which has missed it.
     else if (isRunning() && groupOf(pid).groupId === pid)
       ifPermitted(() => sendSignal(systemProcesses, pid, name, 'group'))
   }
