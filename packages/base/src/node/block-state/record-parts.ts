@@ -151,7 +151,12 @@ export interface PartedStore extends BlockStore {
 }
 
 /**
- * Keeps records in `store` in parts.
+ * Keeps records in `store` in parts. It handles three faults:
+ *
+ * - If another process has trimmed parts that this one has never read, the unfinished attempts may lack some. They are
+ *   dropped.
+ * - A trim always leaves a whole record. So a store that begins after index 0 without one has lost its start.
+ * - If the store refuses a part, but shows no new one, `append` gives up. Otherwise it could loop for ever.
  *
  * @param refuse - Creates the error for a damaged record, and for a store that lacks its first records.
  * @param mark - Begins each part. With a mark, records stay whole until `useParts`, or until the store has a part.

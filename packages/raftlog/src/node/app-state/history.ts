@@ -72,6 +72,7 @@ function checkpointOf(
   text: string | undefined,
 ): EncodedState {
   if (exact !== undefined) return encodeState(decodeState(exact), Infinity)
+  // Only a state that was just decoded is known to be plain, and to have no other user.
   const json = isDecoded && state !== undefined ? (text ?? stringifyTagged(state)) : ''
   if (json.length < LARGE_STATE_LENGTH) return encodeState(state, Infinity)
   return lazyCheckpoint(json, [state])
@@ -94,8 +95,8 @@ function lazyCheckpoint(json: string, unusedCopies: unknown[]): EncodedState {
 
 /**
  * The event history of one application state, up to one position in the log. A history consists of a checkpoint and the
- * events after that checkpoint. It holds only strings, so application code cannot mutate it. Building a history does
- * not need the decider, so a manager without the decider loses no data.
+ * events after that checkpoint. It hands out only copies, so application code cannot mutate it. Building a history
+ * does not need the decider, so a manager without the decider loses no data.
  */
 export class StateHistory {
   static readonly EMPTY: StateHistory = /* @__PURE__ */ new StateHistory(null, '', FIRST_VERSION)
@@ -187,6 +188,7 @@ export class StateHistory {
   /**
    * Searches backwards from this position in the event history. The search stops at a position that `isStart` accepts
    * or that has a checkpoint. Returns that position as `start`, and all later positions as `steps`, oldest first.
+   * `isStart` also gets the following position, which is undefined at the newest one.
    */
   since(isStart: (at: StateHistory, next: StateHistory | undefined) => boolean): {
     start: StateHistory
@@ -207,6 +209,7 @@ export class StateHistory {
     if (start.#checkpoint !== null) {
       const kept = start.#checkpoint
       const more = { ...versionFieldOf(start.version), ...(kept.isPlain ? {} : { exact: kept.text }) }
+      // A state that only a journal can store is kept in `exact` alone.
       yield { type: 'host-kept', state: kept.journalOnly === null ? copyOfState(kept) : null, ...more }
     }
     for (const step of steps)
