@@ -50,7 +50,7 @@ describePeer('a Linux machine without a usable tmpfs', needs('setpriv', 'unshare
     // The user may be unable to enter a parent directory of the checkout.
     const script = `${hide} && mkdir /run/checkout && mount --bind "$0" /run/checkout && cd / && exec "$@"`
     const asUser = ['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--clear-groups']
-    const program = [process.execPath, '/run/checkout/test/peers/support/programs-without-tmpfs.mjs', directory]
+    const program = [process.execPath, '/run/checkout/manager/test/peers/support/programs-without-tmpfs.mjs', directory]
     const { stdout, stderr } = spawnSync('unshare', ['--mount', 'sh', '-c', script, ROOT, ...asUser, ...program], {
       encoding: 'utf8',
     })

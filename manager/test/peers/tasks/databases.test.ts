@@ -66,7 +66,7 @@ describePeer('a database as a service', needs('initdb', 'psql', 'mariadbd', 'mar
       const place = join(directory, 'data', name)
       mkdirSync(place)
       chmodSync(place, 0o1777)
-      const command = ['sh', '-c', readFileSync(`examples/${name}/server.sh`, 'utf8')]
+      const command = ['sh', '-c', readFileSync(`manager/examples/${name}/server.sh`, 'utf8')]
       const env = { [data]: join(place, 'data'), [`${variable}_FILE`]: `/run/secrets/${file}` }
       const service = { name, command, secrets: { [file]: 'password' }, env, monitorMs: 0 }
       await expect(manager.services.apply({ ...service, env: { ...env, [variable]: 'other' } })).rejects.toThrow(
@@ -98,7 +98,7 @@ describePeer('a database as a service', needs('initdb', 'psql', 'mariadbd', 'mar
     mkdirSync(modules, { recursive: true })
     symlinkSync(resolve('manager/packages/cluster'), join(modules, 'leastwise'))
     for (const module of ['pg', 'mysql2']) symlinkSync(resolve('node_modules', module), join(modules, module))
-    cpSync(`examples/${name}`, join(project, name), { recursive: true })
+    cpSync(`manager/examples/${name}`, join(project, name), { recursive: true })
     const { stdout, stderr, status } = spawnSync(
       process.execPath,
       [join(project, name, 'main.mjs'), join(directory, 'data', `example-${name}`)],
