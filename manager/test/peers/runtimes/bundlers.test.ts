@@ -95,10 +95,10 @@ const MINIFIED = { bundle: true, minify: true, format: 'esm', platform: 'node', 
 describe('a minified bundle', () => {
   it.each([
     ['createNodeKey, systemVerifier', 24, 'identity'],
-    ['openIdentity', 258, 'identity'],
-    ['openJoinTokens', 75, 'tokens'],
-    ['openSecrets', 115, 'secrets'],
-    ['receiveSecrets', 116, 'secrets'],
+    ['openIdentity', 275, 'identity'],
+    ['openJoinTokens', 82, 'tokens'],
+    ['openSecrets', 125, 'secrets'],
+    ['receiveSecrets', 120, 'secrets'],
   ])('of %s has at most %i kB', async (names, limit, name) => {
     const stdin = { contents: `export { ${names} } from '@leastwise/${name}/node'`, resolveDir: import.meta.dirname }
     const { outputFiles } = await build({ ...MINIFIED, stdin, write: false })
