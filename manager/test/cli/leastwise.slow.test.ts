@@ -134,7 +134,7 @@ describe('the help of leastwise', () => {
   })
 
   it('"version" and --version print the version', async () => {
-    const { version } = createRequire(import.meta.url)('../../package.json') as { readonly version: string }
+    const { version } = createRequire(import.meta.url)('../../../package.json') as { readonly version: string }
     for (const word of ['version', '--version']) expect(await shown(word)).toBe(`${version}\n`)
   })
 

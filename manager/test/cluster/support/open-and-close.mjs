@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
+import { resolve } from 'node:path'
 import { createUnlockKey, openJournal, openManager, openNode, restoreManager } from '@leastwise/cluster'
 import { openAgent, openDialedAgent } from '@leastwise/cluster/agent'
 import { connectManager } from '@leastwise/cluster/operator'
@@ -17,7 +18,7 @@ import { createEtcdLog, openEtcdLog } from '@leastwise/raftlog-etcd/node'
 import { memoryStore, openSecrets } from '@leastwise/secrets/node'
 import { openManagerLink, openStreamLink, openTunnel } from '@leastwise/swarm/node'
 import { openJoinTokens } from '@leastwise/tokens/node'
-import { createPublisher, openPublisher } from '@leastwise/trust/node'
+import { createAgeKey, createPublisher, directorySource, openPublisher, openWorkCheck } from '@leastwise/trust/node'
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
 import { findKeptObjects, findLeftovers } from './leftovers.mjs'
@@ -34,6 +35,13 @@ await once(server.listen(0, '127.0.0.1'), 'listening')
 const origin = `http://127.0.0.1:${server.address().port}`
 mkdirSync('open-to-all')
 chmodSync('open-to-all', 0o777)
+
+const signer = await createPublisher({ directory: 'outer-trust', wrapper: clearWrapper })
+await signer.createZone({ zone: 'pay', rescue: (await createAgeKey()).recipient })
+const readerKey = await signer.addReader({ zone: 'pay', name: 'pool' })
+const signedWork = { command: ['/bin/true'] }
+await signer.sign({ job: { ...signedWork, zone: 'pay' } })
+const workCheck = { readerKey, directory: 'work-check', source: directorySource(resolve('outer-trust/public')) }
 
 /** Opens, uses and closes. */
 async function cycle(opening, use = () => undefined) {
@@ -222,6 +230,8 @@ const CASES = {
     await publisher.renew()
     return publisher
   },
+  openWorkCheck: () => cycle(openWorkCheck(workCheck), (opened) => opened.check(signedWork)),
+  'openWorkCheck fails': () => fails(openWorkCheck({ ...workCheck, readerKey: 'no key' }), 'READER_KEY_INVALID'),
   openManagerLink: () => cycle(openManagerLink(address, bundle), askRoot),
   openStreamLink: () => cycle(openStreamLink(dial, bundle), askRoot),
   openTunnel: async () => {

@@ -269,7 +269,7 @@ describe('a testbed', () => {
 
   it('a testbed is isolated from other testbeds, and leaves no files behind', async () => {
     const [here, elsewhere] = [createTestbed(), createTestbed()]
-    await using manager = await here.openManager({ directory: 'manager', listen: LISTEN })
+    await using manager = await here.openManager({ directory: 'manager-data', listen: LISTEN })
     const { token } = await manager.tokens.create({ role: 'worker' })
     const options = { directory: 'node', managers: [manager.address] as const, token }
     const failed = new AbortController()
@@ -287,7 +287,7 @@ describe('a testbed', () => {
     expect(readdirSync(parent).filter((name) => name.includes(node.id))).toEqual([])
     await node.close()
     expect(readdirSync(parent).filter((name) => name.includes(node.id))).toEqual([])
-    expect(existsSync('manager') || existsSync('node')).toBe(false)
+    expect(existsSync('manager-data') || existsSync('node')).toBe(false)
   })
 
   it('an unclosed testbed keeps the process alive only while the application waits for a task', () => {
