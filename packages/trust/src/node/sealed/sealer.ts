@@ -70,8 +70,8 @@ export function createSealer({ directory, wrapper, change, whenPublished, saveWh
         // This throws for an unknown zone.
         requireZone(published, zone)
         const all = new Map<string, Uint8Array>()
+        // A value with `sealedFor` is sealed for a former key of the zone, so no reader accepts it.
         for (const [name, { current, sealedFor }] of secretsOfZone(published.top.metadata, zone))
-          // A value with `sealedFor` is sealed for a former key of the zone, so no reader accepts it.
           if (sealedFor === undefined) all.set(name, await files.readValue(name, current))
         return all
       })
