@@ -5,7 +5,9 @@ const { syncBuiltinESMExports } = require('node:module')
 const APFS = 26
 const ABSENT = ['/dev/full', '/dev/shm', '/proc']
 // These choose their native code by the platform.
-const isBuildTool = /\/(npm|npm-cli\.js|tsc|vitest(\.mjs)?|tools\/[\w-]+\.mjs)$/.test(process.argv[1] ?? '')
+const isBuildTool = /\/(npm|npm-cli\.js|tsc|vitest(\.mjs)?|tools\/(setup|\w+\/[\w-]+)\.mjs)$/.test(
+  process.argv[1] ?? '',
+)
 
 if (!isBuildTool) {
   const { statfsSync } = fs

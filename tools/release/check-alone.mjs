@@ -28,7 +28,7 @@ const JOBS = {
     assert.equal((await agent.secrets.env()).PIN, '1234')
     const headers = await agent.http.headers({ method: 'GET', url })
     assert.equal((await manager.http.peerOf(new Request(url, { headers }))).nodeId, agent.id)
-    for (const load of Object.values(await import('../node_modules/@leastwise/agent/dist/on-demand.js'))) await load()
+    for (const load of Object.values(await import('./node_modules/@leastwise/agent/dist/on-demand.js'))) await load()
     await agent.close()
     await manager.close()
     server.close()`,
@@ -52,7 +52,7 @@ const JOBS = {
     await node.checkStore(store)
     await node.restoreManager({ file, digest, unlockKey, store })
     await (await node.openManager({ store, unlockKey, clusterId: manager.clusterId, listen: '127.0.0.1:0' })).close()
-    for (const load of Object.values(await import('../node_modules/@leastwise/manager/dist/on-demand.js'))) await load()`,
+    for (const load of Object.values(await import('./node_modules/@leastwise/manager/dist/on-demand.js'))) await load()`,
   identity: `const ca = await node.openCa({ directory: 'ca' })
     const join = (csr) => ca.sign(csr, { role: 'worker', nodeId: 'n'.repeat(25) })
     const me = await node.openIdentity({ directory: 'me', trustBundle: ca.trustBundle, join, renew: join })
