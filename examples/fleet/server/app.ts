@@ -31,7 +31,9 @@ const HEADERS = {
 
 export async function createApp(fleet: Fleet, settings: Settings): Promise<FastifyInstance> {
   const loggerInstance: FastifyBaseLogger = fleet.log.child({}, { level: 'warn' })
-  const app = Fastify({ loggerInstance, bodyLimit: MAX_FORM_BYTES })
+  // Otherwise all clients have the proxy's address, and a flood from one of them cuts the joins of the others.
+  const trustProxy = settings.proxyAddresses
+  const app = Fastify({ loggerInstance, trustProxy, bodyLimit: MAX_FORM_BYTES })
   app.server.maxConnections = MAX_CONNECTIONS
   // Only forms are accepted. The error of a JSON parser can quote the body, which may hold a secret.
   app.removeAllContentTypeParsers()

@@ -13,6 +13,8 @@ export interface Settings {
   readonly dataDirectory: string
   readonly listenAddress: string
   readonly port: number
+  /** The addresses of the proxies whose header `X-Forwarded-For` names the client, separated by commas. */
+  readonly proxyAddresses: string
   /** Where browsers and agents reach the application, such as `https://fleet.example`. */
   readonly origin: string
   readonly unlockKey: string
@@ -49,8 +51,19 @@ export async function readSettings(env: NodeJS.ProcessEnv, log: Logger): Promise
     throw new Error(`ADMIN_PASSWORD is too short; choose at least ${MIN_PASSWORD_LENGTH} random characters`)
 
   const listenAddress = optional('LISTEN_ADDRESS') ?? '127.0.0.1'
+  const proxyAddresses = optional('PROXY_ADDRESSES') ?? 'loopback'
   const clusterId = optional('CLUSTER_ID')
-  return { databaseUrl, dataDirectory, listenAddress, port, origin, unlockKey, adminPassword, clusterId }
+  return {
+    databaseUrl,
+    dataDirectory,
+    listenAddress,
+    port,
+    proxyAddresses,
+    origin,
+    unlockKey,
+    adminPassword,
+    clusterId,
+  }
 }
 
 function parsePort(text: string): number {
