@@ -48,16 +48,16 @@ interface StoreCalls extends BlockStore {
   readonly isSilence: (error: unknown) => boolean
 }
 
-export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
-  // `withVerifiedTrim` reads a new snapshot back before it trims. A store without `trim` needs that check too, because
-  // the host discards the former unlock key after a `lock`.
-  const store = withVerifiedTrim(outsideCallersContext(hostStore))
+const storeError = (Refusal: Block['Refusal'], method: string, problem: string, cause?: unknown): Error =>
+  new Refusal('STORE_FAILED', `store.${method} ${problem}`, { cause })
+
+/** Gives the calls of one store their time limit, and notices when two calls in a row get no answer. */
+function createTimeLimit(Refusal: Block['Refusal']) {
   /** The time limit of the next call. It is shorter after a timeout, so that waiting calls soon learn of an outage. */
   let nextLimitMs = STORE_TIMEOUT_MS
   /** The error of the last call that was the second in a row without a response. */
   let silenceError: Error | null = null
-  const storeError = (method: string, problem: string, cause?: unknown): Error =>
-    new Refusal('STORE_FAILED', `store.${method} ${problem}`, { cause })
+
   const callInTime = async <Result>(method: string, run: () => Promise<Result>): Promise<Result> => {
     const allowedMs = nextLimitMs
     let timer: NodeJS.Timeout | undefined
@@ -73,11 +73,8 @@ export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): S
         run().then(resolve, reject)
       })
     } catch (cause) {
-      const error = storeError(
-        method,
-        `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`,
-        cause,
-      )
+      const problem = `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`
+      const error = storeError(Refusal, method, problem, cause)
       if (timeoutError !== undefined) {
         const isFirstTimeout = allowedMs === STORE_TIMEOUT_MS
         if (isFirstTimeout) nextLimitMs = SECOND_TIMEOUT_MS
@@ -88,12 +85,21 @@ export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): S
       clearTimeout(timer)
     }
   }
+  return { callInTime, lastSilence: (): Error | null => silenceError }
+}
+
+export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
+  // `withVerifiedTrim` reads a new snapshot back before it trims. A store without `trim` needs that check too, because
+  // the host discards the former unlock key after a `lock`.
+  const store = withVerifiedTrim(outsideCallersContext(hostStore))
+  const { callInTime, lastSilence } = createTimeLimit(Refusal)
   return {
     pollMs: pollMsOf(hostStore) ?? DEFAULT_POLL_MS,
-    isSilence: (error) => error === silenceError,
+    isSilence: (error) => error === lastSilence(),
     inTurn: async (job) => {
-      const earlierSilence = silenceError
+      const earlierSilence = lastSilence()
       return await inTurn(async () => {
+        const silenceError = lastSilence()
         if (silenceError !== null && silenceError !== earlierSilence) throw silenceError
         return await job()
       })
@@ -102,6 +108,7 @@ export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): S
       const records: unknown = await callInTime('read', async () => await store.read(name, from))
       if (Array.isArray(records) && isInOrder(records, from)) return records as readonly StoredRecord[]
       throw storeError(
+        Refusal,
         'read',
         'has a wrong result; return a list of { index, record } in order, with numbers and bytes',
       )
@@ -116,7 +123,7 @@ export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): S
           }),
       )
       if (typeof isStored === 'boolean') return isStored
-      throw storeError('append', 'has a wrong result; return true or false')
+      throw storeError(Refusal, 'append', 'has a wrong result; return true or false')
     },
     trim: async (before) => {
       await callInTime('trim', async () => await store.trim(name, before))

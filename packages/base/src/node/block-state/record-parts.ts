@@ -137,6 +137,117 @@ function createAttemptIds(attempts: ReadonlyMap<string, Attempt>) {
   }
 }
 
+/** A store of parts, and what this process has read from it or written to it. */
+interface PartLog {
+  readonly store: BlockStore
+  readonly refuse: (fault: 'damage' | 'gap') => Error
+  readonly mark: string
+  /** The unfinished attempts at the next whole record, by their id. */
+  readonly attempts: Map<string, Attempt>
+  readonly attemptIds: ReturnType<typeof createAttemptIds>
+  /** The whole records that the caller may still ask for. */
+  wholeRecords: WholeRecord[]
+  /** The last record of the underlying store. Until the store has parts, that is an unsplit record. */
+  lastPart: StoredRecord | null
+  /** Whether each further record of the store must be a part. One without a header is damaged then. */
+  hasParts: boolean
+  /** Whether this process splits the records that it appends. */
+  writesParts: boolean
+  /** Whether the store has lost a known part. Reads are then empty for good, so the caller notices the rollback. */
+  hasGoneBack: boolean
+  /** Whether a lost `append` has just read the store. `read` then skips its query, or the retry would lose again. */
+  hasJustRead: boolean
+}
+
+/** Returns the index of the next whole record. */
+const nextNumber = ({ wholeRecords }: PartLog): number => (wholeRecords.at(-1)?.index ?? -1) + 1
+
+/** Adds a stored part to its attempt. The last part of an attempt gives a whole record, and ends all other attempts. */
+function takePart(log: PartLog, stored: StoredRecord): void {
+  const { refuse, mark, attempts, wholeRecords, hasParts } = log
+  const [header, number, id = '', partNumber, count] = headerOf(stored, mark)
+  if (header === undefined && hasParts) throw refuse('damage')
+  log.lastPart = stored
+  const isUnsplit = header === undefined
+  if (isUnsplit) {
+    wholeRecords.push({ ...stored, firstPart: stored.index })
+    return
+  }
+  log.hasParts = true
+  log.writesParts = true
+
+  if (partNumber === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
+  // An unknown attempt has lost the race for its record, and its first parts may be trimmed. It is ignored.
+  const attempt = attempts.get(id)
+  if (attempt === undefined) return
+  attempt.seenAt = performance.now()
+  attempt.parts.push(stored.record.subarray(mark.length + header.length))
+  if (attempt.parts.length < Number(count)) return
+  wholeRecords.push({ index: Number(number), record: Buffer.concat(attempt.parts), firstPart: attempt.firstPart })
+  attempts.clear()
+}
+
+/** Reads and takes the parts after the last known one. Returns whether there were any. */
+async function readNewParts(log: PartLog): Promise<boolean> {
+  const { store, refuse, lastPart: knownPart } = log
+  // The known part is read again, because it proves that the store has not gone back.
+  const records = await store.read(knownPart?.index ?? 0)
+  const [firstRead] = records
+  log.hasGoneBack ||= knownPart !== null && hasLost(knownPart, firstRead)
+  if (log.hasGoneBack) return false
+
+  // If another process has trimmed parts that this one has never read, the unfinished attempts may lack some.
+  const hasMissedParts = knownPart !== null && Number(firstRead?.index) > knownPart.index + 1
+  if (hasMissedParts) log.attempts.clear()
+  const knownIndex = knownPart?.index ?? -1
+  for (const stored of records) if (stored.index > knownIndex) takePart(log, stored)
+
+  // A trim always leaves a whole record. So a store that begins after index 0 without one has lost its start.
+  const { lastPart, wholeRecords } = log
+  if (lastPart !== null && wholeRecords.length === 0 && (firstRead?.index ?? 0) > 0) throw refuse('gap')
+  return lastPart !== knownPart
+}
+
+/** Forgets the whole records before an index. The last record stays, because an append compares its index. */
+function forgetBefore(log: PartLog, from: number): void {
+  const lastOffset = log.wholeRecords.length - 1
+  log.wholeRecords = log.wholeRecords.filter(({ index }, offset) => index >= from || offset === lastOffset)
+}
+
+async function appendAndTake(log: PartLog, stored: StoredRecord): Promise<boolean> {
+  const isStored = await log.store.append(stored)
+  if (isStored) takePart(log, stored)
+  return isStored
+}
+
+/** Stores a record part by part. Returns false if another record with its index is complete first. */
+async function appendInParts(log: PartLog, index: number, record: Uint8Array): Promise<boolean> {
+  const { refuse, mark, attempts, attemptIds } = log
+  const id = attemptIds.newId()
+  const parts = splitIntoParts(record)
+  while (!log.hasGoneBack && index === nextNumber(log)) {
+    // Without this wait, a series of small records would keep a large one from ever being finished.
+    const hasBegun = attempts.has(id)
+    if (!hasBegun && attemptIds.isOthersTurn()) {
+      await pause(WAIT_MS)
+      await readNewParts(log)
+      continue
+    }
+    const partNumber = attempts.get(id)?.parts.length ?? 0
+    const headerLine = `${mark}${index} ${id} ${partNumber} ${parts.length}`
+    const nextPart = partAfter(log.lastPart, headerLine, parts.slice(partNumber, partNumber + 1))
+    const isStored = await appendAndTake(log, nextPart)
+    if (isStored && partNumber === parts.length - 1) return true
+
+    // If the store refuses a part, but shows no new one, the append gives up. Otherwise it could loop for ever.
+    const hasProgress = isStored || (await readNewParts(log))
+    if (!hasProgress) break
+    if (!isStored && hasChangedPart(attempts.get(id), parts)) throw refuse('damage')
+  }
+  log.hasJustRead = true
+  return false
+}
+
 /** A store for records of any size. Only one call may run at a time, and `read` must follow a lost `append` at once. */
 export interface PartedStore extends BlockStore {
   /** Whether a record would be stored whole, although it is larger than a part. */
@@ -151,112 +262,51 @@ export interface PartedStore extends BlockStore {
 }
 
 /**
- * Keeps records in `store` in parts. It handles three faults:
- *
- * - If another process has trimmed parts that this one has never read, the unfinished attempts may lack some. They are
- *   dropped.
- * - A trim always leaves a whole record. So a store that begins after index 0 without one has lost its start.
- * - If the store refuses a part, but shows no new one, `append` gives up. Otherwise it could loop for ever.
+ * Keeps records in `store` in parts.
  *
  * @param refuse - Creates the error for a damaged record, and for a store that lacks its first records.
  * @param mark - Begins each part. With a mark, records stay whole until `useParts`, or until the store has a part.
  */
 export function storeInParts(store: BlockStore, refuse: (fault: 'damage' | 'gap') => Error, mark = ''): PartedStore {
-  let hasParts = mark === ''
-  let writesParts = mark === ''
-  /** The whole records that the caller may still ask for. */
-  let wholeRecords: WholeRecord[] = []
-  /** The unfinished attempts at the next whole record, by their id. */
+  const hasOnlyParts = mark === ''
   const attempts = new Map<string, Attempt>()
-  let lastPart: StoredRecord | null = null
-  /** Whether the store has lost a known part. Reads are then empty for good, so the caller notices the rollback. */
-  let hasGoneBack = false
-  /** Whether a lost `append` has just read the store. `read` then skips its query, or the retry would lose again. */
-  let hasJustRead = false
-  const { newId, isOthersTurn } = createAttemptIds(attempts)
-  const { noteSnapshot, trim } = trimByParts(store, () => wholeRecords)
-
-  const takePart = (stored: StoredRecord): void => {
-    const [header, number, id = '', partNumber, count] = headerOf(stored, mark)
-    if (header === undefined && hasParts) throw refuse('damage')
-    lastPart = stored
-    if (header === undefined) {
-      wholeRecords.push({ ...stored, firstPart: stored.index })
-      return
-    }
-    hasParts = true
-    writesParts = true
-    if (partNumber === '0') attempts.set(id, { firstPart: stored.index, parts: [], seenAt: 0 })
-    // An unknown attempt has lost the race for its record, and its first parts may be trimmed. It is ignored.
-    const attempt = attempts.get(id)
-    if (attempt === undefined) return
-    attempt.seenAt = performance.now()
-    attempt.parts.push(stored.record.subarray(mark.length + header.length))
-    if (attempt.parts.length < Number(count)) return
-    wholeRecords.push({ index: Number(number), record: Buffer.concat(attempt.parts), firstPart: attempt.firstPart })
-    attempts.clear()
+  const log: PartLog = {
+    store,
+    refuse,
+    mark,
+    attempts,
+    attemptIds: createAttemptIds(attempts),
+    wholeRecords: [],
+    lastPart: null,
+    hasParts: hasOnlyParts,
+    writesParts: hasOnlyParts,
+    hasGoneBack: false,
+    hasJustRead: false,
   }
-
-  /** Returns whether there were new parts. */
-  const readNewParts = async (): Promise<boolean> => {
-    const knownPart = lastPart
-    const records = await store.read(knownPart?.index ?? 0)
-    const [firstRead] = records
-    hasGoneBack ||= knownPart !== null && hasLost(knownPart, firstRead)
-    if (hasGoneBack) return false
-    const hasMissedParts = knownPart !== null && Number(firstRead?.index) > knownPart.index + 1
-    if (hasMissedParts) attempts.clear()
-    for (const stored of records) if (stored.index > (knownPart?.index ?? -1)) takePart(stored)
-    if (lastPart !== null && wholeRecords.length === 0 && (firstRead?.index ?? 0) > 0) throw refuse('gap')
-    return lastPart !== knownPart
-  }
-
-  const nextNumber = (): number => (wholeRecords.at(-1)?.index ?? -1) + 1
-  const appendAndTake = async (stored: StoredRecord): Promise<boolean> => {
-    const isStored = await store.append(stored)
-    if (isStored) takePart(stored)
-    return isStored
-  }
+  const { noteSnapshot, trim } = trimByParts(store, () => log.wholeRecords)
 
   return {
-    isOversized: (record) => !writesParts && record.length > PART_BYTES,
+    isOversized: (record) => !log.writesParts && record.length > PART_BYTES,
     useParts: () => {
-      writesParts = true
+      log.writesParts = true
     },
     announce: async () => {
-      if (mark === '') await appendAndTake(partAfter(lastPart, `${nextNumber()} ${newId()} 0 2`))
+      if (!hasOnlyParts) return
+      const headerLine = `${nextNumber(log)} ${log.attemptIds.newId()} 0 2`
+      await appendAndTake(log, partAfter(log.lastPart, headerLine))
     },
     read: async (from) => {
-      if (!hasJustRead) await readNewParts()
-      hasJustRead = false
-      if (hasGoneBack) return []
+      if (!log.hasJustRead) await readNewParts(log)
+      log.hasJustRead = false
+      if (log.hasGoneBack) return []
       noteSnapshot()
-      // The last record stays, because `append` compares its index.
-      wholeRecords = wholeRecords.filter(({ index }, offset) => index >= from || offset === wholeRecords.length - 1)
-      return wholeRecords.filter(({ index }) => index >= from)
+      forgetBefore(log, from)
+      return log.wholeRecords.filter(({ index }) => index >= from)
     },
     append: async ({ index, record }) => {
-      if (record.length > MAX_WHOLE_BYTES) writesParts = true
-      if (!writesParts) return await appendAndTake({ index, record })
-      const id = newId()
-      const parts = splitIntoParts(record)
-      while (!hasGoneBack && index === nextNumber()) {
-        // Without this wait, a series of small records would keep a large one from ever being finished.
-        if (!attempts.has(id) && isOthersTurn()) {
-          await pause(WAIT_MS)
-          await readNewParts()
-          continue
-        }
-        const partNumber = attempts.get(id)?.parts.length ?? 0
-        const line = `${mark}${index} ${id} ${partNumber} ${parts.length}`
-        const isStored = await appendAndTake(partAfter(lastPart, line, parts.slice(partNumber, partNumber + 1)))
-        if (isStored && partNumber === parts.length - 1) return true
-        const hasProgress = isStored || (await readNewParts())
-        if (!hasProgress) break
-        if (!isStored && hasChangedPart(attempts.get(id), parts)) throw refuse('damage')
-      }
-      hasJustRead = true
-      return false
+      if (record.length > MAX_WHOLE_BYTES) log.writesParts = true
+      if (!log.writesParts) return await appendAndTake(log, { index, record })
+      return await appendInParts(log, index, record)
     },
     trim,
   }

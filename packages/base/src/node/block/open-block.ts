@@ -229,34 +229,40 @@ function throwUnlessKeyFitsLock(
   if (!isFileLocked && wrapper !== null) throw new Refusal('NOT_LOCKED', describeMissingLock(name, label))
 }
 
-/**
- * Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released.
- *
- * `open` gets the {@link Block}, which this function builds: the queue of the writes, the wrappers of the unlock keys,
- * and the methods `lock` and `close`. Closing has two stages. At once, `ending` aborts, and new calls are refused. The
- * directory is released only after the work that has begun.
- */
-export async function openBlock<Opened>(
-  name: BlockName,
-  options: WithStorage<BlockOptions>,
-  Refusal: BlockErrorClass,
-  open: (block: Block) => Promise<Opened>,
-): Promise<Opened> {
-  const { unlockKey, onEvent, store = null, clock = systemClock } = options
-  if (store === null) checkOption(CALLS[name], 'directory', options.directory, 'the path of a directory', OPTION_TYPES)
-  else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
-  if (unlockKey === undefined && 'unlockKey' in options)
-    emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
-  // The option is absent, one key, or the pair `[next, previous]`.
-  let [wrapper = null, formerWrapper = null] = [unlockKey ?? []].flat().map((key) => wrapperFor(key, name, Refusal))
-  const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
+/** The key wrappers for the host's unlock key, and for the second key of a pair. */
+interface UnlockWrappers {
+  current: KeyWrapper | null
+  former: KeyWrapper | null
+}
 
+function unlockWrappersFor(
+  unlockKey: WithStorage<BlockOptions>['unlockKey'],
+  name: BlockName,
+  Refusal: BlockErrorClass,
+): UnlockWrappers {
+  // The option is absent, one key, or the pair `[next, previous]`.
+  const keys = [unlockKey ?? []].flat()
+  const [current = null, former = null] = keys.map((key) => wrapperFor(key, name, Refusal))
+  return { current, former }
+}
+
+/** The queue of a block's writes, and the two stages in which the block closes. */
+interface Lifetime extends Pick<Block, 'checkOpen' | 'holdOpen' | 'inTurn' | 'settled'> {
+  /** The first stage: once it has aborted, new calls are refused. */
+  readonly ending: AbortController
+  /** The second stage: waits for the work that has begun, and releases the directory. */
+  readonly release: () => Promise<void>
+}
+
+function createLifetime(
+  name: BlockName,
+  directory: string,
+  held: { readonly release: () => void },
+  Refusal: BlockErrorClass,
+): Lifetime {
   const queue = createSerialQueue()
-  /** Runs the calls of `lock` one at a time, if the block has a store. */
-  const locks = createSerialQueue()
   const { holdOpen, settled } = trackWork()
   const ending = new AbortController()
-  const emit = onEvent && createEmit(onEvent, clock, ending.signal)
   let isReleased = false
   const closed = (): Error => new Refusal('ALREADY_CLOSED', `${directory} was closed; open it again`)
   const checkOpen = (): void => {
@@ -277,9 +283,18 @@ export async function openBlock<Opened>(
       held.release()
     })
   }
+  return { ending, checkOpen, inTurn, holdOpen, settled, release }
+}
 
-  const keyChanged = (): void => reportKeyChange({ name, emit, store })
-  const methods: Block['methods'] = (rewrap, stop) => {
+/** Returns the member `methods` of a block, which builds its public `lock` and `close`. */
+function createMethods(
+  { name, store, Refusal, keyChanged }: Pick<Block, 'keyChanged' | 'name' | 'Refusal' | 'store'>,
+  { ending, checkOpen, inTurn, holdOpen, release }: Lifetime,
+  wrappers: UnlockWrappers,
+): Block['methods'] {
+  /** Runs the calls of `lock` one at a time, if the block has a store. */
+  const locks = createSerialQueue()
+  return (rewrap, stop) => {
     let closing: Promise<void> | null = null
     const close = async (): Promise<void> => {
       ending.abort()
@@ -291,8 +306,8 @@ export async function openBlock<Opened>(
       const next = wrapperFor(given.unlockKey, name, Refusal)
       const change = async (): Promise<void> => {
         await rewrap(next)
-        wrapper = next
-        formerWrapper = null
+        wrappers.current = next
+        wrappers.former = null
       }
       // With a store, `rewrap` takes a turn of its own for each attempt, so `change` must not run inside a turn.
       const changed = store === null ? inTurn(change) : locks(change)
@@ -302,8 +317,30 @@ export async function openBlock<Opened>(
     }
     return { lock, close, [Symbol.asyncDispose]: close }
   }
+}
+
+/** Opens the directory or the store of a block, and calls `open`. If `open` fails, the directory is released. */
+export async function openBlock<Opened>(
+  name: BlockName,
+  options: WithStorage<BlockOptions>,
+  Refusal: BlockErrorClass,
+  open: (block: Block) => Promise<Opened>,
+): Promise<Opened> {
+  const { unlockKey, onEvent, store = null, clock = systemClock } = options
+  if (store === null) checkOption(CALLS[name], 'directory', options.directory, 'the path of a directory', OPTION_TYPES)
+  else if (options.directory !== undefined) throw new TypeError(`${CALLS[name]}: give directory or store, and not both`)
+  if (unlockKey === undefined && 'unlockKey' in options)
+    emitWarning(`unlockKey is undefined, so a new state in ${options.directory ?? 'the store'} is not locked`)
+  const wrappers = unlockWrappersFor(unlockKey, name, Refusal)
+  const { directory, removeIfNew, ...held } = await holdStorage(name, options, Refusal)
+
+  const lifetime = createLifetime(name, directory, held, Refusal)
+  const { ending, checkOpen, inTurn, holdOpen, settled, release } = lifetime
+  const emit = onEvent && createEmit(onEvent, clock, ending.signal)
+  const keyChanged = (): void => reportKeyChange({ name, emit, store })
+  const methods = createMethods({ name, store, Refusal, keyChanged }, lifetime, wrappers)
   const checkLocked = (isFileLocked: boolean): void =>
-    throwUnlessKeyFitsLock(name, directory, isFileLocked, wrapper, Refusal)
+    throwUnlessKeyFitsLock(name, directory, isFileLocked, wrappers.current, Refusal)
   try {
     const opened = await open({
       name,
@@ -313,9 +350,9 @@ export async function openBlock<Opened>(
       store,
       place: directory,
       stateFile: held.stateFile,
-      pathOf: (ending, other = name) => join(held.path, `${other}.${ending}`),
-      wrapper: () => wrapper,
-      formerWrapper: () => formerWrapper,
+      pathOf: (suffix, blockName = name) => join(held.path, `${blockName}.${suffix}`),
+      wrapper: () => wrappers.current,
+      formerWrapper: () => wrappers.former,
       isOpen: () => !ending.signal.aborted,
       closing: ending.signal,
       keyChanged,
@@ -327,7 +364,7 @@ export async function openBlock<Opened>(
       methods,
     })
     // A file now has the first key of the pair, and no other process can change that.
-    if (store === null) formerWrapper = null
+    if (store === null) wrappers.former = null
     return opened
   } catch (error) {
     ending.abort()

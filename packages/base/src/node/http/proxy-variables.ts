@@ -16,19 +16,29 @@ const readVariable = (name: string): string | undefined =>
   [process.env[name], process.env[name.toUpperCase()]].find((value) => value !== undefined && value !== '')
 
 /** Returns the URL's port, or the default port of its scheme. */
-export const portOf = ({ port, protocol }: URL): number =>
-  port === '' ? (/^(?:https|wss):$/.test(protocol) ? 443 : 80) : Number(port)
+export function portOf({ port, protocol }: URL): number {
+  if (port !== '') return Number(port)
+  return /^(?:https|wss):$/.test(protocol) ? 443 : 80
+}
+
+/** Returns a host and its parent domains. For `a.example.com`, these are that name, `example.com` and `com`. */
+function withParentDomains(hostname: string): readonly string[] {
+  const labels = isIP(hostname) === 0 ? hostname.replace(/\.$/, '').split('.') : []
+  return [hostname, ...labels.map((_, start) => labels.slice(start).join('.'))]
+}
 
 /** Whether `NO_PROXY` lists the URL's host. A name also covers its subdomains, as in curl and Go. */
 function isListedInNoProxy(url: URL): boolean {
-  const labels = isIP(url.hostname) === 0 ? url.hostname.replace(/\.$/, '').split('.') : []
-  // For `a.example.com`, these are that name, `example.com` and `com`.
-  const names = [url.hostname, ...labels.map((_, at) => labels.slice(at).join('.'))]
-  return (readVariable('no_proxy')?.toLowerCase().split(/[,\s]/) ?? []).some((entry) => {
+  const names = withParentDomains(url.hostname)
+  const entries = readVariable('no_proxy')?.toLowerCase().split(/[,\s]/) ?? []
+  return entries.some((entry) => {
+    // An entry is `HOST` or `HOST:PORT`. A host that begins with `.` or `*` matches the end of a name.
     const [, host = entry, port] = /^(.+):(\d+)$/.exec(entry) ?? []
     if (port !== undefined && Number(port) !== portOf(url)) return false
     const isSuffix = /^[.*]/.test(host)
-    return names.some((name) => (isSuffix ? name.endsWith(host.replace(/^\*/, '')) : name === host))
+    if (!isSuffix) return names.includes(host)
+    const suffix = host.replace(/^\*/, '')
+    return names.some((name) => name.endsWith(suffix))
   })
 }
 
@@ -38,14 +48,14 @@ function isListedInNoProxy(url: URL): boolean {
  */
 export function findProxy(url: URL): ProxyAddress | 'invalid' | null {
   // `protocol` ends with a colon, which the variable's name lacks.
-  const named = readVariable(`${url.protocol.slice(0, -1)}_proxy`) ?? readVariable('all_proxy')
-  if (named === undefined || url.hostname === '' || isListedInNoProxy(url)) return null
+  const proxyText = readVariable(`${url.protocol.slice(0, -1)}_proxy`) ?? readVariable('all_proxy')
+  if (proxyText === undefined || url.hostname === '' || isListedInNoProxy(url)) return null
   try {
-    const proxy = new URL(named.includes('://') ? named : `http://${named}`)
+    const proxy = new URL(proxyText.includes('://') ? proxyText : `http://${proxyText}`)
     // An `@` after the host shows a password with an unescaped `/`, `?` or `#`. The parser has then taken the
     // credentials for the host and the port.
-    if (!/^https?:$/.test(proxy.protocol) || `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@'))
-      return 'invalid'
+    const hasBrokenLogin = `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@')
+    if (!/^https?:$/.test(proxy.protocol) || hasBrokenLogin) return 'invalid'
     const login = decodeURIComponent(`${proxy.username}:${proxy.password}`)
     const authorization =
       login === ':' ? {} : { 'Proxy-Authorization': `Basic ${Buffer.from(login).toString('base64')}` }

@@ -101,40 +101,63 @@ async function checkStillRetired({ name, source, Refusal }: Move): Promise<void>
   if (marker.kind !== 'moved' || !isDeepStrictEqual(source.status(), marker)) throw reopenedError(Refusal, name)
 }
 
-/**
- * Moves the blocks. The first one, usually the CA, is retired first and filled last. So no server starts with only a
- * part of the blocks.
- */
-export async function moveAll(moves: readonly Move[]): Promise<void> {
-  // Step 1: check. An earlier call may have moved some blocks already.
+/** Step 1. Returns the moves that an earlier call has finished already. */
+async function inspectSides(moves: readonly Move[]): Promise<readonly Move[]> {
   for (const move of moves) await catchUp(move)
   const arrived = moves.filter((move) => nextStep(move).step === 'done')
-  for (const move of moves)
-    if (arrived.includes(move)) await checkArrival(move, arrived.length === moves.length)
+  const haveAllArrived = arrived.length === moves.length
+  for (const move of moves) {
+    if (arrived.includes(move)) await checkArrival(move, haveAllArrived)
     else await checkSource(move)
-  // Step 2: reserve. The same move may have got further in another process.
+  }
+  return arrived
+}
+
+/** Step 2. The same move may run in another process, and may even finish a block meanwhile. */
+async function reserveTargets(moves: readonly Move[], arrived: readonly Move[]): Promise<void> {
   for (const move of moves) {
     await catchUp(move)
     const { step, id } = nextStep(move)
     if (step === 'reserve') await move.target.mark({ kind: 'reserved', id })
     await catchUp(move)
-    if (!arrived.includes(move) && nextStep(move).step === 'done') await checkArrival(move, false)
+    const hasJustArrived = !arrived.includes(move) && nextStep(move).step === 'done'
+    if (hasJustArrived) await checkArrival(move, false)
   }
+}
+
+/** Step 3. Afterwards each source has the marker `moved`. */
+async function retireSources(moves: readonly Move[]): Promise<void> {
   // The snapshot of a failed `targetIsLost` may still arrive, and would open a second CA. The fence prevents that.
   for (const { source } of moves) if (source.status().kind === 'moved') await source.fence?.()
-  // Step 3: retire. A marker is written again if a running server has taken its index.
   // A server may have won the race for a reservation. Then `nextStep` throws here, before any source is retired.
-  for (const move of moves.filter((each) => nextStep(each).step === 'retire'))
+  const movesToRetire = moves.filter((move) => nextStep(move).step === 'retire')
+  for (const move of movesToRetire) {
+    // The marker is written again if a running server has taken its index.
     for (let next = nextStep(move); next.step === 'retire'; next = nextStep(move))
       await move.source.mark({ kind: 'moved', id: next.id })
-  // Step 4: fill.
-  for (const move of moves.toReversed()) {
+  }
+}
+
+/** Step 4. Each new state is read back before the next target is filled. */
+async function fillTargets(moves: readonly Move[], arrived: readonly Move[]): Promise<void> {
+  for (const move of moves) {
     if (!arrived.includes(move)) {
       await fillTarget(move)
       await checkArrival(move, false)
     }
     await move.target.finish?.()
   }
+}
+
+/**
+ * Moves the blocks. The first one, usually the CA, is retired first and filled last. So no server starts with only a
+ * part of the blocks.
+ */
+export async function moveAll(moves: readonly Move[]): Promise<void> {
+  const arrived = await inspectSides(moves)
+  await reserveTargets(moves, arrived)
+  await retireSources(moves)
+  await fillTargets(moves.toReversed(), arrived)
   for (const move of moves) await checkStillRetired(move)
 }
 

@@ -28,68 +28,73 @@ function statusOf({ name }: Block, records: readonly StoredRecord[]): ReturnType
   return marker !== null && (marker.kind === 'moved' || isOnlyRecord) ? marker : { kind: 'live' }
 }
 
+/** Returns the last snapshot and the records after it. They end before the marker `moved`, which a fence may repeat. */
+function recordsOfState(block: Block, records: readonly StoredRecord[]): readonly StoredRecord[] {
+  const status = statusOf(block, records)
+  const isStateRecord = ({ record }: StoredRecord): boolean => !isDeepStrictEqual(markerIn(block.name, record), status)
+  const stateRecords = status.kind === 'moved' ? records.slice(0, records.findLastIndex(isStateRecord) + 1) : records
+  const start = stateRecords.findLastIndex(isSnapshot)
+  if (start === -1) throw damaged(block)
+  return stateRecords.slice(start)
+}
+
 /** Servers may write the store at the same time. Each write is a conditional append, and nothing is trimmed. */
-export async function sideInStore(block: Block, given: Store): Promise<Side> {
+export async function sideInStore(block: Block, hostStore: Store): Promise<Side> {
   // The secrets store each record in parts, so their parts need no mark that tells them from whole records.
   const partMark = block.name === 'secrets' ? '' : partMarkOf(block.name)
-  const connect = (): PartedStore => storeInParts(callStore(block, given), () => damaged(block), partMark)
+  const connect = (): PartedStore => storeInParts(callStore(block, hostStore), () => damaged(block), partMark)
   let store = connect()
   /** The last records of the store. */
-  let known = await store.read(0)
+  let lastRecords = await store.read(0)
   /** The position of the state's last record at the last `read`. A marker does not count. */
-  let end: Position | null = null
-  const lastIndex = (): number => known.at(-1)?.index ?? -1
+  let stateEnd: Position | null = null
+  const lastIndex = (): number => lastRecords.at(-1)?.index ?? -1
+  /** Tries to append a record, and then reads from its index on. Another writer's record may be there. */
   const append = async (next: StoredRecord): Promise<void> => {
     if (store.isOversized(next.record)) store.useParts()
+    const isStored = await store.append(next)
     // The append may be refused although no record has its index, because a delayed first part of an earlier write has
     // taken the place. The store then knows that there are parts, so a second attempt is in parts, and follows it.
-    if (!(await store.append(next)) && (await store.read(next.index)).length === 0) await store.append(next)
+    if (!isStored && (await store.read(next.index)).length === 0) await store.append(next)
     const added = await store.read(next.index)
     if (added.length === 0)
       throw new block.Refusal('STORE_FAILED', 'the store has refused or changed a record; test it with checkStore')
-    known = added
+    lastRecords = added
   }
   const mark: Side['mark'] = async (marker) =>
     await append({ index: lastIndex() + 1, record: encodeMarker(block.name, marker) })
   const refresh = async (): Promise<void> => {
     // A store in parts remembers its own writes, so it would not show a record that the database has cut.
     store = connect()
-    known = await store.read(0)
+    lastRecords = await store.read(0)
   }
   return {
     maxSnapshotBytes: MAX_SNAPSHOT_BYTES,
-    status: () => statusOf(block, known),
+    status: () => statusOf(block, lastRecords),
     refresh,
     read: async () => {
       await refresh()
-      const status = statusOf(block, known)
-      // The state ends before the marker `moved`, which a fence may have repeated.
-      const isStateRecord = ({ record }: StoredRecord): boolean =>
-        !isDeepStrictEqual(markerIn(block.name, record), status)
-      const stateRecords = status.kind === 'moved' ? known.slice(0, known.findLastIndex(isStateRecord) + 1) : known
-      const start = stateRecords.findLastIndex(isSnapshot)
-      if (start === -1) throw damaged(block)
       const records: (readonly unknown[])[] = []
-      await inSlices(stateRecords.slice(start), async (stored) => {
-        const { events, position } = await openRecord(block, end, stored)
+      await inSlices(recordsOfState(block, lastRecords), async (stored) => {
+        const { events, position } = await openRecord(block, stateEnd, stored)
         records.push(events)
-        end = position
+        stateEnd = position
       })
-      return { records, id: end?.id ?? null }
+      return { records, id: stateEnd?.id ?? null }
     },
     mark,
     fill: async (events, id) =>
       await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
     // A fence takes the next index with a record that changes nothing, so that a delayed write for that index fails.
     fence: async () => {
-      const status = statusOf(block, known)
+      const status = statusOf(block, lastRecords)
       if (status.kind === 'moved') await mark(status)
-      else if (end?.index === lastIndex()) await append(sealEvents(end, '[]'))
+      else if (stateEnd?.index === lastIndex()) await append(sealEvents(stateEnd, '[]'))
     },
     finish: async () => {
       // Each poll of a server fetches the last record again. So an empty record follows the large snapshot. If this
       // append is refused, another record follows the snapshot already.
-      if (end?.snapshotIndex === lastIndex()) await store.append(sealEvents(end, '[]'))
+      if (stateEnd?.snapshotIndex === lastIndex()) await store.append(sealEvents(stateEnd, '[]'))
     },
   }
 }

@@ -1,5 +1,6 @@
 // `moveBlocks` copies the state of a block between two sides. Each is a directory or a store, and both have this
-// interface. A marker on each side records how far the move has come.
+// interface. A marker on each side records how far the move has come: `reserved` in a target that waits for its state,
+// and `moved` in a source that no server may open any more.
 
 import type { MoveMarker } from '../block-state/move-marker.ts'
 
@@ -19,19 +20,24 @@ export interface Side {
   readonly status: () => MoveMarker | { readonly kind: 'empty' | 'live' }
   /** Updates `status`, if other processes can write the storage. */
   readonly refresh?: () => Promise<void>
-  /** Decrypts what the storage really has, also beside the marker `moved`. */
+  /** Decrypts the stored state. That also works in a source with the marker `moved`, which keeps its state. */
   readonly read: () => Promise<Content>
+  /** Stores a marker. */
   readonly mark: (marker: MoveMarker) => Promise<void>
   /** Puts a state in the place of the marker, in one atomic step. */
   readonly fill: (events: readonly unknown[], id: string) => Promise<void>
   /**
-   * Only in a store: writes a record that changes nothing. It takes the next index, so that a delayed write cannot
-   * change `status`. In a live state, it must follow `read`.
+   * Only in a store. A write that an earlier call has sent may still arrive, and change `status`. This prevents that,
+   * by giving the index of that write to a record that changes nothing.
+   *
+   * If the side is `live`, call `read` first, because the new record is chained to the last one that was read.
    */
   readonly fence?: () => Promise<void>
   /**
-   * Only in a store: adds a small record after the snapshot of a `fill`, also of an earlier call. It must follow
-   * `read`.
+   * Only in a store. Each poll of a server fetches the last record again, so that record should be small. If the last
+   * record is a snapshot, as after `fill`, this appends an empty one.
+   *
+   * Call `read` first, because the new record is chained to the last one that was read.
    */
   readonly finish?: () => Promise<void>
 }

@@ -104,31 +104,35 @@ async function findCommitted(documents: Collection, filter: object, newest: Head
 function storeIn(documents: Collection, findHead: (name: string, from: number) => Promise<Head | null>): ReadyStore {
   return {
     read: async (name, from) => {
-      // `tried` is the start of the last attempt. If that has not moved, no `trim` explains the gap, and the loop ends.
-      for (let tried = -1; ; ) {
+      let previousStart = -1
+      for (;;) {
         const head = await findHead(name, from)
         if (head === null) return []
         const start = Math.max(from, head.first)
         const end = head.index
         const older = start < end ? await documents.find(between(name, start, end), IN_ORDER).toArray() : []
-        // If a record is missing, a `trim` may have come between the two queries.
-        if (older.length >= end - start || start === tried) return [...older, head].map(toStoredRecord)
-        tried = start
+        // If a record is missing, a `trim` may have come between the two queries, so the read is repeated. If the start
+        // has not moved since the last attempt, no `trim` explains the gap, and the caller gets what there is.
+        const isComplete = older.length >= end - start
+        if (isComplete || start === previousStart) return [...older, head].map(toStoredRecord)
+        previousStart = start
       }
     },
     append: async (name, index, { buffer, byteOffset, length }) => {
       const record = Buffer.from(buffer, byteOffset, length)
       if (index === 0) return await unlessDuplicate(documents.insertOne({ _id: name, first: 0, index, record }))
-      const last = { _id: name, index: index - 1 }
-      const head = await documents.findOne(last, LOCAL)
+      const expectedHead = { _id: name, index: index - 1 }
+      const head = await documents.findOne(expectedHead, LOCAL)
       if (head === null) return false
       // A dump of a running database can have a copy that is newer than its head. So a copy is replaced.
-      const copy = { index: last.index, record: head.record }
-      await unlessDuplicate(documents.replaceOne({ _id: idOf(name, last.index) }, copy, { upsert: true }))
-      if ((await documents.updateOne(last, { $set: { index, record } })).matchedCount === 1) return true
+      const copy = { index: expectedHead.index, record: head.record }
+      await unlessDuplicate(documents.replaceOne({ _id: idOf(name, expectedHead.index) }, copy, { upsert: true }))
+      const { matchedCount } = await documents.updateOne(expectedHead, { $set: { index, record } })
+      if (matchedCount === 1) return true
       // Another append has won. The copy above may have brought back a record that was trimmed meanwhile, so all
       // trimmed records are deleted again.
-      await documents.deleteMany(between(name, 0, (await documents.findOne({ _id: name }))?.first ?? 0))
+      const newHead = await documents.findOne({ _id: name })
+      await documents.deleteMany(between(name, 0, newHead?.first ?? 0))
       return false
     },
     trim: async (name, before) => {
@@ -138,6 +142,7 @@ function storeIn(documents: Collection, findHead: (name: string, from: number) =
   }
 }
 
+/** Opens the collection. It adds to {@link storeIn} the steps that make a result last through a crash or a failover. */
 function openInDatabase(db: Database, collectionName: string): ReadyStore {
   const documents = db.collection(collectionName as never, { ...DURABLE, ...PLAIN_VALUES } as never) as Collection
   /** Whether the server is a replica set, or the router of shards. `inspect` sets it. */

@@ -67,15 +67,16 @@ const valuesIn = (result: unknown): readonly unknown[] =>
 
 /** Asks all questions in one query. */
 export async function inspectSql(run: RunStatement, dialect: SqlDialect, prefix: string): Promise<Findings> {
-  const { unsafe, hiding } = { postgres: askPostgres, mysql: askMysql, sqlite: askSqlite }[dialect](
-    quotePrefix(dialect, prefix),
-  )
+  const askDialect = { postgres: askPostgres, mysql: askMysql, sqlite: askSqlite }[dialect]
+  const { unsafe, hiding } = askDialect(quotePrefix(dialect, prefix))
   const questions = Object.entries({ ...unsafe, ...hiding })
   // Each question that applies gives one row with its own number.
-  const union = questions.map(([, rest], at) => `SELECT 'finding ${at}' AS found ${rest}`).join(' UNION ALL ')
+  const union = questions
+    .map(([, clauses], number) => `SELECT 'finding ${number}' AS found ${clauses}`)
+    .join(' UNION ALL ')
   // The limit is never reached. It overrides a host's `sql_select_limit`, which MySQL applies to a query without one.
   const found = valuesIn(await run(query(`${union} LIMIT 100`)))
-  const texts = questions.flatMap(([text], at) => (found.includes(`finding ${at}`) ? [text] : []))
+  const texts = questions.filter((_, number) => found.includes(`finding ${number}`)).map(([text]) => text)
   return { unsafe: texts.filter((text) => text in unsafe), hiding: texts.find((text) => text in hiding) }
 }
 
@@ -161,17 +162,18 @@ export function createWriteChooser(run: RunStatement, statements: Statements): (
  */
 export async function warnOfOtherSchemas(run: RunStatement, prefix: string): Promise<void> {
   const { schema, start } = splitPrefix(prefix)
-  // `place` is the position of a schema in the search path, or null if it is not there. A single query sees all schemas
-  // at one moment, also while another process creates the table.
+  // `place` is the position of a schema in the search path, or null if it is not there.
+  const isOtherSchema =
+    schema === null
+      ? 'place IS NULL OR place > (SELECT min(place) FROM tables)'
+      : `place IS NOT NULL AND nspname <> '${schema}'`
+  // A single query sees all schemas at one moment, also while another process creates the table.
   const sql = `WITH tables AS (SELECT nspname, array_position(current_schemas(false), nspname) AS place
       FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relname = '${start}block_records')
-    SELECT 'the schema ' || nspname AS found FROM tables WHERE ${
-      schema === null
-        ? 'place IS NULL OR place > (SELECT min(place) FROM tables)'
-        : `place IS NOT NULL AND nspname <> '${schema}'`
-    } ORDER BY place, nspname LIMIT 3`
+    SELECT 'the schema ' || nspname AS found FROM tables WHERE ${isOtherSchema} ORDER BY place, nspname LIMIT 3`
   const ask = async (): Promise<readonly unknown[]> => valuesIn(await run(query(sql)))
-  const others = (await ask().catch(() => [])).filter((each) => String(each).startsWith('the schema '))
+  const answers = await ask().catch(() => [])
+  const others = answers.filter((answer) => String(answer).startsWith('the schema '))
   if (others.length > 0)
     emitWarning(
       `postgresStore: this store begins empty, but the table ${start}block_records also exists in ${others.join(' and ')}; if your cluster is there, check search_path, or begin prefix with that schema and a dot`,
@@ -181,7 +183,9 @@ export async function warnOfOtherSchemas(run: RunStatement, prefix: string): Pro
 
 /** Warns of the schema whose tables end with their connection. */
 export function warnOfTemporarySchema(dialect: SqlDialect, prefix: string): void {
-  if (dialect === 'sqlite' ? prefix.startsWith('temp.') : dialect === 'postgres' && /^pg_temp(_\d+)?\./.test(prefix))
+  const isSqliteTemp = dialect === 'sqlite' && prefix.startsWith('temp.')
+  const isPostgresTemp = dialect === 'postgres' && /^pg_temp(_\d+)?\./.test(prefix)
+  if (isSqliteTemp || isPostgresTemp)
     warnNotDurable(`${dialect}Store`, [
       `the prefix "${prefix}" names temporary tables, which end with their connection, so give another prefix`,
     ])
