@@ -36,6 +36,12 @@ export async function runPatiently(runOnce: RunStatement, statement: Statement):
   }
 }
 
+/** A statement that was sent, and has no result yet. */
+interface RunningCopy {
+  readonly sql: string
+  readonly began: number
+}
+
 /**
  * Keeps the copies of a blocked statement from using up the host's pool. Callers give up on a statement that waits for
  * a lock on the table, and send it again. Each copy would hold a connection. So while an overdue copy waits for a lock,
@@ -45,28 +51,33 @@ export async function runPatiently(runOnce: RunStatement, statement: Statement):
  * lost connections.
  */
 export function withoutPileUp(runOnce: RunStatement, findLockWait: Statement): RunStatement {
-  const running = new Set<{ readonly sql: string; readonly began: number }>()
+  const runningCopies = new Set<RunningCopy>()
+  const overdueCopiesOf = (statement: Statement, now: number): readonly RunningCopy[] =>
+    [...runningCopies].filter(({ sql, began }) => sql === statement.sql && now - began >= BUSY_MS)
   const isLocked = async (): Promise<boolean> => rowsOf(await runOnce(findLockWait)).length > 0
+
   return async (statement) => {
-    const asked = performance.now()
+    const askedAt = performance.now()
     for (;;) {
       const now = performance.now()
-      const overdue = [...running].filter(({ sql, began }) => sql === statement.sql && now - began >= BUSY_MS)
-      // Without a lock, the overdue copies are forgotten, and the statement is sent.
-      if (overdue.length === 0 || !(await isLocked().catch(() => false))) {
-        for (const lost of overdue) running.delete(lost)
+      const overdueCopies = overdueCopiesOf(statement, now)
+      const mustWait = overdueCopies.length > 0 && (await isLocked().catch(() => false))
+      if (!mustWait) {
+        // Without a lock, the overdue copies are lost, and must not hold up later statements.
+        for (const lostCopy of overdueCopies) runningCopies.delete(lostCopy)
         break
       }
-      if (now - asked >= LOCK_WAIT_MS)
+      if (now - askedAt >= LOCK_WAIT_MS)
         throw new Error('another transaction holds a lock on the table of the store; check for a migration or a dump')
       await pause(LOCK_POLL_MS)
     }
-    const own = { sql: statement.sql, began: performance.now() }
-    running.add(own)
+
+    const ownCopy = { sql: statement.sql, began: performance.now() }
+    runningCopies.add(ownCopy)
     try {
       return await runOnce(statement)
     } finally {
-      running.delete(own)
+      runningCopies.delete(ownCopy)
     }
   }
 }

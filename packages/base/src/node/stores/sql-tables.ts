@@ -28,10 +28,14 @@ export async function lacksTables(run: RunStatement, { probe }: Statements): Pro
     } catch (error) {
       if (hasReason(error, MISSING_TABLE) || hasReason(error, MISSING_SCHEMA)) return true
       if (hasReason(error, NOT_PERMITTED)) return false
-      if (isBusy(error) || (isRetry && (hasReason(error, OTHER_FAILURE) || isLostConnection(error)))) throw error
+      // `runPatiently` has already repeated the probe on a busy database.
+      if (isBusy(error)) throw error
+      if (!isRetry) continue
+      const isKnownFailure = hasReason(error, OTHER_FAILURE) || isLostConnection(error)
+      if (isKnownFailure) throw error
       // After the retry, an error of an unknown form counts as a missing table. The host's function `query` may replace
       // each error by one of its own.
-      if (isRetry) return true
+      return true
     }
 }
 

@@ -48,16 +48,19 @@ function checkRequester(state: CaState, requester: Requester, csr: Csr, times: C
     throw new IdentityError('PEER_WRONG_ROLE', 'the role of this node has changed; renew its certificate first')
 }
 
+const withoutLeaf = (chain: string): string =>
+  chain === '' ? '' : formatCertificateChain(parseCertificateChain(chain).slice(1))
+
 /**
  * Returns the PEM that follows a host certificate in its chain. During a rotation, that is the cross-signed root. After
  * the rotation, a node's own chain keeps that root until its next renewal. Its host certificates get it for as long, so
  * that clients with only the old root have that time too.
  */
 function crossSignedFor(state: CaState, requester?: Requester): string {
-  const chain = (requester && knownNode(state.members, requester.nodeId).certificate) ?? ''
+  const nodeChain = (requester && knownNode(state.members, requester.nodeId).certificate) ?? ''
   const ofRunningRotation = targetOf(state)?.crossSigned
   // Without a rotation, these are the certificates behind the node's own, if there are any.
-  return ofRunningRotation ?? (chain && formatCertificateChain(parseCertificateChain(chain).slice(1)))
+  return ofRunningRotation ?? withoutLeaf(nodeChain)
 }
 
 export function createHostSigning(

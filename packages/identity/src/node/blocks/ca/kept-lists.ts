@@ -33,7 +33,7 @@ interface MarkedList {
 interface KeptList extends MarkedList {
   readonly at: number
   /** The requests for a signature are numbered in their order, and this is the number for this list. */
-  readonly turn: number
+  readonly requestNumber: number
 }
 
 type Since = (heldMark: string) => Promise<MarkedList>
@@ -53,6 +53,36 @@ async function withTimeLimit(signing: Promise<MarkedList>): Promise<MarkedList> 
   throw new DOMException(`the signer of the root has had no result in ${WAIT_MS / 1000} seconds`, 'TimeoutError')
 }
 
+/** Returns the kept list that can answer a request without the signer, if there is one. */
+type FallbackList = () => MarkedList | undefined
+
+interface SignerFailures {
+  /** Whether the last failure is so recent that the signer is not asked again yet. */
+  readonly isResting: (fallbackList: FallbackList) => boolean
+  /** Begins a rest. It warns if a kept list hides the failure from the machine. */
+  readonly note: (error: unknown, fallbackList: FallbackList) => void
+  readonly lastError: () => unknown
+}
+
+function trackSignerFailures(): SignerFailures {
+  let lastFailure = { error: undefined as unknown, at: -Infinity }
+  const isResting: SignerFailures['isResting'] = (fallbackList) => {
+    const restMs = fallbackList() === undefined ? REST_MS.without : REST_MS.withList
+    return performance.now() - lastFailure.at < restMs
+  }
+  return {
+    isResting,
+    note: (error, fallbackList) => {
+      // The requests that have waited together count as one.
+      if (isResting(fallbackList)) return
+      lastFailure = { error, at: performance.now() }
+      if (fallbackList() !== undefined)
+        emitWarning(`the server gives its last list of evictions, and cannot sign a new one: ${asError(error).message}`)
+    },
+    lastError: () => lastFailure.error,
+  }
+}
+
 /**
  * Lets `sign` run once an hour for an unchanged list. If it fails, an older list with the same content takes its place.
  *
@@ -65,8 +95,8 @@ export function keepLists(
 ): KeptLists {
   /** The last list for each base. The whole list has the base `undefined`. */
   const listsByBase = new Map<ListStep | undefined, KeptList>()
-  let lastTurn = 0
-  let lastFailure = { error: undefined as unknown, at: -Infinity }
+  const failures = trackSignerFailures()
+  let requestCount = 0
 
   /** Returns the kept list for this base, if its holder would lack no eviction and no root. */
   const upToDateList = (base?: ListStep): MarkedList | undefined => {
@@ -91,13 +121,13 @@ export function keepLists(
   }
   const signAndKeep = async (heldMark: string, base?: ListStep): Promise<MarkedList> => {
     const at = current().now
-    lastTurn += 1
-    const turn = lastTurn
+    requestCount += 1
+    const requestNumber = requestCount
     const list = await sign(heldMark)
     // A late signature must not replace a newer list.
-    if (turn < (listsByBase.get(base)?.turn ?? 0)) return list
+    if (requestNumber < (listsByBase.get(base)?.requestNumber ?? 0)) return list
     if (listsByBase.size >= MAX_REUSED) dropContinuations()
-    listsByBase.set(base, { ...list, at, turn })
+    listsByBase.set(base, { ...list, at, requestNumber })
     // A machine that restarts during an outage needs the whole list.
     if (base !== undefined && listOfThisHour() === undefined) signAndKeep(NO_MARK).catch(() => undefined)
     return list
@@ -106,26 +136,15 @@ export function keepLists(
   const since: Since = async (heldMark) => {
     const base = history.baseOf(heldMark, current().now)
     const fallbackList = (): MarkedList | undefined => upToDateList(base) ?? upToDateList()
-    /** Whether the last failure is so recent that the signer is not asked again yet. */
-    const isSignerResting = (): boolean => {
-      const restMs = fallbackList() === undefined ? REST_MS.without : REST_MS.withList
-      return performance.now() - lastFailure.at < restMs
-    }
-    const noteFailure = (error: unknown): void => {
-      // The requests that have waited together count as one.
-      if (isSignerResting()) return
-      lastFailure = { error, at: performance.now() }
-      if (fallbackList() !== undefined)
-        emitWarning(`the server gives its last list of evictions, and cannot sign a new one: ${asError(error).message}`)
-    }
     try {
-      if (!isSignerResting()) return listOfThisHour(base) ?? (await withTimeLimit(signAndKeep(heldMark, base)))
+      if (!failures.isResting(fallbackList))
+        return listOfThisHour(base) ?? (await withTimeLimit(signAndKeep(heldMark, base)))
     } catch (error) {
-      noteFailure(error)
+      failures.note(error, fallbackList)
     }
     // The signer is resting, or has just failed.
     const list = fallbackList()
-    if (list === undefined) throw lastFailure.error
+    if (list === undefined) throw failures.lastError()
     return list
   }
   return { since, signWhole: async () => await signAndKeep(NO_MARK) }

@@ -10,7 +10,7 @@ import { IdentityError } from '../../../errors.ts'
 import { EVICTION_MARGIN_MS } from '../../../membership/membership.ts'
 import { MAX_CHAIN_CERTIFICATES } from '../../../verifying/chain.ts'
 import { authorityOf, type CaState } from './ca-events.ts'
-import { type Issuers, tryExternalCa } from './ca-issuers.ts'
+import { type Issuer, type Issuers, tryExternalCa } from './ca-issuers.ts'
 import type { CaLog } from './ca-log.ts'
 import { type CaRootOptions, isKeyFile, prepareRoot, readRoot } from './ca-root.ts'
 import { decideRotationStart, isExposed, markExposed, targetOf } from './ca-rotation.ts'
@@ -26,22 +26,19 @@ function checkUnusedKey({ roots, formerRoots }: CaState, root: string): void {
     throw new IdentityError('ROTATION_TARGET_UNFIT', 'this CA has used that key before; after a leak, give a new key')
 }
 
-/** Returns whether this call has started a rotation. */
-export async function rotateRoot(
-  log: CaLog,
-  issuers: Issuers,
-  caOptions: CaRootOptions,
-  givenRotation: Rotation,
-): Promise<boolean> {
-  const { exposed = false } = givenRotation
-  const wantedRoot = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
-  const state = await log.sync()
-  // First come the calls that start nothing: a rotation is running, or the wanted root is the current one.
-  const { roots, aims: rotationCount } = authorityOf(state)
-  const runningTarget = targetOf(state)?.root.certificate ?? null
-  const wantsCurrentRoot = wantedRoot === roots[0].certificate
-  const lacksStoredKey = state.roots[0]?.privateKey === null
+const lacksStoredKey = ({ roots }: CaState): boolean => roots[0]?.privateKey === null
 
+/**
+ * Finds the two cases in which a call starts nothing: a rotation is running, or the wanted root is the current one.
+ *
+ * @throws IdentityError if the call asks for more than such a state gives.
+ */
+function compareWithState(
+  state: CaState,
+  givenRotation: Rotation,
+  { exposed, wantedRoot }: { readonly exposed: boolean; readonly wantedRoot: string | null },
+): { readonly isRunning: boolean; readonly wantsCurrentRoot: boolean } {
+  const runningTarget = targetOf(state)?.root.certificate ?? null
   if (runningTarget !== null && wantedRoot !== null && wantedRoot !== runningTarget)
     throw new IdentityError('ROTATION_PHASE', 'a rotation to another root is under way; let it end first')
   if (runningTarget !== null && exposed && !isExposed(state))
@@ -49,7 +46,9 @@ export async function rotateRoot(
       'ROTATION_PHASE',
       'a rotation without exposed: true is under way; let it end first, and repeat this call',
     )
-  if (wantsCurrentRoot && lacksStoredKey && isKeyFile(givenRotation.key))
+
+  const wantsCurrentRoot = wantedRoot === authorityOf(state).roots[0].certificate
+  if (wantsCurrentRoot && lacksStoredKey(state) && isKeyFile(givenRotation.key))
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',
       'root is the current root; give another root, or pass key to openCa',
@@ -63,10 +62,34 @@ export async function rotateRoot(
       'ca.rotateRoot: root is the current root, so nothing was replaced; if its key has leaked, give a new root',
       { code: 'LEASTWISE_ROOT_UNCHANGED' },
     )
-  if (runningTarget !== null || wantsCurrentRoot) return false
-  if (givenRotation.key === undefined && wantedRoot === null && lacksStoredKey)
+  return { isRunning: runningTarget !== null, wantsCurrentRoot }
+}
+
+/** Returns the time from which the cross-signed copy of the new root is valid. The rotation starts at that time too. */
+function startTimeOf(currentIssuer: Issuer, newRoot: string, now: number, backdatedTime: number): number {
+  // An external CA signs with its own clock.
+  if (currentIssuer.local === null) return Math.floor(now)
+  // The copy is backdated like the new root.
+  return Math.max(backdatedTime, parseCertificate(newRoot).notBefore)
+}
+
+/** Returns whether this call has started a rotation. */
+export async function rotateRoot(
+  log: CaLog,
+  issuers: Issuers,
+  caOptions: CaRootOptions,
+  givenRotation: Rotation,
+): Promise<boolean> {
+  const { exposed = false } = givenRotation
+  const wantedRoot = givenRotation.root === undefined ? null : readRoot(givenRotation.root).pem
+  const state = await log.sync()
+  const { roots, aims: rotationCount } = authorityOf(state)
+  const { isRunning, wantsCurrentRoot } = compareWithState(state, givenRotation, { exposed, wantedRoot })
+  if (isRunning || wantsCurrentRoot) return false
+  if (givenRotation.key === undefined && wantedRoot === null && lacksStoredKey(state))
     throw new TypeError('ca.rotateRoot: the key of the root is not stored, so the CA makes no new key; give key')
 
+  // Step 1: make or import the new root.
   const { now, trustedTime } = log.times()
   // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
   const backdatedTime = trustedTime - EVICTION_MARGIN_MS
@@ -82,14 +105,12 @@ export async function rotateRoot(
   if (exposed) checkUnusedKey(state, root.certificate)
   if (signer === null) await tryExternalCa(caOptions, root.certificate, issuers.lifetimeMs, now)
 
+  // Step 2: cross-sign it, so that a machine that trusts only the current root accepts its certificates.
   const currentIssuer = await issuers.forRoot(state, roots[0].certificate)
-  // The cross-signed copy is backdated like the new root. But an external CA signs with its own clock.
-  const startedAt =
-    currentIssuer.local === null
-      ? Math.floor(now)
-      : Math.max(backdatedTime, parseCertificate(root.certificate).notBefore)
-  // With this copy, a machine that trusts only the current root accepts the certificates of the new one.
+  const startedAt = startTimeOf(currentIssuer, root.certificate, now, backdatedTime)
   const crossSigned = await currentIssuer.crossSign({ ...root, signer }, startedAt)
+
+  // Step 3: check that the new root can issue the certificates of the nodes.
   const nextIssuer = await issuers.add({ ...root, signer })
   if (nextIssuer.local !== null) checkPermitsRoles(state, nextIssuer.local)
   // Besides the intermediates, each chain of the rotation has the node's certificate and the cross-signed root.
@@ -99,6 +120,7 @@ export async function rotateRoot(
       'the external CA has two intermediates; configure it to sign with the intermediate that is directly below the root',
     )
 
+  // Step 4: store the start of the rotation.
   let hasStarted = false as boolean
   const stateAfter = await log.commit((newestState) => {
     // `aims` rises with each rotation. If it has changed, another process has started one meanwhile.
@@ -109,7 +131,7 @@ export async function rotateRoot(
       ...(exposed ? [markExposed(startedAt)] : []),
     ]
   })
-  // If another process has started a rotation first, the checks above must judge that rotation.
+  // If another process has started a rotation first, the call begins again, and is compared with that rotation.
   const hasOtherTarget = wantedRoot !== null && stateAfter.roots.every(({ certificate }) => certificate !== wantedRoot)
   if (hasOtherTarget || (!hasStarted && exposed)) return await rotateRoot(log, issuers, caOptions, givenRotation)
   return hasStarted

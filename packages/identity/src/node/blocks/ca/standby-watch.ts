@@ -6,7 +6,7 @@ import type { Clock } from '@leastwise/base'
 import { type CaState, latestRecordedTime } from './ca-events.ts'
 import { STORE_TIME_EVERY_MS } from './ca-time.ts'
 
-interface StandbyWatch {
+export interface StandbyWatch {
   /** Returns since when the state would be stale, if a write failed now. */
   readonly staleSince: () => number
   readonly noteFailedWrite: () => void

@@ -9,7 +9,7 @@ import { isWithin, type Validity } from '../../../certificate/validity.ts'
 import { IdentityError } from '../../../errors.ts'
 import type { Clock } from '../../../ports.ts'
 import { renewals } from '../../../renewal/renewal.ts'
-import { createTrigger } from '../../../renewal/trigger.ts'
+import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
 import { parseCertificateChain } from '../../../verifying/chain.ts'
 import { createPendingKey } from '../../keys/next-key.ts'
 import { CLOCK_CHECK_MS } from '../../keys/renewer.ts'
@@ -102,54 +102,65 @@ async function requestPair(parts: HostParts, ask: AskHost, timeoutMs: number): P
   }
 }
 
+/** Asks for a new pair. With a valid stored one, it waits only briefly, and then uses that and renews later. */
+async function firstPair(parts: HostParts, ask: AskHost, requestRenewal: () => void): Promise<HostPair> {
+  const { file, clock, report } = parts
+  const { host } = file.record()
+  if (!host || !isWithin(leafIn(host.cert), clock.now())) return await requestPair(parts, ask, REQUEST_TIMEOUT_MS)
+  return await requestPair(parts, ask, START_TIMEOUT_MS).catch((error: unknown) => {
+    if (isDenied(error)) throw error
+    report(error)
+    requestRenewal()
+    return host
+  })
+}
+
+/** Gives the pair to the host's listener, and returns its validity, by which the next renewal is planned. */
+async function deliver({ clock, closed }: HostParts, listener: Listener, pair: HostPair): Promise<Validity> {
+  closed.throwIfAborted()
+  using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)
+  await awaitUnlessAborted(Promise.resolve(listener({ ...pair })), deadline.signal).catch((cause: unknown) => {
+    if (!deadline.signal.aborted || closed.aborted) throw cause
+    throw new TypeError('the listener of watchHostCertificate has not ended in a minute; let it return sooner')
+  })
+  return leafIn(pair.cert)
+}
+
+/** One call of `watchHostCertificate`. `wake` resolves when an early renewal is requested. */
+interface Watch extends Pick<Trigger, 'wake'> {
+  readonly ask: AskHost
+  readonly listener: Listener
+}
+
+/** Renews the pair until the identity closes, and gives each new one to the listener. */
+async function keepRenewing(parts: HostParts, { ask, listener, wake }: Watch, first: Validity): Promise<void> {
+  const { clock, closed, report } = parts
+  let currentCertificate = first
+  let wasDenied = false
+  const renew = async (): Promise<Validity> => {
+    wasDenied = false
+    try {
+      const pair = await requestPair(parts, ask, REQUEST_TIMEOUT_MS)
+      return await deliver(parts, listener, pair)
+    } catch (error) {
+      wasDenied = isDenied(error)
+      report(error)
+      throw error
+    }
+  }
+  // A server without a valid certificate is down, so it does not wait for the end of a long backoff.
+  const isNeeded = (): boolean => !wasDenied && !isWithin(currentCertificate, clock.now())
+  const timing = { clock, jitter, maxSleepMs: CLOCK_CHECK_MS, spacingClock: spacingClockOf(clock) }
+  for await (const renewed of renewals(first, { ...timing, signal: closed, wake, isNeeded, renew }))
+    currentCertificate = renewed
+}
+
 /** Renews the host certificate of an identity: in time, at each start, and after each renewal of the node. */
 export function createHostRenewal(parts: HostParts): HostRenewal {
-  const { file, clock, closed, report } = parts
+  const { closed, report } = parts
   const { request: requestRenewal, wake } = createTrigger()
   let isWatched = false
   let evictedServers = 0
-
-  /** Asks for a new pair. With a valid stored one, it waits only briefly, and then uses that and renews later. */
-  const firstPair = async (ask: AskHost): Promise<HostPair> => {
-    const { host } = file.record()
-    if (!host || !isWithin(leafIn(host.cert), clock.now())) return await requestPair(parts, ask, REQUEST_TIMEOUT_MS)
-    return await requestPair(parts, ask, START_TIMEOUT_MS).catch((error: unknown) => {
-      if (isDenied(error)) throw error
-      report(error)
-      requestRenewal()
-      return host
-    })
-  }
-  /** Gives the pair to the host's listener, and returns its validity, by which the next renewal is planned. */
-  const deliver = async (listener: Listener, pair: HostPair): Promise<Validity> => {
-    closed.throwIfAborted()
-    using deadline = createDeadline(closed, REQUEST_TIMEOUT_MS, clock)
-    await awaitUnlessAborted(Promise.resolve(listener({ ...pair })), deadline.signal).catch((cause: unknown) => {
-      if (!deadline.signal.aborted || closed.aborted) throw cause
-      throw new TypeError('the listener of watchHostCertificate has not ended in a minute; let it return sooner')
-    })
-    return leafIn(pair.cert)
-  }
-  /** Renews the pair until the identity closes, and gives each new one to the listener. */
-  const run = async (ask: AskHost, listener: Listener, first: Validity): Promise<void> => {
-    let currentCertificate = first
-    let wasDenied = false
-    const renew = async (): Promise<Validity> => {
-      wasDenied = false
-      try {
-        return await deliver(listener, await requestPair(parts, ask, REQUEST_TIMEOUT_MS))
-      } catch (error) {
-        wasDenied = isDenied(error)
-        report(error)
-        throw error
-      }
-    }
-    // A server without a valid certificate is down, so it does not wait for the end of a long backoff.
-    const isNeeded = (): boolean => !wasDenied && !isWithin(currentCertificate, clock.now())
-    const timing = { clock, jitter, maxSleepMs: CLOCK_CHECK_MS, spacingClock: spacingClockOf(clock) }
-    for await (const renewed of renewals(first, { ...timing, signal: closed, wake, isNeeded, renew }))
-      currentCertificate = renewed
-  }
 
   return {
     renewSoon: () => {
@@ -167,8 +178,9 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
       isWatched = true
       try {
         // Only a start renews the node. Each such renewal causes another request, so later ones could form a loop.
-        const first = await firstPair(renewingFirst(ask, parts))
-        run(ask, listener, await deliver(listener, first)).catch(report)
+        const pair = await firstPair(parts, renewingFirst(ask, parts), requestRenewal)
+        const validity = await deliver(parts, listener, pair)
+        keepRenewing(parts, { ask, listener, wake }, validity).catch(report)
       } catch (error) {
         isWatched = false
         throw error

@@ -5,7 +5,7 @@
 // as they are.
 
 import { errorCodeOf } from '@leastwise/base'
-import { type Block, openBlockState, systemDigest } from '@leastwise/base/node'
+import { type Block, type BlockState, openBlockState, systemDigest } from '@leastwise/base/node'
 import type { ClusterId } from '../../../certificate/node-identity.ts'
 import { IdentityError } from '../../../errors.ts'
 import type { EvictionView } from '../../../eviction/eviction-view.ts'
@@ -14,7 +14,7 @@ import type { KeyWrapper } from '../../../ports.ts'
 import { parseCsr } from '../../../request/csr.ts'
 import { type EvictionFile, openEvictionFile } from '../../disk/eviction-file.ts'
 import { filesInHeldDirectory } from '../../disk/files.ts'
-import { clearWrapper, openKeyFile } from '../../keys/key-file.ts'
+import { clearWrapper, type KeyFile, openKeyFile } from '../../keys/key-file.ts'
 import type { PendingKey } from '../../keys/next-key.ts'
 import type { TlsIdentity } from '../../tls/tls-options.ts'
 import { type Credentials, credentialsOf } from '../credentials.ts'
@@ -130,45 +130,47 @@ function decode({ credentials, pendingKey, previous, formerRoots, keyLinks = '',
  * The key file holds the credentials. Before the first certificate, it holds the key and the companion `request`.
  * A companion is a named extra field of that file. `more` has the other fields as JSON, encrypted by the key wrapper.
  */
+async function loadRecord(file: KeyFile, wrapper: KeyWrapper): Promise<IdentityRecord> {
+  const stored = await file.load(wrapper)
+  if (stored === null) return EMPTY
+  const { privateKey, certificateChain, companion } = stored
+  if (certificateChain === null)
+    return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
+  // Release 0.4 changes the lock without this companion, which is then lost.
+  const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
+  // Without usable JSON, the other fields start empty. The key and the certificate are still there.
+  const isJson = more?.[0] === OPENING_BRACE
+  const otherFields = isJson ? decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord) : EMPTY
+  return { ...otherFields, credentials: credentialsOf({ ...stored, certificateChain }) }
+}
+
+/** Writes the form that {@link loadRecord} reads. A record without any key is not written. */
+async function saveRecord(file: KeyFile, record: IdentityRecord, wrapper: KeyWrapper): Promise<void> {
+  const { credentials, pendingKey } = record
+  if (credentials !== null) {
+    const otherFields = encode({ ...record, credentials: null })
+    const more = await wrapper.wrap(Buffer.from(JSON.stringify(otherFields)))
+    await file.save({ ...credentials, companion: { more } }, wrapper)
+  } else if (pendingKey !== null) {
+    const companion = { request: parseCsr(Buffer.from(pendingKey.csr).toString()).der }
+    await file.save({ privateKey: pendingKey.privateKey, certificateChain: null, trustBundle: '', companion }, wrapper)
+  }
+}
+
+/** Keeps the record in the key file, and the machine's view of the evictions in a second file. */
 async function openInDirectory(block: Block): Promise<IdentityFile> {
   const files = filesInHeldDirectory()
   // The directory was checked when it was prepared. It may be a volume that its group can write.
   const file = await openKeyFile(block.pathOf('key'), { files, allowGroupWrite: true })
   const facts = await file.inspect()
   if (facts !== null) block.checkLocked(facts.locked)
-  const load = async (wrapper: KeyWrapper): Promise<IdentityRecord> => {
-    const stored = await file.load(wrapper)
-    if (stored === null) return EMPTY
-    const { privateKey, certificateChain, companion } = stored
-    if (certificateChain === null)
-      return { ...EMPTY, pendingKey: companion['request'] ? pendingKeyOf(privateKey, companion['request']) : null }
-    // Release 0.4 changes the lock without this companion, which is then lost.
-    const more = companion['more'] ? await wrapper.unwrap(companion['more']) : null
-    // Without usable JSON, the other fields start empty. The key and the certificate are still there.
-    const isJson = more?.[0] === OPENING_BRACE
-    const otherFields = isJson ? decode(JSON.parse(Buffer.from(more).toString()) as StoredRecord) : EMPTY
-    return { ...otherFields, credentials: credentialsOf({ ...stored, certificateChain }) }
-  }
-  const save = async (record: IdentityRecord, wrapper: KeyWrapper): Promise<void> => {
-    const { credentials, pendingKey } = record
-    if (credentials !== null) {
-      const more = await wrapper.wrap(Buffer.from(JSON.stringify(encode({ ...record, credentials: null }))))
-      await file.save({ ...credentials, companion: { more } }, wrapper)
-    } else if (pendingKey !== null) {
-      const companion = { request: parseCsr(Buffer.from(pendingKey.csr).toString()).der }
-      await file.save(
-        { privateKey: pendingKey.privateKey, certificateChain: null, trustBundle: '', companion },
-        wrapper,
-      )
-    }
-  }
   const wrapper = (): KeyWrapper => block.wrapper() ?? clearWrapper
-  let record = await load(wrapper()).catch(async (error: unknown) => {
+  let record = await loadRecord(file, wrapper()).catch(async (error: unknown) => {
     const formerWrapper = block.formerWrapper()
     if (formerWrapper === null || !(error instanceof IdentityError) || error.code !== 'KEY_FILE_WRONG_KEY') throw error
     // The unlock key is being rotated, and the file still has the former one.
-    const loadedRecord = await load(formerWrapper)
-    await save(loadedRecord, wrapper())
+    const loadedRecord = await loadRecord(file, formerWrapper)
+    await saveRecord(file, loadedRecord, wrapper())
     block.keyChanged()
     return loadedRecord
   })
@@ -177,11 +179,11 @@ async function openInDirectory(block: Block): Promise<IdentityFile> {
     update: async (change) =>
       await block.inTurn(async () => {
         const next = { ...record, ...change(record) }
-        await save(next, wrapper())
+        await saveRecord(file, next, wrapper())
         record = next
       }),
     openEvictions: async (clusterId) => await openEvictionFile(block.pathOf('evictions'), { clusterId, files }),
-    rewrap: async (next) => await save(record, next),
+    rewrap: async (next) => await saveRecord(file, record, next),
   }
 }
 
@@ -206,6 +208,27 @@ export const isStoreShared = (error: unknown): boolean => errorCodeOf(error) ===
 function keysIn({ credentials, pendingKey }: IdentityRecord): string {
   const privateKeys = [credentials, pendingKey].map((keyHolder) => keyHolder && base64(keyHolder.privateKey))
   return [credentials?.nodeId, ...privateKeys].join()
+}
+
+/** Keeps the machine's view of the evictions in the field `evictions` of the stored state. */
+function evictionFileIn(stored: BlockState<StoredState, Partial<StoredState>>, clusterId: ClusterId): EvictionFile {
+  const viewIn = ({ evictions }: StoredState): EvictionView | null =>
+    evictions === undefined ? null : decodeEvictionView(Buffer.from(evictions, 'base64'), clusterId, systemDigest)
+  let savedView = viewIn(stored.state())
+  return {
+    load: async () => await Promise.resolve(savedView),
+    save: async (view) => {
+      if (view.sequence === savedView?.sequence && view.validUntil - savedView.validUntil < STORE_UNCHANGED_LIST_MS)
+        return
+      await stored.commit((state) => {
+        // Another process may have stored a newer list. A restored CA has a lower number, but a later expiry.
+        const { sequence, validUntil } = viewIn(state) ?? view
+        const isOlder = view.sequence < sequence && view.validUntil <= validUntil
+        return isOlder ? [] : [{ evictions: base64(encodeEvictionView(view, clusterId, systemDigest)) }]
+      })
+      savedView = view
+    },
+  }
 }
 
 /** Keeps the record and the machine's view of the evictions as fields of one state in the store. */
@@ -244,25 +267,7 @@ async function openInStore(block: Block, hasCa: boolean): Promise<IdentityFile> 
     // Servers get no `takeOver` and no check of their keys, because the examples up to release 0.10 let them share one
     // identity. Their own CA never takes them for copies of a machine.
     ...(!hasCa && { takeOver }),
-    openEvictions: async (clusterId) => {
-      const viewIn = ({ evictions }: StoredState): EvictionView | null =>
-        evictions === undefined ? null : decodeEvictionView(Buffer.from(evictions, 'base64'), clusterId, systemDigest)
-      let savedView = viewIn(stored.state())
-      return await Promise.resolve({
-        load: async () => await Promise.resolve(savedView),
-        save: async (view) => {
-          if (view.sequence === savedView?.sequence && view.validUntil - savedView.validUntil < STORE_UNCHANGED_LIST_MS)
-            return
-          await stored.commit((state) => {
-            // Another process may have stored a newer list. A restored CA has a lower number, but a later expiry.
-            const { sequence, validUntil } = viewIn(state) ?? view
-            const isOlder = view.sequence < sequence && view.validUntil <= validUntil
-            return isOlder ? [] : [{ evictions: base64(encodeEvictionView(view, clusterId, systemDigest)) }]
-          })
-          savedView = view
-        },
-      })
-    },
+    openEvictions: async (clusterId) => await Promise.resolve(evictionFileIn(stored, clusterId)),
     rewrap: stored.rewrap,
   }
 }
