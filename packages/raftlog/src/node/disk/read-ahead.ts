@@ -24,12 +24,42 @@ interface Stretch {
 
 const endOf = ({ offset, length }: Stretch): number => offset + length
 
+/** Returns where an offset of the file lies in the buffer of a stretch. */
+const indexIn = (stretch: Stretch, offset: number): number => stretch.at + offset - stretch.offset
+
+/** Joins the held bytes from `offset` on with the prefetched ones, by copying them into the room in front of those. */
+function joinStretches(held: Stretch, prefetched: Stretch, offset: number): Stretch {
+  const restBytes = endOf(held) - offset
+  const from = indexIn(held, offset)
+  const at = prefetched.at - restBytes
+  prefetched.buffer.set(held.buffer.subarray(from, from + restBytes), at)
+  return { buffer: prefetched.buffer, at, offset, length: restBytes + prefetched.length }
+}
+
+/** Whether a read can be answered from the held bytes joined with a prefetch. */
+function fitsPrefetch(held: Stretch, offset: number, length: number): boolean {
+  const restBytes = endOf(held) - offset
+  const beginsInHeld = offset >= held.offset && restBytes >= 0
+  const restFitsRoom = restBytes <= ROOM_BYTES
+  const endsInPrefetch = length <= restBytes + AHEAD_BYTES
+  return beginsInHeld && restFitsRoom && endsInPrefetch
+}
+
 /**
  * Holds one unused buffer for the next file. A replay reads many files, and the buffers of closed files would otherwise
  * stay until a garbage collection, which may come much later.
  */
 export interface SpareBuffer {
   buffer: Uint8Array<ArrayBuffer> | null
+}
+
+/** Returns a buffer of at least `length` bytes: the file's own one, or else the shared one, or else a new one. */
+function takeBuffer(own: Uint8Array<ArrayBuffer>, sharedSpare: SpareBuffer, length: number): Uint8Array<ArrayBuffer> {
+  if (own.length >= length) return own
+  const { buffer: sharedBuffer } = sharedSpare
+  if (sharedBuffer === null || sharedBuffer.length < length) return new Uint8Array(length)
+  sharedSpare.buffer = null
+  return sharedBuffer
 }
 
 /**
@@ -52,19 +82,11 @@ export function readAhead(
   // the error.
   let prefetch: Promise<Stretch | null> | null = null
 
-  const bufferWithRoom = (buffer: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> => {
-    if (buffer.length >= length) return buffer
-    const { buffer: sharedBuffer } = sharedSpare
-    if (sharedBuffer === null || sharedBuffer.length < length) return new Uint8Array(length)
-    sharedSpare.buffer = null
-    return sharedBuffer
-  }
-
   const beginPrefetch = (): void => {
     const offset = endOf(heldStretch)
     const length = Math.min(AHEAD_BYTES, sizeBytes - offset)
     if (length <= 0) return
-    const buffer = bufferWithRoom(spareBuffer, ROOM_BYTES + AHEAD_BYTES)
+    const buffer = takeBuffer(spareBuffer, sharedSpare, ROOM_BYTES + AHEAD_BYTES)
     spareBuffer = buffer
     prefetch = fill(buffer.subarray(ROOM_BYTES, ROOM_BYTES + length), offset).then(
       (filledBytes) => ({ buffer, at: ROOM_BYTES, offset, length: filledBytes }),
@@ -72,34 +94,19 @@ export function readAhead(
     )
   }
 
-  /** Switches to the prefetched buffer. The held bytes from `offset` on are copied in front of the prefetched bytes. */
-  const switchToPrefetched = (prefetched: Stretch, offset: number): void => {
-    const restBytes = endOf(heldStretch) - offset
-    const from = heldStretch.at + offset - heldStretch.offset
-    const at = prefetched.at - restBytes
-    prefetched.buffer.set(heldStretch.buffer.subarray(from, from + restBytes), at)
-    spareBuffer = heldStretch.buffer
-    heldStretch = { buffer: prefetched.buffer, at, offset, length: restBytes + prefetched.length }
-  }
-
+  /** Makes this range of the file the held one. The buffer that was held before becomes the spare one. */
   const load = async (offset: number, length: number): Promise<void> => {
     const prefetched = await prefetch
     prefetch = null
-    const restBytes = endOf(heldStretch) - offset
-    // The prefetch helps if the read begins in the held bytes, their rest fits in front of it, and it covers the read.
-    if (
-      prefetched !== null &&
-      offset >= heldStretch.offset &&
-      restBytes >= 0 &&
-      restBytes <= ROOM_BYTES &&
-      length <= restBytes + AHEAD_BYTES
-    ) {
-      switchToPrefetched(prefetched, offset)
+    if (prefetched !== null && fitsPrefetch(heldStretch, offset, length)) {
+      const joined = joinStretches(heldStretch, prefetched, offset)
+      spareBuffer = heldStretch.buffer
+      heldStretch = joined
       return
     }
     // Use the same layout as a prefetch, so that a later prefetch can reuse this buffer.
     const at = length === AHEAD_BYTES ? ROOM_BYTES : 0
-    const buffer = bufferWithRoom(spareBuffer, at + length)
+    const buffer = takeBuffer(spareBuffer, sharedSpare, at + length)
     spareBuffer = new Uint8Array(0)
     const filledBytes = await fill(buffer.subarray(at, at + length), offset)
     spareBuffer = heldStretch.buffer
@@ -111,9 +118,10 @@ export function readAhead(
       // Only a replay is worth a prefetch: its last read was large, and this one goes on from the held bytes.
       const isSequential = lastLength >= AHEAD_BYTES && offset > heldStretch.offset && offset <= endOf(heldStretch)
       lastLength = length
-      if (offset < heldStretch.offset || offset + length > endOf(heldStretch)) await load(offset, length)
+      const needsLoad = offset < heldStretch.offset || offset + length > endOf(heldStretch)
+      if (needsLoad) await load(offset, length)
       if (isSequential && prefetch === null) beginPrefetch()
-      const at = heldStretch.at + offset - heldStretch.offset
+      const at = indexIn(heldStretch, offset)
       return heldStretch.buffer.subarray(at, at + Math.min(length, endOf(heldStretch) - offset))
     },
     settled: async () => {

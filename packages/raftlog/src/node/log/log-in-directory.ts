@@ -17,7 +17,7 @@ import {
 import type { SealedLog } from '../../contract/sealed-log.ts'
 import { RaftLogError, type RaftLogErrorCode } from '../../errors.ts'
 import { clearWrapper } from '../../keys/key-wrapper.ts'
-import type { Clock, KeyStore } from '../../ports.ts'
+import type { Clock, KeyStore, KeyWrapper } from '../../ports.ts'
 import { isListening, listenIn } from '../disk/holder-socket.ts'
 import { fileKeyStore } from '../keys/file-key-store.ts'
 import { createUnlockKeys, type UnlockKeys } from '../keys/unlock-keys.ts'
@@ -123,6 +123,76 @@ export interface DirectoryLog extends ReopenableLog {
   readonly release: () => Promise<void>
 }
 
+/**
+ * Returns a function that gives the options for the next opening. Their wrapper is the one with which the key file was
+ * last saved, so that a reopening after a change of the unlock key uses the new key.
+ */
+function trackLogOptions(
+  kind: LogKind,
+  directory: string,
+  firstWrapper: KeyWrapper,
+  clock: Clock | undefined,
+): () => LogOptions {
+  const keyFile = fileKeyStore(join(directory, 'keys'))
+  let wrapper = firstWrapper
+  const keys: KeyStore = {
+    load: keyFile.load,
+    save: async (ring, nextWrapper) => {
+      await keyFile.save(ring, nextWrapper)
+      wrapper = nextWrapper
+    },
+  }
+  const fixed = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
+  return () => ({ ...fixed, wrapper })
+}
+
+interface OpenerOptions {
+  readonly kind: LogKind
+  readonly directory: string
+  readonly unlockKeys: UnlockKeys | null
+  readonly currentOptions: () => LogOptions
+  /** Closes the reader's socket. */
+  readonly unlisten: () => Promise<void>
+}
+
+/** Makes each opening for writing. The first one also locks the log with the new unlock key, and wipes both keys. */
+function createOpener({ kind, directory, unlockKeys, currentOptions, unlisten }: OpenerOptions) {
+  /** The host's unlock keys, until they are used and wiped. */
+  let pendingKeys = unlockKeys
+  let hasNewKey = false
+  let wasWritable = false
+  const openForWriting = async (isFirst: boolean): Promise<SealedLog> => {
+    const options = currentOptions()
+    const log = isFirst ? await openOrCreateLog(directory, options) : await openLog(options)
+    // `log.repair` says that the opening has dropped an incomplete last write. Only the first opening warns of that.
+    // A later one drops only a write whose failure this process has reported already.
+    if (!wasWritable && log.repair !== null)
+      emitWarning(
+        `the last write of the ${kind} in ${directory} was incomplete or damaged, and is dropped; that is normal only after a crash or a full disk`,
+        { code: 'LEASTWISE_LOG_REPAIRED' },
+      )
+    wasWritable = true
+
+    // The opening has used a wrapper that knows both keys of a pair. From here on, only the new key locks the log.
+    hasNewKey ||= pendingKeys?.isLockedWithFormer() === true
+    await pendingKeys?.lockWithNext(log).catch(async (error: unknown) => {
+      await log.close().catch(() => undefined)
+      throw error
+    })
+    pendingKeys?.forget()
+    pendingKeys = null
+
+    // The lock file keeps other processes out now, so the reader's socket is not needed.
+    await unlisten()
+    return log
+  }
+  return { openForWriting, hasNewKey: () => hasNewKey, forgetKeys: () => pendingKeys?.forget() }
+}
+
+const isFullyCreated = (directory: string): boolean =>
+  existsSync(join(directory, 'keys')) && !existsSync(join(directory, CREATION_MARKER_FILE))
+
+/** Makes one attempt to open the directory. Throws `LOG_BUSY` while another process has it. */
 async function openWithKeys(
   kind: LogKind,
   directory: string,
@@ -131,51 +201,15 @@ async function openWithKeys(
 ): Promise<DirectoryLog> {
   if (existsSync(join(directory, READER_SOCKET)) && (await isListening(directory, READER_SOCKET)))
     throw new RaftLogError('LOG_BUSY', 'the log is held by another process or handle; close that one first')
-  const keyFile = fileKeyStore(join(directory, 'keys'))
-  /** The host's unlock keys, until the first opening for writing has used and wiped them. */
-  let pendingKeys = unlockKeys
-  let wrapper = unlockKeys?.opener ?? clearWrapper
-  // Each save remembers its wrapper, so that a reopening after a change of the unlock key uses the new key.
-  const keys: KeyStore = {
-    load: keyFile.load,
-    save: async (ring, nextWrapper) => {
-      await keyFile.save(ring, nextWrapper)
-      wrapper = nextWrapper
-    },
-  }
-  const logOptions = { directory: join(directory, 'log'), clusterId: kind, logId: kind, keys, ...(clock && { clock }) }
+  const currentOptions = trackLogOptions(kind, directory, unlockKeys?.opener ?? clearWrapper, clock)
   const { listen, unlisten } = createReaderSocket(directory)
-  let hasNewKey = false
-  let wasWritable = false
+  const opener = createOpener({ kind, directory, unlockKeys, currentOptions, unlisten })
   const reopenable = await openReopenableLog({
-    options: () => ({ ...logOptions, wrapper }),
-    openForWriting: async (isFirst) => {
-      const options = { ...logOptions, wrapper }
-      const log = isFirst ? await openOrCreateLog(directory, options) : await openLog(options)
-      // `log.repair` says that the opening has dropped an incomplete last write. Only the first opening warns of that.
-      // A later one drops only a write whose failure this process has reported already.
-      if (!wasWritable && log.repair !== null)
-        emitWarning(
-          `the last write of the ${kind} in ${directory} was incomplete or damaged, and is dropped; that is normal only after a crash or a full disk`,
-          { code: 'LEASTWISE_LOG_REPAIRED' },
-        )
-      wasWritable = true
-      hasNewKey ||= pendingKeys?.isLockedWithFormer() === true
-      // The opening has used a wrapper that knows both keys of a pair. From here on, only the new key locks the log.
-      await pendingKeys?.lockWithNext(log).catch(async (error: unknown) => {
-        await log.close().catch(() => undefined)
-        throw error
-      })
-      pendingKeys?.forget()
-      pendingKeys = null
-      // The lock file keeps other processes out now, so the reader's socket is not needed.
-      await unlisten()
-      return log
-    },
+    options: currentOptions,
+    openForWriting: opener.openForWriting,
     // On a full disk, an existing journal opens for reading.
     // A Raft node that cannot write must not take part. A new journal has nothing to read.
-    mayOpenForReading:
-      kind === 'journal' && existsSync(join(directory, 'keys')) && !existsSync(join(directory, CREATION_MARKER_FILE)),
+    mayOpenForReading: kind === 'journal' && isFullyCreated(directory),
   })
   if (reopenable.startFailure !== null) {
     // The log is open only for reading, so its key has not changed. The caller must not believe that it has.
@@ -187,14 +221,14 @@ async function openWithKeys(
   }
   return {
     ...reopenable,
-    hasNewKey,
+    hasNewKey: opener.hasNewKey(),
     reopen: async () => {
       // Reopening gives up the lock file, and may end read-only. The socket keeps other processes out meanwhile.
       await listen()
       await reopenable.reopen()
     },
     release: async () => {
-      pendingKeys?.forget()
+      opener.forgetKeys()
       await unlisten()
     },
   }

@@ -11,6 +11,9 @@ const PAUSE_TO_OPENING_RATIO = 10
 /** With these codes, another copy of the log is in use, or has replaced the files. Only an operator can choose. */
 const FINAL_CODES: ReadonlySet<string | null> = new Set(['ANCHOR_CONFLICT', 'LOG_MISSING', 'ROLLED_BACK'])
 
+/** Returns the pause after an opening that began at this time, and has just failed. */
+const pauseAfter = (beganAt: number): number => (performance.now() - beganAt) * PAUSE_TO_OPENING_RATIO
+
 const isFinal = (error: unknown): boolean =>
   isError(error) && (FINAL_CODES.has(errorCodeOf(error)) || isFinal(error.cause))
 
@@ -58,11 +61,12 @@ export interface LogRecoveryOptions {
 export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }: LogRecoveryOptions): LogRecovery {
   const changed = createNotifier()
   let failure: Error | null = null
+  /** The running attempt to open the log again. All callers of `recover` share it. */
   let attempt: Promise<void> | null = null
   let pausedUntil = 0
-  let isStopped = false
+  let isClosing = false
 
-  const set = (next: Error | null): void => {
+  const setFailure = (next: Error | null): void => {
     failure = next
     changed.notify()
   }
@@ -74,34 +78,35 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
       () => false,
     )
     if (!isDiskWritable) return
-    const began = performance.now()
+    const beganAt = performance.now()
     try {
       await reopen()
       await resume()
-      set(null)
+      setFailure(null)
     } catch (error) {
-      pausedUntil = performance.now() + (performance.now() - began) * PAUSE_TO_OPENING_RATIO
-      set(toFailure(error))
+      pausedUntil = performance.now() + pauseAfter(beganAt)
+      setFailure(toFailure(error))
     }
   }
   const fail = (error: unknown): void => {
     if (failure !== null) return
     const first = toFailure(error)
-    set(first)
+    setFailure(first)
     onFailed?.(first)
   }
+  const isAttemptDue = (): boolean => !isClosing && !isFinal(failure) && performance.now() >= pausedUntil
   const recover = async (): Promise<void> => {
     // A running attempt may have tested the disk while it was still full. So if it fails, this call may start another.
     if (attempt !== null) await attempt
     if (failure === null) return
-    if (disk !== undefined && !isStopped && !isFinal(failure) && performance.now() >= pausedUntil)
+    if (disk !== undefined && isAttemptDue())
       attempt ??= tryToRecover(disk).finally(() => {
         attempt = null
       })
     await attempt
     // The attempt may have cleared the failure, which the compiler cannot see.
-    const left = failure as Error | null
-    if (left !== null) throw left
+    const lastingFailure = failure as Error | null
+    if (lastingFailure !== null) throw lastingFailure
   }
   const runChange = async (change: () => Promise<void>): Promise<void> => {
     if (failure !== null) await recover()
@@ -124,7 +129,7 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
       await runChange(async () => await log.compact(snapshotAt.index)).catch(() => undefined)
     },
     close: async () => {
-      isStopped = true
+      isClosing = true
       // The writes that wait for the attempt go first.
       if (attempt !== null) await recover().catch(() => undefined)
       // A full disk has no room for the mark at the end of the log. No entry depends on it.

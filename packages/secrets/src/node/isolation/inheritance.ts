@@ -87,7 +87,8 @@ const KEYCTL: Readonly<Partial<Record<string, number>>> = {
 const FRESH_KEYRING =
   'my $call = shift; syscall($call, 1, 0) < 0 && $! != 1 && $! != 38 && die "no keyring for the task: $!\\n"; exec { $ARGV[0] } @ARGV; exit 127'
 
-function freshKeyring(): readonly string[] {
+/** Returns the words to put before a command line, so that it gets a new keyring. Without Perl, there are none. */
+function freshKeyringCommand(): readonly string[] {
   const perl = findProgram('perl')
   const call = KEYCTL[process.arch]
   return perl === null || call === undefined ? [] : [perl, '-e', FRESH_KEYRING, '--', String(call)]
@@ -121,8 +122,21 @@ export interface Launch {
  */
 const exitIfOrphaned = (): string => `[ "$PPID" = ${process.pid} ] || exit 1`
 
+/**
+ * Returns the arguments of a plan of level `namespace`, with `exitIfOrphaned` directly after `--pdeathsig KILL`.
+ *
+ * A plan whose start the host has changed gets no such check. Behind a program that forks, the check would see the
+ * wrong parent. Before a further option, it would cut that option off from `setpriv`.
+ */
+function withOrphanCheck(plan: IsolationPlan, setpriv: string | null, sh: string | null): readonly string[] {
+  const words = [...plan.args]
+  const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
+  if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')
+  return words
+}
+
 /** Whether this machine's `setpriv` lacks `--pdeathsig`. It is tested at the first use. */
-let isLimited: boolean | undefined
+let lacksDeathSignal: boolean | undefined
 
 /**
  * Returns the options of `setpriv` for a task. The `setpriv` of BusyBox, and of util-linux before 2.33, lacks
@@ -130,7 +144,7 @@ let isLimited: boolean | undefined
  */
 function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] {
   const deathSignal = ['--pdeathsig', 'KILL']
-  if (level === 'directory' && (isLimited ??= lacksOption(setpriv, deathSignal))) return ['--no-new-privs']
+  if (level === 'directory' && (lacksDeathSignal ??= lacksOption(setpriv, deathSignal))) return ['--no-new-privs']
   return [...deathSignal, '--inh-caps=-all', '--no-new-privs']
 }
 
@@ -142,17 +156,11 @@ function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] 
  * @throws Error of `node:fs` if the command cannot be executed, except at level `namespace`.
  */
 export function withoutInheritedRights(plan: IsolationPlan): Launch {
-  const keyring = freshKeyring()
+  const keyring = freshKeyringCommand()
   const setpriv = findProgram('setpriv')
   const sh = findProgram('sh')
   if (plan.level === 'namespace') {
-    const words = [...plan.args]
-    // A host may have changed the plan, and then it gets no check for a dead worker. Behind a program that forks, the
-    // check would see the wrong parent. Before a further option, it would cut that option off from `setpriv`.
-    const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
-    // The check for a dead worker goes directly after `--pdeathsig KILL`.
-    if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')
-    const [command, ...args] = [...keyring, plan.command, ...words]
+    const [command, ...args] = [...keyring, plan.command, ...withOrphanCheck(plan, setpriv, sh)]
     return { command: command ?? plan.command, args, env: plan.env }
   }
   checkCommand(plan)

@@ -37,7 +37,10 @@ const isRefusal = (error: unknown): boolean =>
     ? error.code === 'OWNER_REFUSED' || error.code === 'ISOLATION_UNAVAILABLE'
     : isError(error) && 'syscall' in error
 
-/** Tests one level. It places a file for each of two tasks, and starts the first task, which tries to read both. */
+/**
+ * Tests one level. It places a file for each of two tasks, and starts the first task, which tries to read both. The
+ * task's standard error is added to `printed`.
+ */
 async function attempt(
   mount: TmpfsMount,
   capabilities: IsolationCapabilities,
@@ -45,16 +48,16 @@ async function attempt(
   { signal, printed }: { readonly signal: AbortSignal; readonly printed: Set<string> },
 ): Promise<boolean> {
   const probeName = `probe-${randomUUID()}`
-  const other = `probe-${randomUUID()}`
+  const otherName = `probe-${randomUUID()}`
   const { root } = capabilities
   const sh = capabilities.programs.sh
   if (sh === null) return false
-  const first = probeUser()
-  const second = probeUser()
+  const ownUser = probeUser()
+  const otherUser = probeUser()
   try {
     for (const [taskId, taskUser] of [
-      [probeName, first],
-      [other, second],
+      [probeName, ownUser],
+      [otherName, otherUser],
     ] as const) {
       // Only the superuser can give files to another user. A null id leaves them to the worker's user.
       const user = root ? taskUser : { uid: null, gid: null }
@@ -66,12 +69,12 @@ async function attempt(
       deliveryRoot: mount.root,
       taskId: probeName,
       command: sh,
-      args: ['-c', PROBE, 'sh', `${mount.root}/${other}/own`],
+      args: ['-c', PROBE, 'sh', `${mount.root}/${otherName}/own`],
       env: { PATH: PROGRAM_DIRECTORIES.join(':') },
       level,
       // `share` selects the restricted view of the file system. If that view works, the open view works too.
       share: [],
-      ...(root ? { user: first } : {}),
+      ...(root ? { user: ownUser } : {}),
     }
     const task = await startTask(planIsolation(capabilities, request), { stdio: ['ignore', 'ignore', 'pipe'] })
     const stop = (): void => {
@@ -91,7 +94,7 @@ async function attempt(
     throw error
   } finally {
     await mount.withdraw(probeName)
-    await mount.withdraw(other)
+    await mount.withdraw(otherName)
   }
 }
 
@@ -141,7 +144,8 @@ export async function probeLevels(
   let runSecrets = false
   if (Object.values(programs).every((path) => path !== null)) {
     // The files at `/run/secrets` are tried first. Only root can create that mount point.
-    for (const usesRunSecrets of root || existsSync('/run/secrets') ? [true, false] : [false]) {
+    const canUseRunSecrets = root || existsSync('/run/secrets')
+    for (const usesRunSecrets of canUseRunSecrets ? [true, false] : [false]) {
       if (!(await attempt(mount, assume(['namespace'], usesRunSecrets), 'namespace', run))) continue
       levels.push('namespace')
       runSecrets = usesRunSecrets

@@ -31,7 +31,7 @@ function nameOf({ words: [first = '', second = ''] }: TaskProcess): string {
 }
 
 /** Whether a process may use a secret itself: it is a program, and not a launcher or a helper. */
-const isReader = (process: TaskProcess): boolean =>
+const usesSecrets = (process: TaskProcess): boolean =>
   process.kind === 'program' && !LAUNCHERS.has(nameOf(process)) && !HELPERS.has(nameOf(process))
 
 /**
@@ -40,7 +40,7 @@ const isReader = (process: TaskProcess): boolean =>
  */
 function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
   if (!process.handles(signal)) return false
-  if (process.kind !== 'shell') return isReader(process)
+  if (process.kind !== 'shell') return usesSecrets(process)
   const trap = trapOf(process, signal)
   if (trap === null) return CATCHES_ONLY_FOR_TRAPS.test(nameOf(process)) && !process.handles('SIGTERM')
   return trap === 'reload'
@@ -78,7 +78,7 @@ function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals, paren
     // copy is no real receiver. So this is true if the shell has no real receiver below it.
     const hasOnlyCopies = below.receivers.every(({ words }) => words.join('\0') === process.words.join('\0'))
     if (hasOnlyCopies && isLastResort(process, signal)) return { receivers: [process], unreached: [] }
-    const isUnreached = below.receivers.length === 0 && isReader(process)
+    const isUnreached = below.receivers.length === 0 && usesSecrets(process)
     return isUnreached ? { receivers: [], unreached: [process, ...below.unreached] } : below
   })
   return {
@@ -135,25 +135,30 @@ export function createReload(
   /** For each shell among them, a check whether its trap still waits for a foreground command. */
   const deferrals = new Map<number, (later: TaskProcess) => boolean>()
   /** The processes that were running at the first call. A process that starts later reads the new files anyway. */
-  let earlier: ReadonlySet<number> = new Set()
+  let firstPids: ReadonlySet<number> = new Set()
+
+  /** Reads the process tree again, because a shell may have started its next command just before the signal arrived. */
+  const readToldShells = (): readonly TaskProcess[] =>
+    flatten(look()).filter(({ pid, kind }) => kind === 'shell' && told.has(pid))
+  const hasMissedReload = ({ pid }: TaskProcess): boolean => firstPids.has(pid) && !told.has(pid)
+  const isTrapDeferred = (shell: TaskProcess): boolean =>
+    deferrals.get(shell.pid)?.(shell) === true && !isInWait(processes, shell)
+
   return () => {
     const trees = look()
-    if (earlier.size === 0) earlier = new Set(flatten(trees).map(({ pid }) => pid))
+    if (firstPids.size === 0) firstPids = new Set(flatten(trees).map(({ pid }) => pid))
     const { receivers, unreached } = audienceOf(trees, signal)
-    for (const { pid } of receivers.filter((one) => !told.has(one.pid))) {
+    for (const { pid } of receivers.filter((receiver) => !told.has(receiver.pid))) {
       sendSignal(processes, pid, signal)
       told.add(pid)
     }
-    // Read the process tree again, because a shell may have started its next command just before the signal arrived.
-    const shells = receivers.some(({ kind }) => kind === 'shell')
-      ? flatten(look()).filter(({ pid, kind }) => kind === 'shell' && told.has(pid))
-      : []
+    const shells = receivers.some(({ kind }) => kind === 'shell') ? readToldShells() : []
     for (const shell of shells) if (!deferrals.has(shell.pid)) deferrals.set(shell.pid, deferralOf(shell))
+
     if (told.size === 0) return `no program of the task handles the signal ${signal}`
-    if (unreached.some(({ pid }) => earlier.has(pid) && !told.has(pid)))
-      return `one of the programs of the task does not handle the signal ${signal}`
-    return shells.some((shell) => deferrals.get(shell.pid)?.(shell) === true && !isInWait(processes, shell))
-      ? `a shell of the task runs its trap for ${signal} only after its present command; use COMMAND & wait`
-      : null
+    if (unreached.some(hasMissedReload)) return `one of the programs of the task does not handle the signal ${signal}`
+    if (shells.some(isTrapDeferred))
+      return `a shell of the task runs its trap for ${signal} only after its present command; use COMMAND & wait`
+    return null
   }
 }

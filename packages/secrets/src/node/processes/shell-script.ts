@@ -53,10 +53,8 @@ function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
   // A trap in the command line of a child shell, or directly after `(`, is not that of this shell.
   const lines = flatten(shell.children).map(({ words }) => words.join('\n'))
   const childCommands = lines.filter((line) => line !== shell.words.join('\n')).join('\n')
-  return traps.filter(
-    ({ 0: trap, index }) =>
-      !childCommands.includes(trap) && !/\(\s*$/.test(script.slice(Math.max(0, index - 80), index)),
-  )
+  const followsParenthesis = (index: number): boolean => /\(\s*$/.test(script.slice(Math.max(0, index - 80), index))
+  return traps.filter(({ 0: trap, index }) => !childCommands.includes(trap) && !followsParenthesis(index))
 }
 
 /** Whether a trap's action, or the function that it names, ends the shell or its programs. */
@@ -69,6 +67,34 @@ function cleansUp(shell: TaskProcess, action: string): boolean {
   return /\bexit\b|\bkill\b(?! +-(?:s +)?(?:SIG)?(?:HUP|USR|1\b))/.test(body)
 }
 
+/** One `trap` command of a script. */
+interface Trap {
+  /** The command that the trap runs, without its quotes. */
+  readonly action: string
+  /** The signals, in upper case and without `SIG`. */
+  readonly names: readonly string[]
+  /** Whether a variable names further signals. */
+  readonly hasVariable: boolean
+}
+
+const toTrap = ([, action = '', list = '', variable]: RegExpMatchArray): Trap => ({
+  action: action.replace(/^['"]|['"]$/g, '').trim(),
+  names: list.toUpperCase().replaceAll('SIG', '').trim().split(/\s+/),
+  hasVariable: variable !== undefined,
+})
+
+/** Returns the names of a signal in a {@link Trap}. A script may also name SIGHUP by its number. */
+const namesOf = (signal: NodeJS.Signals): readonly string[] =>
+  signal === 'SIGHUP' ? ['HUP', '1'] : [signal.slice('SIG'.length)]
+
+/** Returns the actions of the traps that have one of these names. */
+function actionsFor(traps: readonly Trap[], wanted: readonly string[]): ReadonlySet<string> {
+  const matching = traps.filter(({ names }) => wanted.some((name) => names.includes(name)))
+  return new Set(matching.map(({ action }) => action))
+}
+
+const hasExitCommand = (action: string): boolean => /(?:^|[;\n])\s*exit\b/.test(action)
+
 /**
  * Reads the script of a shell to find out how it reacts to a signal. Returns `null` if it shows no trap for it.
  *
@@ -77,28 +103,35 @@ function cleansUp(shell: TaskProcess, action: string): boolean {
  * - `end`: The trap cleans up, or the signal is ignored.
  */
 export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may-end' | 'reload' | null {
-  const traps = ownTraps(shell).map(([, action = '', list = '', variable]) => ({
-    action: action.replace(/^['"]|['"]$/g, '').trim(),
-    names: list.toUpperCase().replaceAll('SIG', '').trim().split(/\s+/),
-    hasVariable: variable !== undefined,
-  }))
-  const actionsFor = (wanted: readonly string[]): ReadonlySet<string> =>
-    new Set(traps.flatMap(({ action, names }) => (wanted.some((name) => names.includes(name)) ? action : [])))
-  // A script may also name SIGHUP by its number.
-  const ownActions = [...actionsFor([signal.slice('SIG'.length), ...(signal === 'SIGHUP' ? ['1'] : [])])]
-  // A trap whose signals are in a variable, as in a loop, may be for any signal.
-  const unknown = ownActions.length > 0 ? [] : traps.flatMap(({ action, hasVariable }) => (hasVariable ? action : []))
-  if (ownActions.length + unknown.length === 0) return null
-  const atExit = actionsFor(EXIT_NAMES)
-  const atStop = new Set([...actionsFor(STOP_NAMES), ...unknown])
+  const traps = ownTraps(shell).map(toTrap)
+  const namedActions = [...actionsFor(traps, namesOf(signal))]
+  // A trap whose signals are in a variable, as in a loop, may be for any signal. It counts if no trap names this one.
+  const variableTraps = namedActions.length > 0 ? [] : traps.filter(({ hasVariable }) => hasVariable)
+  const possibleActions = variableTraps.map(({ action }) => action)
+  const allActions = [...namedActions, ...possibleActions]
+  if (allActions.length === 0) return null
+
   // An action that also runs at the exit is a clean-up. An empty action ignores the signal, and `-` resets it.
-  const actions = [...ownActions, ...unknown].filter((action) => !atExit.has(action) && !/^-?$/.test(action))
-  const reloading = actions.filter((action) => !atStop.has(action))
-  if (reloading.length === 0) return actions.some((action) => !cleansUp(shell, action)) ? 'may-end' : 'end'
-  return reloading.some((action) => /(?:^|[;\n])\s*exit\b/.test(action)) ? 'may-end' : 'reload'
+  const exitActions = actionsFor(traps, EXIT_NAMES)
+  const actions = allActions.filter((action) => !exitActions.has(action) && !/^-?$/.test(action))
+  // An action that may also run at a request to stop does not prove a reload.
+  const stopActions = new Set([...actionsFor(traps, STOP_NAMES), ...possibleActions])
+  const reloadActions = actions.filter((action) => !stopActions.has(action))
+  if (reloadActions.length === 0) return actions.every((action) => cleansUp(shell, action)) ? 'end' : 'may-end'
+  return reloadActions.some(hasExitCommand) ? 'may-end' : 'reload'
 }
 
 const wordsOf = (text: string): readonly string[] => text.split(/[\s"':]+/).map((word) => basename(word))
+
+/** Returns the words by which a script may name a child: its program and first argument. A subshell has none. */
+function commandNamesOf(child: TaskProcess, shell: TaskProcess): readonly string[] {
+  const isSubshell = child.words.join('\0') === shell.words.join('\0')
+  return isSubshell ? [] : wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
+}
+
+/** Whether a command has one of these names. A command that begins with a variable could start any program. */
+const couldStart = (command: string, names: readonly string[]): boolean =>
+  /^\s*"?\$/.test(command) || wordsOf(command).some((word) => names.includes(word))
 
 /** Whether the script of a shell uses `wait`, and shows that the shell has started this child with `&`. */
 function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
@@ -108,22 +141,20 @@ function showsBackground(shell: TaskProcess, child: TaskProcess): boolean {
   const commands = script.split(/(?<=[\n;&])/).filter((command) => !shell.words.includes(command.trim()))
   const background = commands.filter((command) => command.endsWith('&'))
   if (background.length === 0 || !/\bwait\b/.test(script)) return false
-  const isSubshell = child.words.join('\0') === shell.words.join('\0')
-  const names = isSubshell ? [] : wordsOf(child.words.slice(0, 2).join(' ')).filter((word) => /^\w/.test(word))
-  const naming = background.filter(
+  const names = commandNamesOf(child, shell)
+
+  // If the script starts this program with `&` at least as often as it runs, each such child is in the background.
+  const backgroundStarts = background.filter(
     (command) => names.length > 0 && names.every((name) => wordsOf(command).includes(name)),
   )
-  // The script starts this program with `&` at least as often as it runs. So each such child is in the background.
-  if (naming.length >= shell.children.filter(({ words }) => words[0] === child.words[0]).length) return true
-  // The child's name may differ from its command. It then counts as background only if the background commands, with
-  // each part of a pipeline, are enough for all children, and no foreground command could be this child. A command that
-  // begins with a variable could be any program.
-  const couldFit = (command: string): boolean =>
-    /^\s*"?\$/.test(command) || wordsOf(command).some((word) => names.includes(word))
-  return (
-    shell.children.length <= background.join('|').split('|').length &&
-    !commands.some((command) => !command.endsWith('&') && couldFit(command))
-  )
+  const runningCopies = shell.children.filter(({ words }) => words[0] === child.words[0])
+  if (backgroundStarts.length >= runningCopies.length) return true
+
+  // The child's name may differ from its command. It then counts as background only if the background commands explain
+  // all children, and no foreground command could be this child. Each part of a pipeline is one process.
+  const backgroundProcessCount = background.join('|').split('|').length
+  const foreground = commands.filter((command) => !command.endsWith('&'))
+  return shell.children.length <= backgroundProcessCount && !foreground.some((command) => couldStart(command, names))
 }
 
 /** Whether a shell has started a child with `&`. False if that is not known. */

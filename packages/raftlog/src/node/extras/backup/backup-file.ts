@@ -3,7 +3,7 @@
 // A backup is written under a temporary name, and is renamed only after its flush. So a crash leaves no half backup.
 
 import { constants } from 'node:fs'
-import { open, rename, unlink } from 'node:fs/promises'
+import { type FileHandle, open, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { syncDirectory, syncFile } from '@leastwise/base/node'
 import { RaftLogError } from '../../../errors.ts'
@@ -12,6 +12,29 @@ import { guarded, ifThere, isPresent } from '../../disk/system-error.ts'
 
 const PRIVATE_FILE = 0o600
 const READ_BYTES = 256 * 1024
+
+const existsError = (): RaftLogError =>
+  new RaftLogError('LOG_EXISTS', 'there is a file with this name already; give another name')
+
+const unfinishedError = (): RaftLogError =>
+  new RaftLogError(
+    'LOG_EXISTS',
+    'there is an unfinished backup with this name and .part added; if no backup is running, remove that file',
+  )
+
+/** Creates the temporary file of a backup, unless a finished or an unfinished backup has this path. */
+function createTemporary(path: string, temporary: string): Promise<FileHandle> {
+  return guarded(async () => {
+    const found = await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW))
+    await found?.close()
+    if (found !== null) throw existsError()
+    // The file is created exclusively, so that two backups cannot write to the same file.
+    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
+    return await open(temporary, flags, PRIVATE_FILE).catch((error: unknown) => {
+      throw isPresent(error) ? unfinishedError() : error
+    })
+  })
+}
 
 /**
  * Writes a backup to a new file of mode 0600. The file appears under `path` only when it is complete and durable.
@@ -42,31 +65,24 @@ export async function writeBackupFile(
 ): Promise<BackupReceipt> {
   const temporary = `${path}.part`
   try {
-    const handle = await guarded(async () => {
-      // Create the temporary file exclusively, so that two backups cannot write to the same file.
-      const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
-      const found = await ifThere(open(path, constants.O_RDONLY | constants.O_NOFOLLOW))
-      await found?.close()
-      if (found !== null) throw exists()
-      return await open(temporary, flags, PRIVATE_FILE).catch((error: unknown) => {
-        throw isPresent(error) ? unfinished() : error
-      })
-    })
+    const handle = await createTemporary(path, temporary)
     try {
-      for (;;) {
-        const { done, value } = await pieces.next()
-        if (done === true) {
-          await guarded(async () => {
-            await syncFile(handle)
-            await rename(temporary, path)
-            await syncDirectory(dirname(path))
-          })
-          return value
-        }
+      // The generator yields the bytes, and then returns the receipt, which `for await` would drop.
+      let step = await pieces.next()
+      while (step.done !== true) {
+        const piece = step.value
         await guarded(async () => {
-          await handle.writeFile(value)
+          await handle.writeFile(piece)
         })
+        step = await pieces.next()
       }
+      const receipt = step.value
+      await guarded(async () => {
+        await syncFile(handle)
+        await rename(temporary, path)
+        await syncDirectory(dirname(path))
+      })
+      return receipt
     } catch (error) {
       await unlink(temporary).catch(() => undefined)
       throw error
@@ -78,15 +94,6 @@ export async function writeBackupFile(
     await pieces.return(undefined as never)
   }
 }
-
-const exists = (): RaftLogError =>
-  new RaftLogError('LOG_EXISTS', 'there is a file with this name already; give another name')
-
-const unfinished = (): RaftLogError =>
-  new RaftLogError(
-    'LOG_EXISTS',
-    'there is an unfinished backup with this name and .part added; if no backup is running, remove that file',
-  )
 
 /**
  * Reads a backup file in chunks, as the input of `restoreLog` or `verifyBackup`. It follows a symbolic link.

@@ -87,6 +87,39 @@ async function proveHealthy(call: KmsCall): Promise<void> {
   }
 }
 
+const newRequestId = (random: RandomSource): string => formatHex(random.bytes(UID_BYTES))
+
+/** Has the service decrypt a seed. Returns null if the service says that it did not encrypt it. */
+async function decryptSeed(
+  call: KmsCall,
+  sealed: KmsCiphertext,
+  random: RandomSource,
+): Promise<Uint8Array<ArrayBuffer> | null> {
+  const annotations = Object.fromEntries(sealed.annotations.map(({ key, value }) => [key, value]))
+  const answer = await call(async (kms) => await kms.decrypt({ ...sealed, annotations, uid: newRequestId(random) }))
+  if (answer === INVALID_ARGUMENT || answer === NOT_FOUND) return null
+  const { plaintext } = messageOf('Decrypt', answer)
+  const seed = new Uint8Array(plaintext)
+  plaintext.fill(0)
+  return seed
+}
+
+async function encryptSeed(call: KmsCall, seed: Uint8Array, random: RandomSource): Promise<KmsCiphertext> {
+  const answer = await call(async (kms) => await kms.encrypt({ plaintext: seed, uid: newRequestId(random) }))
+  const message = messageOf('Encrypt', answer)
+  const annotations = Object.entries(message.annotations)
+    .map(([key, value]) => ({ key, value: new Uint8Array(value) }))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+  const sealed = { ciphertext: new Uint8Array(message.ciphertext), keyId: message.keyId, annotations }
+  if (!isKmsCiphertext(sealed)) throw invalid('returned a malformed Encrypt response')
+  // A seed that the service cannot decrypt would lock the log for good. So that is tested before its use.
+  const decrypted = await decryptSeed(call, sealed, random)
+  const isSameSeed = decrypted !== null && equalBytes(decrypted, seed)
+  decrypted?.fill(0)
+  if (!isSameSeed) throw invalid('does not decrypt what it encrypted')
+  return sealed
+}
+
 /**
  * Creates a key wrapper that uses a key management service (KMS). It talks to a Kubernetes KMS v2 plug-in on a Unix
  * socket of this machine.
@@ -125,32 +158,6 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
     const { withKmsClient } = await import('./kms-client.ts')
     return await withKmsClient({ socketPath, timeoutMs, clock, signal }, use)
   }
-  const uid = (): string => formatHex(random.bytes(UID_BYTES))
-
-  const decrypt = async (call: KmsCall, sealed: KmsCiphertext): Promise<Uint8Array<ArrayBuffer> | null> => {
-    const annotations = Object.fromEntries(sealed.annotations.map(({ key, value }) => [key, value]))
-    const answer = await call(async (kms) => await kms.decrypt({ ...sealed, annotations, uid: uid() }))
-    if (answer === INVALID_ARGUMENT || answer === NOT_FOUND) return null
-    const { plaintext } = messageOf('Decrypt', answer)
-    const seed = new Uint8Array(plaintext)
-    plaintext.fill(0)
-    return seed
-  }
-
-  const encrypt = async (call: KmsCall, seed: Uint8Array): Promise<KmsCiphertext> => {
-    const answer = messageOf('Encrypt', await call(async (kms) => await kms.encrypt({ plaintext: seed, uid: uid() })))
-    const annotations = Object.entries(answer.annotations)
-      .map(([key, value]) => ({ key, value: new Uint8Array(value) }))
-      .sort((a, b) => (a.key < b.key ? -1 : 1))
-    const sealed = { ciphertext: new Uint8Array(answer.ciphertext), keyId: answer.keyId, annotations }
-    if (!isKmsCiphertext(sealed)) throw invalid('returned a malformed Encrypt response')
-    // A seed that the service cannot decrypt would lock the log for good. So that is tested before its use.
-    const again = await decrypt(call, sealed)
-    const same = again !== null && equalBytes(again, seed)
-    again?.fill(0)
-    if (!same) throw invalid('does not decrypt what it encrypted')
-    return sealed
-  }
 
   return {
     id: name === undefined ? 'kms-v2' : `kms-v2-${name}`,
@@ -160,7 +167,7 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
       try {
         const sealed = await withCalls(async (call) => {
           await proveHealthy(call)
-          return await encrypt(call, seed)
+          return await encryptSeed(call, seed, random)
         })
         if (!fitsWrapping(sealed, key.length)) {
           throw new RaftLogError(
@@ -179,21 +186,21 @@ export function kmsWrapper(options: KmsWrapperOptions): KeyWrapper {
         signal.throwIfAborted()
         return null
       }
-      const { keyId: from } = wrapping.sealed
-      /** The id of the key with which the service encrypts now. */
-      let to = from
+      const { keyId: storedKeyId } = wrapping.sealed
+      let currentKeyId = storedKeyId
       const seed = await withCalls(async (call) => {
-        const opened = await decrypt(call, wrapping.sealed)
-        // The decrypted seed is still used if the service fails to report its current key id.
-        if (opened !== null && onKeyChange !== undefined) {
-          const keyId = (await statusOf(call).catch(() => null))?.keyId ?? ''
-          if (keyId !== '') to = keyId
+        const decrypted = await decryptSeed(call, wrapping.sealed, random)
+        if (decrypted !== null && onKeyChange !== undefined) {
+          // The decrypted seed is still used if the service fails to report its current key id.
+          const status = await statusOf(call).catch(() => null)
+          const reportedKeyId = status?.keyId ?? ''
+          if (reportedKeyId !== '') currentKeyId = reportedKeyId
         }
-        return opened
+        return decrypted
       })
       const key = seed === null ? null : openWithSeed(wrapping, seed)
       seed?.fill(0)
-      if (key !== null && to !== from) onKeyChange?.({ from, to })
+      if (key !== null && currentKeyId !== storedKeyId) onKeyChange?.({ from: storedKeyId, to: currentKeyId })
       return key
     },
   }

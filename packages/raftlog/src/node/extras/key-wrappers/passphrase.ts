@@ -68,7 +68,7 @@ function bytesOf(passphrase: string): Uint8Array<ArrayBuffer> {
  * Derives a key from the passphrase: scrypt in the thread pool, and then HKDF. The info of HKDF includes the whole
  * header, so different headers give different keys.
  */
-async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uint8Array<ArrayBuffer>> {
+async function deriveKey(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uint8Array<ArrayBuffer>> {
   const { logN, r, p } = cost
   const N = 2 ** logN
   // `maxmem` is the memory that scrypt needs, plus a few blocks. OpenSSL counts a little more than RFC 7914.
@@ -86,6 +86,28 @@ async function stretch(secret: Uint8Array, { cost, salt }: Stretch): Promise<Uin
   const key = nodeCipherSuite.hkdf(stretched, new Uint8Array(0), info, KEY_BYTES)
   stretched.fill(0)
   return key
+}
+
+const headOf = (stretch: Stretch): string => formatHex(encodeStretch(stretch))
+
+const hasCost = (stretch: Stretch, cost: ScryptCost): boolean =>
+  headOf({ cost, salt: stretch.salt }) === headOf(stretch)
+
+/** Derives keys, and keeps the last one, so that scrypt need not run again for the same cost and salt. */
+function createKeyCache(secret: Uint8Array): (stretch: Stretch) => Promise<Uint8Array> {
+  let last: { readonly head: string; readonly key: Promise<Uint8Array> } | null = null
+  return async (stretch) => {
+    const head = headOf(stretch)
+    if (last?.head !== head) {
+      const attempt = { head, key: deriveKey(secret, stretch) }
+      last = attempt
+      // A failure is not kept, so the next call tries again.
+      attempt.key.catch(() => {
+        if (last === attempt) last = null
+      })
+    }
+    return await last.key
+  }
 }
 
 /**
@@ -122,40 +144,25 @@ export function passphraseWrapper(passphrase: string, options: PassphraseWrapper
   if (!isAcceptedCost(cost, bounds)) {
     throw new RangeError('scrypt cost must have r 8, logN 15 to 18, and 2^logN times p from 2^17 to 2^20')
   }
-  /** The last derived key, so that scrypt need not run again for the same cost and salt. */
-  let known: { readonly head: string; readonly key: Promise<Uint8Array> } | null = null
+  const keyFor = createKeyCache(secret)
   /** The cost and the salt that `wrap` uses. */
-  let current: Stretch | null = null
-
-  const keyOf = async (at: Stretch): Promise<Uint8Array> => {
-    const head = formatHex(encodeStretch(at))
-    if (known?.head !== head) {
-      const attempt = { head, key: stretch(secret, at) }
-      known = attempt
-      attempt.key.catch(() => {
-        if (known === attempt) known = null
-      })
-    }
-    return await known.key
-  }
+  let stretchForWrap: Stretch | null = null
 
   return {
     id: 'passphrase',
     wrap: onKeyCopy(async (plain) => {
-      current ??= { cost, salt: random.bytes(SCRYPT_SALT_BYTES) }
-      const at = current
-      const key = await keyOf(at)
-      return sealStretched(plain, { head: encodeStretch(at), nonce: random.bytes(BOX_NONCE_BYTES), key })
+      stretchForWrap ??= { cost, salt: random.bytes(SCRYPT_SALT_BYTES) }
+      const stretch = stretchForWrap
+      const key = await keyFor(stretch)
+      return sealStretched(plain, { head: encodeStretch(stretch), nonce: random.bytes(BOX_NONCE_BYTES), key })
     }),
     unwrap: async (given) => {
       const wrapped = copyBytes(given)
-      const at = decodeStretch(wrapped, bounds)
-      if (at === null) return null
-      const plain = openStretched(wrapped, await keyOf(at))
-      // If the stored cost is the configured cost, reuse the stored salt. The next `wrap` then need not run scrypt
-      // again.
-      if (plain !== null && formatHex(encodeStretch({ cost, salt: at.salt })) === formatHex(encodeStretch(at)))
-        current ??= at
+      const stored = decodeStretch(wrapped, bounds)
+      if (stored === null) return null
+      const plain = openStretched(wrapped, await keyFor(stored))
+      // With the stored salt, the next `wrap` need not run scrypt again.
+      if (plain !== null && hasCost(stored, cost)) stretchForWrap ??= stored
       return plain
     },
   }

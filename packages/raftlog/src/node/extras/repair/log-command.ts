@@ -87,31 +87,37 @@ export async function runLogCommand(
     world.err(`${NAME}: ${text}\n`)
     return 2
   }
-  const read = readArguments(args)
-  if (read?.help === true) {
+  const parsed = readArguments(args)
+  if (parsed?.help === true) {
     await world.out(`${USAGE}\n`)
     return 0
   }
   // The messages never quote an argument, because it could be a key that was pasted in the wrong place.
-  if (read === null) return complain('an option is unknown or given twice; see --help')
-  const [job, directory, ...more] = read.positionals
+  if (parsed === null) return complain('an option is unknown or given twice; see --help')
+  const [job, directory, ...more] = parsed.positionals
   if (!isJob(job) || directory === undefined || more.length > 0) {
     return complain('say inspect, verify or repair, and one directory; see --help')
   }
-  if (job !== 'inspect' && read.asked.keys === undefined) return complain('this needs --keys; see --help')
-  if (job === 'repair' && (read.asked.out === undefined || read.asked.salvage === undefined)) {
+  if (job !== 'inspect' && parsed.asked.keys === undefined) return complain('this needs --keys; see --help')
+  if (job === 'repair' && (parsed.asked.out === undefined || parsed.asked.salvage === undefined)) {
     return complain('a repair needs --out and --salvage; see --help')
   }
-  if ([read.asked.clusterId, read.asked.logId].some((id) => id !== undefined && !isLogId(id))) {
+  if ([parsed.asked.clusterId, parsed.asked.logId].some((id) => id !== undefined && !isLogId(id))) {
     return complain('an id has 1 to 64 visible ASCII characters; see --cluster and --log')
   }
   try {
-    return await JOBS[job]({ ...read.asked, directory, world, signal })
+    return await JOBS[job]({ ...parsed.asked, directory, world, signal })
   } catch (error) {
     if (error instanceof RaftLogError) return complain(`${error.code}: ${error.message}`)
     if (error instanceof RangeError) return complain(error.message)
     throw error
   }
+}
+
+function secretSourceOf(unlockKeyFile: string | undefined, passphraseFile: string | undefined): SecretSource {
+  if (unlockKeyFile !== undefined) return { kind: 'unlock-key', path: unlockKeyFile }
+  if (passphraseFile !== undefined) return { kind: 'passphrase', path: passphraseFile }
+  return { kind: 'none' }
 }
 
 /** Returns null for an unknown or repeated option, and for two kinds of secret. */
@@ -137,19 +143,13 @@ function readArguments(args: readonly string[]) {
       allowPositionals: true,
       tokens: true,
     })
-    const given = tokens.flatMap((token) => (token.kind === 'option' ? [token.name] : []))
-    if (new Set(given).size < given.length) return null
+    const optionNames = tokens.flatMap((token) => (token.kind === 'option' ? [token.name] : []))
+    if (new Set(optionNames).size < optionNames.length) return null
     const { 'unlock-key-file': key, 'passphrase-file': passphrase, keys, out, salvage, json, help } = values
     if (key !== undefined && passphrase !== undefined) return null
-    const secret: SecretSource =
-      key !== undefined
-        ? { kind: 'unlock-key', path: key }
-        : passphrase !== undefined
-          ? { kind: 'passphrase', path: passphrase }
-          : { kind: 'none' }
     const asked = {
       keys,
-      secret,
+      secret: secretSourceOf(key, passphrase),
       out,
       salvage,
       json,
@@ -203,18 +203,18 @@ async function inspect(asked: Asked): Promise<LogExitCode> {
   const { directory, world, content, clusterId, logId, signal } = asked
   const ring = asked.keys === undefined ? null : await keyStore(asked.keys)
   // If the ring is locked and no secret is given, the unencrypted headers can still be shown.
-  const isBlind = ring === null || (asked.secret.kind === 'none' && (await isLocked(ring)))
-  const keys = isBlind ? {} : { keys: await toolKeys(asked) }
+  const showsOnlyHeaders = ring === null || (asked.secret.kind === 'none' && (await isLocked(ring)))
+  const keys = showsOnlyHeaders ? {} : { keys: await toolKeys(asked) }
   const parts = { files: nodeFiles(directory), suite: nodeCipherSuite, content, clusterId, logId, signal }
   let code: LogExitCode = 0
-  let isLog = false
+  let hasLogFile = false
   for await (const seen of inspectLog({ ...parts, ...keys, ...(ring === null ? {} : { ring }) })) {
     if (seen.type === 'damage') code = 1
-    isLog ||= seen.type === 'file' && seen.kind !== 'unknown'
+    hasLogFile ||= seen.type === 'file' && seen.kind !== 'unknown'
     await world.out(`${asked.json ? formatJson(seen) : formatInspected(seen)}\n`)
   }
-  if (!isLog) throw noLogHere()
-  if (isBlind && (content === 'shown' || asked.secret.kind !== 'none')) {
+  if (!hasLogFile) throw noLogHere()
+  if (showsOnlyHeaders && (content === 'shown' || asked.secret.kind !== 'none')) {
     const cause = ring === null ? 'give the key ring with --keys' : 'the key ring is locked or damaged; see --help'
     world.err(`${NAME}: no entry was opened; ${cause}\n`)
   }

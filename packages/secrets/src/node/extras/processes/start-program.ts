@@ -64,6 +64,23 @@ function send(pids: readonly number[], name: NodeJS.Signals): void {
   for (const pid of pids) ifPermitted(() => sendSignal(systemProcesses, pid, name))
 }
 
+/** Remembers the processes of the program with this pid, so that they can be ended after the program. */
+function trackProcesses(programPid: number) {
+  /** The start time tells a process from a later one with the same pid. */
+  const startTimes = new Map<number, number | null>()
+  const remember = (pids: readonly number[]): void => {
+    for (const pid of pids) startTimes.set(pid, startOf(systemProcesses, pid))
+  }
+  /** Also remembers the members of the program's group, and returns all remembered processes that still live. */
+  const remaining = (): readonly number[] => {
+    if (hasMembers(programPid)) remember(systemProcesses.list().filter((pid) => groupOf(pid).groupId === programPid))
+    return [...startTimes]
+      .filter(([pid, startedAt]) => startedAt !== null && startedAt === startOf(systemProcesses, pid))
+      .map(([pid]) => pid)
+  }
+  return { remember, remaining }
+}
+
 /**
  * Starts a program with the user, the standard streams and the terminal of this process. It is not isolated. If the
  * system has `sh`, the program is killed when this thread ends or this process is killed.
@@ -83,7 +100,7 @@ export async function startProgram(
   // The keeper is a shell that outlives this process, and then kills the program.
   const keeper = sh === null ? null : startKeeper(sh, ['-c', KILL_SCRIPT])
   const groupSignals = hasTerminal ? watchGroupSignals(sh) : null
-  const release = (): void => {
+  const dismissHelpers = (): void => {
     keeper?.stdin?.end('\n')
     groupSignals?.close()
   }
@@ -94,7 +111,7 @@ export async function startProgram(
     return started
   }
   const child = await start().catch((error: unknown) => {
-    release()
+    dismissHelpers()
     throw error
   })
   const { pid = 0 } = child
@@ -102,18 +119,8 @@ export async function startProgram(
   // The level `directory` says that the program is the started process itself, with no namespace around it.
   const readProcessTrees = (): readonly TaskProcess[] =>
     (isRunning() ? ifPermitted(() => programsOf(systemProcesses, { pid, level: 'directory' })) : null) ?? []
-  /** The start times of the program's known processes. They tell a process from a later one with the same pid. */
-  const known = new Map<number, number | null>()
-  const remember = (pids: readonly number[]): void => {
-    for (const otherPid of pids) known.set(otherPid, startOf(systemProcesses, otherPid))
-  }
-  /** Adds the members of the program's group to the known processes, and returns those that still live. */
-  const remaining = (): readonly number[] => {
-    if (hasMembers(pid)) remember(systemProcesses.list().filter((otherPid) => groupOf(otherPid).groupId === pid))
-    return [...known].flatMap(([otherPid, startedAt]) =>
-      startedAt !== null && startedAt === startOf(systemProcesses, otherPid) ? [otherPid] : [],
-    )
-  }
+  const { remember, remaining } = trackProcesses(pid)
+  /** Whether the program has ended, and its remaining processes were killed. */
   let isOver = false
   const signal = (name: NodeJS.Signals): void => {
     // With a terminal, the program has no group of its own. So its descendants are noted while it still lives.
@@ -128,13 +135,14 @@ export async function startProgram(
     await until(systemProcesses, () => performance.now() >= deadline || remaining().length === 0)
     signal('SIGKILL')
     isOver = true
-    release()
+    dismissHelpers()
     return { code: child.exitCode, signal: child.signalCode }
   }
   const forward = async (name: NodeJS.Signals): Promise<void> => {
     if (isOver) return
-    if ((await groupSignals?.hasReachedGroup(name)) !== true) signal(name)
-    // The signal has reached our group. But a program such as `timeout` makes a group of its own, which has missed it.
+    const hasReachedOurGroup = (await groupSignals?.hasReachedGroup(name)) === true
+    if (!hasReachedOurGroup) signal(name)
+    // A program such as `timeout` makes a group of its own, which has missed the signal.
     else if (isRunning() && groupOf(pid).groupId === pid)
       ifPermitted(() => sendSignal(systemProcesses, pid, name, 'group'))
   }
