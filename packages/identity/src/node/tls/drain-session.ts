@@ -29,6 +29,31 @@ function holdEvents(emitter: EventEmitter, isHeld: (event: string | symbol, firs
   }
 }
 
+interface HeldRequests {
+  readonly count: () => number
+  /** Passes the requests to the server's handlers, and holds no further ones. */
+  readonly release: () => void
+}
+
+/** Hides each new request of a session from the server's handlers, with all its own events. */
+function holdNewRequests(session: ServerHttp2Session, onFirstRequest: () => void): HeldRequests {
+  const releasesOfStreams: (() => void)[] = []
+  const releaseSession = holdEvents(session, (event, firstValue) => {
+    if (event !== 'stream') return false
+    const stream = (firstValue as ServerHttp2Stream).on('error', ignore)
+    releasesOfStreams.push(holdEvents(stream, () => true))
+    if (releasesOfStreams.length === 1) onFirstRequest()
+    return true
+  })
+  return {
+    count: () => releasesOfStreams.length,
+    release: () => {
+      releaseSession()
+      for (const releaseStream of releasesOfStreams.splice(0)) releaseStream()
+    },
+  }
+}
+
 /**
  * Closes a server's HTTP/2 session gracefully, after its open streams have ended.
  *
@@ -39,33 +64,26 @@ function holdEvents(emitter: EventEmitter, isHeld: (event: string | symbol, firs
  */
 export function drainSession(session: ServerHttp2Session): void {
   if (session.destroyed || session.closed) return
-  const releasesOfStreams: (() => void)[] = []
-  // Each new request is hidden from the server's handlers, with all its own events, until `close` releases it.
-  const releaseSession = holdEvents(session, (event, stream) => {
-    if (event !== 'stream') return false
-    releasesOfStreams.push(holdEvents((stream as ServerHttp2Stream).on('error', ignore), () => true))
-    // The first held request starts the round trips. Without any request, `waitTimer` closes the session.
-    if (releasesOfStreams.length === 1) {
-      waitTimer.refresh()
-      awaitQuiet(1)
-    }
-    return true
+  // The first held request starts the round trips. Without any request, `waitTimer` closes the session.
+  const heldRequests = holdNewRequests(session, () => {
+    waitTimer.refresh()
+    closeWhenQuiet(1)
   })
   const close = (): void => {
     clearTimeout(waitTimer)
     session.close()
-    releaseSession()
-    for (const release of releasesOfStreams.splice(0)) release()
+    heldRequests.release()
   }
   /** Closes the session after a ping during which no further request has arrived. */
-  const awaitQuiet = (round: number): void => {
+  const closeWhenQuiet = (round: number): void => {
     if (session.destroyed || session.closed) return
-    const countBeforePing = releasesOfStreams.length
+    const countBeforePing = heldRequests.count()
     session.ping(NOTICE, () => {
       // The check is deferred, because requests may follow the ping's answer in the same packet.
       setImmediate(() => {
-        if (releasesOfStreams.length === countBeforePing || round === MAX_ROUNDS) close()
-        else awaitQuiet(round + 1)
+        const isQuiet = heldRequests.count() === countBeforePing
+        if (isQuiet || round === MAX_ROUNDS) close()
+        else closeWhenQuiet(round + 1)
       })
     })
   }

@@ -25,7 +25,7 @@ export interface GrpcChannel {
 /** A channel, and how many of its calls have not ended. */
 interface InnerChannel<Channel extends GrpcChannel> {
   readonly channel: Channel
-  calls: number
+  runningCalls: number
 }
 
 /** The exports of `@grpc/grpc-js` that {@link hotGrpcChannel} needs. Pass the module itself. */
@@ -72,44 +72,36 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
 ): Channel {
   checkNotPolluted('servername')
   const { target, servername = 'swarm-manager', channel = {} } = copySettings(options)
-  // Only the built-in handshake calls this check. That handshake would skip the checks of `hot`, so it has to fail.
-  const verify = { checkServerIdentity: () => new Error('this version of @grpc/grpc-js is not supported') }
   const open = (): InnerChannel<Channel> => {
-    // Each channel has a context of its own, because equal credentials would share connections.
-    const context = createSecureContext(hot.clientOptions(servername))
-    const credentials = grpc.credentials.createFromSecureContext(context, verify)
-    // Our own handshake replaces that of gRPC, so that `hot` checks and tracks the connection.
-    replaceGrpcHandshake(credentials, async (tcpSocket) => {
-      const socket = await secure(hot, tcpSocket, servername)
-      const replace = (): void => {
-        if (isOpen && current === opened) swap()
-      }
-      hot.finishWith(socket, replace)
-      onGrpcSession(socket, (session) => onDrainNotice(session, replace))
-      return { socket, secure: true }
-    })
-    const opened = { channel: new grpc.Channel(target, credentials as never, channel as never), calls: 0 }
-    return opened
+    const replaceIfCurrent = (): void => {
+      if (isOpen && current === inner) swap()
+    }
+    const inner = {
+      channel: openChannel(hot, grpc, { target, servername, channel }, replaceIfCurrent),
+      runningCalls: 0,
+    }
+    return inner
   }
   let isOpen = true
   let current = open()
   const formerChannels = new Set<InnerChannel<Channel>>()
   // A former channel is closed only after its last call, because closing would fail calls that wait for a connection.
-  const closeFormer = (opened: InnerChannel<Channel>): void => {
-    if (formerChannels.delete(opened)) closeChannel(opened)
+  const closeFormer = (inner: InnerChannel<Channel>): void => {
+    if (formerChannels.delete(inner)) closeChannel(inner)
   }
   const swap = (): void => {
     const replaced = current
     current = open()
     formerChannels.add(replaced)
-    if (replaced.calls === 0) closeFormer(replaced)
+    if (replaced.runningCalls === 0) closeFormer(replaced)
   }
   const stopFollowing = hot.follow({ swap })
+
   const stableChannel: GrpcChannel = {
     close: () => {
       isOpen = false
       stopFollowing()
-      for (const opened of formerChannels) closeFormer(opened)
+      for (const inner of formerChannels) closeFormer(inner)
       closeChannel(current)
     },
     getTarget: () => current.channel.getTarget(),
@@ -119,17 +111,43 @@ export function createGrpcChannel<Channel extends GrpcChannel>(
     },
     getChannelzRef: () => current.channel.getChannelzRef(),
     createCall: (...args) => {
-      const opened = current
-      const call = opened.channel.createCall(...args)
+      const inner = current
+      const call = inner.channel.createCall(...args)
       const isWatched = watchGrpcCall(call, () => {
-        opened.calls -= 1
-        if (opened.calls === 0) closeFormer(opened)
+        inner.runningCalls -= 1
+        if (inner.runningCalls === 0) closeFormer(inner)
       })
-      if (isWatched) opened.calls += 1
+      if (isWatched) inner.runningCalls += 1
       return call
     },
   }
   return stableChannel as Channel
+}
+
+/**
+ * Opens a channel of gRPC with the current identity.
+ *
+ * @param onClosing - Called when `hot` or the server wants one of its connections to close.
+ */
+function openChannel<Channel extends GrpcChannel>(
+  hot: Dialer,
+  grpc: GrpcModule<Channel>,
+  { target, servername, channel: channelOptions }: Required<HotGrpcOptions>,
+  onClosing: () => void,
+): Channel {
+  // Only the built-in handshake calls this check. That handshake would skip the checks of `hot`, so it has to fail.
+  const verify = { checkServerIdentity: () => new Error('this version of @grpc/grpc-js is not supported') }
+  // Each channel has a context of its own, because equal credentials would share connections.
+  const context = createSecureContext(hot.clientOptions(servername))
+  const credentials = grpc.credentials.createFromSecureContext(context, verify)
+  // Our own handshake replaces that of gRPC, so that `hot` checks and tracks the connection.
+  replaceGrpcHandshake(credentials, async (tcpSocket) => {
+    const socket = await runHandshake(hot, tcpSocket, servername)
+    hot.finishWith(socket, onClosing)
+    onGrpcSession(socket, (session) => onDrainNotice(session, onClosing))
+    return { socket, secure: true }
+  })
+  return new grpc.Channel(target, credentials as never, channelOptions as never)
 }
 
 /**
@@ -142,7 +160,7 @@ function closeChannel({ channel }: InnerChannel<GrpcChannel>): void {
 }
 
 /** Runs the TLS handshake on a TCP socket of gRPC, and resolves when the server has passed all checks. */
-const secure = async (hot: Dialer, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
+const runHandshake = async (hot: Dialer, socket: Socket, servername: ManagerServerName): Promise<TLSSocket> =>
   await new Promise((resolve, reject) => {
     const tlsSocket = hot.dial({ socket, servername })
     whenAdmitted(tlsSocket, (error) => {
