@@ -1,5 +1,6 @@
 // What is stored of a host's own state: a checkpoint, which is the encoded state at one moment, and the events after
-// it.
+// it. A history is a linked list. Each `StateHistory` object is one position in it: it holds one event, and points to
+// the position before. The oldest position is the empty history, or holds the checkpoint.
 //
 // There are two encodings. `plain-data.ts` is the usual one, and loses details such as shared references.
 // `state-text.ts` is exact. A state is plain if the usual encoding loses nothing of it.
@@ -32,7 +33,9 @@ const RECORD_OVERHEAD_BYTES = 160
 /** Histories of up to this many events are compared by their content. See {@link StateHistory.equals}. */
 const MAX_COMPARED_EVENTS = 64
 
+/** From this length of its text on, a stored plain state gets its exact encoding only when that is read. */
 const LARGE_STATE_LENGTH = 64 * 1024
+
 /** The text that stands for the event `undefined`, which plain data cannot encode. */
 const NO_EVENT = 'undefined'
 
@@ -61,36 +64,13 @@ export function toEventRecord(call: string, event: unknown, version: number): Ap
   }
 }
 
-/**
- * Returns the checkpoint of a stored state. A large plain state gets its exact encoding only if that is needed.
- * `isDecoded` and `text` come from {@link StateHistory.after}. `Infinity` lifts the limit on nesting, because an
- * earlier release may have stored a deeper state.
- */
-function checkpointOf(
-  { state, exact }: Extract<AppStateRecord, { type: 'host-kept' }>,
-  isDecoded: boolean,
-  text: string | undefined,
-): EncodedState {
-  if (exact !== undefined) return encodeState(decodeState(exact), Infinity)
-  // Only a state that was just decoded is known to be plain, and to have no other user.
-  const json = isDecoded && state !== undefined ? (text ?? stringifyTagged(state)) : ''
-  if (json.length < LARGE_STATE_LENGTH) return encodeState(state, Infinity)
-  return lazyCheckpoint(json, [state])
-}
+/** Whether a search stops at `position`. `next` is the following position, and is undefined at the newest one. */
+type IsStart = (position: StateHistory, next: StateHistory | undefined) => boolean
 
-/** `unusedCopies` holds the state that was just decoded. The first `copy` takes it, and need not parse the text. */
-function lazyCheckpoint(json: string, unusedCopies: unknown[]): EncodedState {
-  let text: string | undefined
-  return {
-    get text() {
-      return (text ??= encodeState(parseTagged(json), Infinity).text)
-    },
-    copy: () => unusedCopies.pop() ?? parseTagged(json),
-    isPlain: true,
-    flaw: null,
-    journalOnly: null,
-    bytes: Buffer.byteLength(json),
-  }
+/** A position in a history, and all later positions, oldest first. */
+interface HistorySpan {
+  readonly start: StateHistory
+  readonly steps: readonly StateHistory[]
 }
 
 /**
@@ -106,29 +86,31 @@ export class StateHistory {
   /** The number of records that this process has seen, up to the end of this history. */
   readonly length: number
   /** The last event in the encoding of `plain-data.ts`. It is empty for the empty history and a stored checkpoint. */
-  readonly #event: string
-  /** All events since the empty history; null if there are too many, or if the history begins with a checkpoint. */
-  readonly #content: string | null
+  readonly #eventText: string
+  /** All events so far, for `equals`. It is null if there are too many, or if the history begins with a checkpoint. */
+  readonly #allEventsText: string | null
   #before: StateHistory | null
   #checkpoint: EncodedState | null = null
   #bytes: number
   /** The last result of `after` for an event, which `after` returns again for the same event. */
-  #next: WeakRef<StateHistory> | null = null
+  #cachedNext: WeakRef<StateHistory> | null = null
 
-  private constructor(before: StateHistory | null, event: string, version: number) {
+  private constructor(before: StateHistory | null, eventText: string, version: number) {
     this.version = version
     this.length = before === null ? 0 : before.length + 1
-    this.#event = event
-    const earlier = before === null ? '' : before.#content
-    const isComparable = earlier !== null && this.length <= MAX_COMPARED_EVENTS && (before === null || event !== '')
-    this.#content = isComparable ? `${earlier}\n${version} ${event}` : null
+    this.#eventText = eventText
     this.#before = before
-    this.#bytes = before === null ? 0 : before.#bytes + Buffer.byteLength(event) + RECORD_OVERHEAD_BYTES
+    this.#bytes = before === null ? 0 : before.#bytes + Buffer.byteLength(eventText) + RECORD_OVERHEAD_BYTES
+
+    const earlierEventsText = before === null ? '' : before.#allEventsText
+    const isStoredCheckpoint = before !== null && eventText === ''
+    const isComparable = earlierEventsText !== null && this.length <= MAX_COMPARED_EVENTS && !isStoredCheckpoint
+    this.#allEventsText = isComparable ? `${earlierEventsText}\n${version} ${eventText}` : null
   }
 
   /** Returns a new copy of the last event. */
   copyOfEvent(): unknown {
-    return this.#event === NO_EVENT ? undefined : parseTagged(this.#event)
+    return this.#eventText === NO_EVENT ? undefined : parseTagged(this.#eventText)
   }
 
   /** The history before the last event. Null for the empty history, and at a checkpoint. */
@@ -155,16 +137,16 @@ export class StateHistory {
   after(record: AppStateRecord, isDecoded = false, stateText?: string): StateHistory {
     const { version = FIRST_VERSION } = record
     if (record.type === 'host-kept') {
-      const kept = new StateHistory(this, '', version)
-      kept.fold(checkpointOf(record, isDecoded, stateText))
-      return kept
+      const atCheckpoint = new StateHistory(this, '', version)
+      atCheckpoint.fold(checkpointOf(record, isDecoded, stateText))
+      return atCheckpoint
     }
-    const text = record.event === undefined ? NO_EVENT : stringifyTagged(record.event)
-    const known = this.#next?.deref()
-    if (known !== undefined && known.#event === text && known.version === version) return known
-    const next = new StateHistory(this, text, version)
+    const eventText = record.event === undefined ? NO_EVENT : stringifyTagged(record.event)
+    const cached = this.#cachedNext?.deref()
+    if (cached !== undefined && cached.#eventText === eventText && cached.version === version) return cached
+    const next = new StateHistory(this, eventText, version)
     // The empty history does not cache its successor, because all logs of a process share that object.
-    if (this !== StateHistory.EMPTY) this.#next = new WeakRef(next)
+    if (this !== StateHistory.EMPTY) this.#cachedNext = new WeakRef(next)
     return next
   }
 
@@ -173,9 +155,9 @@ export class StateHistory {
    * of a state can exist as several objects.
    */
   equals(other: StateHistory | undefined): boolean {
-    return (
-      this === other || (this.#content !== null && other?.length === this.length && other.#content === this.#content)
-    )
+    if (this === other) return true
+    const eventsText = this.#allEventsText
+    return eventsText !== null && other?.length === this.length && other.#allEventsText === eventsText
   }
 
   /** Replaces all events of this history with a checkpoint of the state that those events produce. */
@@ -185,34 +167,71 @@ export class StateHistory {
     this.#bytes = checkpoint.bytes + RECORD_OVERHEAD_BYTES
   }
 
-  /**
-   * Searches backwards from this position in the event history. The search stops at a position that `isStart` accepts
-   * or that has a checkpoint. Returns that position as `start`, and all later positions as `steps`, oldest first.
-   * `isStart` also gets the following position, which is undefined at the newest one.
-   */
-  since(isStart: (at: StateHistory, next: StateHistory | undefined) => boolean): {
-    start: StateHistory
-    steps: readonly StateHistory[]
-  } {
-    const steps: StateHistory[] = []
-    const back = (from: StateHistory): StateHistory => {
-      let at = from
-      for (; at.#before !== null && !isStart(at, steps.at(-1)); at = at.#before) steps.push(at)
-      return at
-    }
-    return { start: back(this), steps: steps.reverse() }
+  /** Searches backwards to the first position that `isStart` accepts, or else to the oldest one. */
+  since(isStart: IsStart): HistorySpan {
+    return searchBackwards(this, isStart)
   }
 
   /** Yields the smallest list of records that rebuilds this history. */
   *records(): Generator<AppStateRecord, void, void> {
     const { start, steps } = this.since(() => false)
-    if (start.#checkpoint !== null) {
-      const kept = start.#checkpoint
-      const more = { ...versionFieldOf(start.version), ...(kept.isPlain ? {} : { exact: kept.text }) }
-      // A state that only a journal can store is kept in `exact` alone.
-      yield { type: 'host-kept', state: kept.journalOnly === null ? copyOfState(kept) : null, ...more }
-    }
+    if (start.#checkpoint !== null) yield toCheckpointRecord(start.#checkpoint, start.version)
     for (const step of steps)
       yield { type: 'host-recorded', event: step.copyOfEvent(), ...versionFieldOf(step.version) }
+  }
+}
+
+/** The loop of {@link StateHistory.since}. */
+function searchBackwards(newest: StateHistory, isStart: IsStart): HistorySpan {
+  const steps: StateHistory[] = []
+  let position = newest
+  while (position.before !== null && !isStart(position, steps.at(-1))) {
+    steps.push(position)
+    position = position.before
+  }
+  return { start: position, steps: steps.reverse() }
+}
+
+/** Returns the record that stores a checkpoint in a snapshot. */
+function toCheckpointRecord(checkpoint: EncodedState, version: number): AppStateRecord {
+  const exactField = checkpoint.isPlain ? {} : { exact: checkpoint.text }
+  // A state that only a journal can store is kept in `exact` alone.
+  const state = checkpoint.journalOnly === null ? copyOfState(checkpoint) : null
+  return { type: 'host-kept', state, ...versionFieldOf(version), ...exactField }
+}
+
+/** Returns the checkpoint that a record of a snapshot holds. The parameters are those of {@link StateHistory.after}. */
+function checkpointOf(
+  { state, exact }: Extract<AppStateRecord, { type: 'host-kept' }>,
+  isDecoded: boolean,
+  stateText: string | undefined,
+): EncodedState {
+  if (exact !== undefined) return encodeStoredState(decodeState(exact))
+  // Only a state that was just decoded is known to be plain, and to have no other user.
+  if (!isDecoded || state === undefined) return encodeStoredState(state)
+  const plainText = stateText ?? stringifyTagged(state)
+  return plainText.length < LARGE_STATE_LENGTH ? encodeStoredState(state) : lazyCheckpoint(plainText, [state])
+}
+
+/** Encodes a state without the limit on nesting, because an earlier release may have stored a deeper one. */
+const encodeStoredState = (state: unknown): EncodedState => encodeState(state, Infinity)
+
+/**
+ * Returns the checkpoint of a large plain state. It computes the exact encoding only when `text` is read.
+ *
+ * @param unusedCopies - Holds the state that was just decoded. The first `copy` takes it, and need not parse the text.
+ */
+function lazyCheckpoint(plainText: string, unusedCopies: unknown[]): EncodedState {
+  let exactText: string | undefined
+  return {
+    get text() {
+      exactText ??= encodeStoredState(parseTagged(plainText)).text
+      return exactText
+    },
+    copy: () => unusedCopies.pop() ?? parseTagged(plainText),
+    isPlain: true,
+    flaw: null,
+    journalOnly: null,
+    bytes: Buffer.byteLength(plainText),
   }
 }

@@ -1,9 +1,12 @@
 // A command may wait for its turn, and `decide` runs again after a lost race with another server. Each run must see the
 // command as it was at the call, and the host must see what the last run has written into the command.
 //
-// So `decide` gets the host's own objects where it can, and a copy from the time of the call is kept in reserve. A note
-// lists the members that one of those objects should have. If they differ, the host has changed the object, and
-// `decide` gets the copy. A run records the members before one call of `decide`, so that its writes can be undone.
+// So `decide` gets the host's own objects where it can, and a copy from the time of the call is kept in reserve.
+//
+// - A source is one of the host's objects in the command.
+// - A note lists the members that a source should have. If they differ, the host has changed it, and `decide` gets the
+//   copy.
+// - A run keeps the members of a source from before one call of `decide`, so that the call's writes can be undone.
 
 import { copyAll, isArrayBuffer, isBytes, plainClassOf } from '@leastwise/base'
 import { hasMembers, isAlike, membersOf, restoreMembers } from './members.ts'
@@ -27,12 +30,12 @@ interface Run {
 
 const latestNotes = /* @__PURE__ */ new WeakMap<object, Note>()
 const isBuffer = (value: object): boolean => isBytes(value) || isArrayBuffer(value)
-const isCurrent = ({ source, members }: Note): boolean => hasMembers(source, members)
+const isSourceAsNoted = ({ source, members }: Note): boolean => hasMembers(source, members)
 
 /** Commands that share an object share its note. So each of them knows what `decide` has written there. */
 function takeNote(source: object): Note {
   const latest = latestNotes.get(source)
-  if (latest !== undefined && isCurrent(latest)) return latest
+  if (latest !== undefined && isSourceAsNoted(latest)) return latest
   const note = { source, members: membersOf(source), lastRun: null }
   latestNotes.set(source, note)
   return note
@@ -58,14 +61,27 @@ function undoRun(lostRun: Run): void {
     if (run.isUndone || run.journal !== journal) return
     lostRuns.push(run)
   }
-  if (!isCurrent(note)) return
+  const isChangedByHost = !isSourceAsNoted(note)
+  if (isChangedByHost) return
   for (const run of lostRuns) run.isUndone = true
   note.members = membersBefore
-  if (!isCurrent(note)) restoreMembers(note.source, membersBefore)
+  const hasDecideWritten = !isSourceAsNoted(note)
+  if (hasDecideWritten) restoreMembers(note.source, membersBefore)
 }
 
 /** The copies from the time of the call, by the host's objects. An object that has no copy stands for itself. */
 type Copies = ReadonlyMap<object, object>
+
+/** Takes a note of each copied source. Bytes get none, because a note would keep a secret that the host has wiped. */
+function noteSources(copies: Copies): { readonly notes: readonly Note[]; readonly buffers: readonly object[] } {
+  const notes: Note[] = []
+  const buffers: object[] = []
+  for (const [source, copy] of copies) {
+    if (isBuffer(copy)) buffers.push(source)
+    else if (copy !== source) notes.push(takeNote(source))
+  }
+  return { notes, buffers }
+}
 
 /** Returns the copies that directly contain each copy. */
 function findContainers(copies: Copies): ReadonlyMap<unknown, readonly object[]> {
@@ -101,17 +117,13 @@ export type WithCommand<Command> = <Result>(decide: (command: Command) => Result
  * @param journal - The same object for all commands that are decided and stored in one order.
  */
 export function keepCommand<Command>(command: Command, journal: object = {}): WithCommand<Command> {
+  // `copyAll` makes a deep copy, and adds the copy of each source to this map.
   const copies = new Map<object, object>()
   // With a list here, even an empty one, `copyAll` also copies a command that is a plain object with methods.
   const sharedFields = plainClassOf(Object(command) as object) === 'Object' ? [] : undefined
   const commandAtCall = copyAll(command, sharedFields, false, copies)
-  const notes: Note[] = []
-  // Bytes get no note, because it would keep a secret for as long as the host has the wiped array.
-  const buffers: object[] = []
-  for (const [source, copy] of copies) {
-    if (isBuffer(copy)) buffers.push(source)
-    else if (copy !== source) notes.push(takeNote(source))
-  }
+  const { notes, buffers } = noteSources(copies)
+
   /** What the last run of `decide` has written into each object. A further run undoes that first. */
   let lastRuns: readonly Run[] = []
   const runWith = <Result>(givenNotes: readonly Note[], decide: () => Result): Result => {
@@ -124,11 +136,11 @@ export function keepCommand<Command>(command: Command, journal: object = {}): Wi
   return (decide) => {
     for (const run of lastRuns) undoRun(run)
     const changedSources = buffers.filter((bytes) => !isAlike(bytes, copies.get(bytes)))
-    for (const note of notes) if (!isCurrent(note)) changedSources.push(note.source)
+    for (const note of notes) if (!isSourceAsNoted(note)) changedSources.push(note.source)
     if (changedSources.length === 0) return runWith(notes, () => decide(command))
 
     const intactSources = findIntactSources(copies, changedSources)
-    // Each run gets new copies, because an earlier run may have used up its input.
+    // Each run gets new copies, because an earlier run may have used up its input. An intact source replaces its copy.
     const restoredCommand = copyAll(commandAtCall, sharedFields, false, new Map(), intactSources)
     const givenSources = new Set(intactSources.values())
     const givenNotes = notes.filter(({ source }) => givenSources.has(source))

@@ -4,9 +4,6 @@
 // The store has two states. `durable` has the stored events, and readers get it. `ahead` also has the events that are
 // still being written, and commands are decided on it. After a failed write, the store refuses commits until `resume`
 // has read the log again.
-//
-// `keepSnapshot` saves a snapshot if one is due, and drops the entries before it. `isKeeping` is true meanwhile.
-// `sizeThen` is the result of `sizeOf` at the last snapshot, and `bytesSince` is the size of the later entries.
 
 import { asError, type ErrorClass, handOver } from '@leastwise/base'
 import { isDiskFullError } from '@leastwise/base/node'
@@ -102,8 +99,8 @@ const LOG_BYTES_BETWEEN_SNAPSHOTS: number = 16 * 1024 * 1024
  * Whether the next snapshot is due. A snapshot is due only if the total size of the entries since the last snapshot has
  * reached the size of that snapshot. So the average snapshot cost per command does not depend on the size of the state.
  */
-const isSnapshotDue = (size: number, entries: bigint, bytes: number): boolean =>
-  bytes >= size && (entries >= LOG_ENTRIES_BETWEEN_SNAPSHOTS || bytes >= LOG_BYTES_BETWEEN_SNAPSHOTS)
+const isSnapshotDue = (snapshotBytes: number, entries: bigint, bytes: number): boolean =>
+  bytes >= snapshotBytes && (entries >= LOG_ENTRIES_BETWEEN_SNAPSHOTS || bytes >= LOG_BYTES_BETWEEN_SNAPSHOTS)
 
 /** Returns the log entry unchanged. Throws `ENTRY_TOO_LARGE` if it is larger than `maxBytes`. */
 export function checkEntrySize(
@@ -118,6 +115,85 @@ export function checkEntrySize(
   )
 }
 
+/** The state that the stored entries produce, and the index of the last of those entries. */
+interface DurableState<State, Event> {
+  readonly state: State
+  readonly index: bigint
+  /** Replaces the state, and tells the listeners. */
+  readonly publish: (state: State, index: bigint, events: readonly Event[] | null) => void
+  readonly onChange: (listener: (change: StateChange<State, Event>) => void) => void
+}
+
+function createDurableState<State, Event>(firstState: State, firstIndex: bigint): DurableState<State, Event> {
+  const listeners: ((change: StateChange<State, Event>) => void)[] = []
+  const durable = {
+    state: firstState,
+    index: firstIndex,
+    publish: (state: State, index: bigint, events: readonly Event[] | null): void => {
+      const change = { before: durable.state, after: state, events }
+      durable.state = state
+      durable.index = index
+      for (const listener of listeners) listener(change)
+    },
+    onChange: (listener: (change: StateChange<State, Event>) => void): void => {
+      listeners.push(listener)
+    },
+  }
+  return durable
+}
+
+/** Makes the snapshots of the durable state. */
+interface Snapshots {
+  /** Counts a stored entry toward the next snapshot. */
+  readonly countEntry: (entry: Uint8Array) => void
+  /** Returns a snapshot, and does not save it. */
+  readonly take: () => Promise<Snapshot>
+  /** Saves a snapshot if one is due, and drops the entries before it. */
+  readonly saveIfDue: () => Promise<void>
+}
+
+/** Call it while `durable` is still at the log's last snapshot, whose size is `savedBytes`. */
+function createSnapshots<State, Event>(
+  log: StoreLog,
+  durable: DurableState<State, Event>,
+  savedBytes: number,
+  { snapshotOf, sizeOf }: Pick<LogStoreRules<State, never, Event>, 'sizeOf' | 'snapshotOf'>,
+): Snapshots {
+  const lastSnapshot = { index: durable.index, bytes: savedBytes, removableBytes: sizeOf(durable.state) }
+  let entryBytesSince = 0
+  let isSaving = false
+  const take = async (): Promise<Snapshot> => handOver(await snapshotOf(durable.state, durable.index, FIXED_LOG_TERM))
+
+  return {
+    take,
+    countEntry: (entry) => {
+      entryBytesSince += entry.length
+    },
+    saveIfDue: async () => {
+      // When the state has shrunk, the next snapshot is due earlier, so that removed data is deleted from the disk
+      // sooner.
+      const removedBytes = Math.max(0, lastSnapshot.removableBytes - sizeOf(durable.state))
+      const entriesSince = durable.index - lastSnapshot.index
+      if (isSaving || !isSnapshotDue(lastSnapshot.bytes - removedBytes, entriesSince, entryBytesSince)) return
+      isSaving = true
+      lastSnapshot.index = durable.index
+      entryBytesSince = 0
+      lastSnapshot.removableBytes = sizeOf(durable.state)
+      const snapshot = await take()
+      lastSnapshot.bytes = snapshot.data.length
+      try {
+        await log.saveSnapshot(snapshot)
+        await log.compact(snapshot.index)
+      } catch (error) {
+        // The error is ignored if a change of the data key has saved a later snapshot meanwhile.
+        if ((log.snapshotAt?.index ?? 0n) < snapshot.index) throw error
+      } finally {
+        isSaving = false
+      }
+    },
+  }
+}
+
 /**
  * Opens the store whose state is derived from a log.
  *
@@ -126,37 +202,23 @@ export function checkEntrySize(
  */
 export async function openLogStore<State, Command, Event>(
   log: StoreLog,
-  {
-    initial,
-    decide,
-    evolve,
-    encode,
-    replay,
-    restore,
-    snapshotOf,
-    sizeOf,
-    diskFullError,
-  }: LogStoreRules<State, Command, Event>,
+  rules: LogStoreRules<State, Command, Event>,
   onBroken: (error: Error) => void = () => undefined,
 ): Promise<LogStore<State, Command, Event> & ResumableStore> {
-  const kept = await log.loadSnapshot()
-  let durable = kept === null ? initial : restore(kept.data)
-  let durableIndex = kept?.index ?? 0n
-  let snapshotIndex = durableIndex
-  let snapshotBytes = kept?.data.length ?? 0
-  let sizeThen = sizeOf(durable)
-  let bytesSince = 0
-  let isKeeping = false
-  for await (const entry of log.entries({ from: durableIndex + 1n })) {
-    durable = replay(durable, entry.data)
-    durableIndex = entry.index
-    bytesSince += entry.data.length
+  const { initial, decide, evolve, encode, replay, restore, snapshotOf, sizeOf, diskFullError } = rules
+  const savedSnapshot = await log.loadSnapshot()
+  const savedState = savedSnapshot === null ? initial : restore(savedSnapshot.data)
+  const durable = createDurableState<State, Event>(savedState, savedSnapshot?.index ?? 0n)
+  const snapshots = createSnapshots(log, durable, savedSnapshot?.data.length ?? 0, { snapshotOf, sizeOf })
+  for await (const entry of log.entries({ from: durable.index + 1n })) {
+    durable.publish(replay(durable.state, entry.data), entry.index, null)
+    snapshots.countEntry(entry.data)
   }
 
   // Commands are decided on `ahead`, which includes changes that are not durable yet. So a command does not wait for
   // the previous write, and concurrent commands are written together. A failed write stops the log, and the
   // changes in `ahead` are lost with it.
-  let ahead = durable
+  let ahead = durable.state
   let lastWrite: Promise<unknown> = Promise.resolve()
   let broken: Error | null = null
 
@@ -166,39 +228,28 @@ export async function openLogStore<State, Command, Event>(
     onBroken(broken)
   }
 
-  const listeners: ((change: StateChange<State, Event>) => void)[] = []
-  const publish = (state: State, index: bigint, events: readonly Event[] | null): void => {
-    const change = { before: durable, after: state, events }
-    durable = state
-    durableIndex = index
-    for (const listener of listeners) listener(change)
-  }
-  const snapshotNow = async (): Promise<Snapshot> => handOver(await snapshotOf(durable, durableIndex, FIXED_LOG_TERM))
-
-  const keepSnapshot = async (): Promise<void> => {
-    // When the state has shrunk, the next snapshot is due earlier, so that removed data is deleted from the disk
-    // sooner.
-    const size = snapshotBytes - Math.max(0, sizeThen - sizeOf(durable))
-    if (isKeeping || !isSnapshotDue(size, durableIndex - snapshotIndex, bytesSince)) return
-    isKeeping = true
-    snapshotIndex = durableIndex
-    bytesSince = 0
-    sizeThen = sizeOf(durable)
-    const kept = await snapshotNow()
-    snapshotBytes = kept.data.length
-    try {
-      await log.saveSnapshot(kept)
-      await log.compact(kept.index)
-    } catch (error) {
-      // The error is ignored if a change of the data key has saved a later snapshot meanwhile.
-      if ((log.snapshotAt?.index ?? 0n) < kept.index) throw error
-    } finally {
-      isKeeping = false
+  /** Starts to write an entry at once. Its state is published when this write and all earlier ones have ended. */
+  const startWrite = (entry: Uint8Array, events: readonly Event[], stateAfter: State): void => {
+    const written = log.append([entry], { term: FIXED_LOG_TERM })
+    // Prevents an unhandled rejection. If an earlier write fails, this promise is never awaited.
+    written.catch(() => undefined)
+    const publishAfter = async (previousWrite: Promise<unknown>): Promise<void> => {
+      await previousWrite
+      const { last } = await written.catch((error: unknown) => {
+        fail(error)
+        throw broken ?? error
+      })
+      snapshots.countEntry(entry)
+      durable.publish(stateAfter, last, events)
+      // The snapshot is not awaited, because that could deadlock. While the log changes its data key, it waits for
+      // pending writes and accepts no snapshot.
+      snapshots.saveIfDue().catch(fail)
     }
+    lastWrite = publishAfter(lastWrite)
   }
 
   return {
-    state: () => durable,
+    state: () => durable.state,
     // The state is always up to date. This store is the only writer, and it publishes each change before it
     // acknowledges it.
     upToDate: async () => {
@@ -206,8 +257,8 @@ export async function openLogStore<State, Command, Event>(
     },
     snapshot: async (atLeast) => {
       // Waits for the last write, because an entry appears in the log shortly before this store applies the entry.
-      if (durableIndex < atLeast) await lastWrite
-      return await snapshotNow()
+      if (durable.index < atLeast) await lastWrite
+      return await snapshots.take()
     },
     commit: async (plan) => {
       if (broken !== null) throw broken
@@ -224,41 +275,23 @@ export async function openLogStore<State, Command, Event>(
       }
       if (events.length > 0) {
         ahead = events.reduce(evolve, ahead)
-        const reached = ahead
-        const written = log.append([entry], { term: FIXED_LOG_TERM })
-        // Prevents an unhandled rejection. If an earlier write fails, this promise is never awaited.
-        written.catch(() => undefined)
-        const previous = lastWrite
-        lastWrite = (async () => {
-          await previous
-          const { last } = await written.catch((error: unknown) => {
-            fail(error)
-            throw broken ?? error
-          })
-          bytesSince += entry.length
-          publish(reached, last, events)
-          // The snapshot is not awaited, because that could deadlock. While the log changes its data key, it waits for
-          // pending writes and accepts no snapshot.
-          keepSnapshot().catch(fail)
-        })()
+        startWrite(entry, events, ahead)
       }
       // Waits for the last write even if this commit has changed nothing. The state that the commands were decided on
       // may not be durable yet.
       await lastWrite
-      return durable
+      return durable.state
     },
     resume: async () => {
       await lastWrite.catch(() => undefined)
-      const newer = (log.snapshotAt?.index ?? 0n) > durableIndex ? await log.loadSnapshot() : null
-      if (newer !== null) publish(restore(newer.data), newer.index, null)
-      for await (const { data, index } of log.entries({ from: durableIndex + 1n }))
-        publish(replay(durable, data), index, null)
-      ahead = durable
+      const newerSnapshot = (log.snapshotAt?.index ?? 0n) > durable.index ? await log.loadSnapshot() : null
+      if (newerSnapshot !== null) durable.publish(restore(newerSnapshot.data), newerSnapshot.index, null)
+      for await (const { data, index } of log.entries({ from: durable.index + 1n }))
+        durable.publish(replay(durable.state, data), index, null)
+      ahead = durable.state
       lastWrite = Promise.resolve()
       broken = null
     },
-    onChange: (listener) => {
-      listeners.push(listener)
-    },
+    onChange: durable.onChange,
   }
 }

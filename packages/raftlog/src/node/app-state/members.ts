@@ -16,6 +16,7 @@ export function membersOf(value: object): readonly unknown[] {
     for (const [key, item] of value) members.push(key, item)
     return members
   }
+  // The layers are the object itself, and the objects from which it inherits fields.
   for (const layer of layersOf(value))
     for (const key of Reflect.ownKeys(layer))
       try {
@@ -38,18 +39,25 @@ export function restoreMembers(source: object, members: readonly unknown[]): voi
   } else if (Array.isArray(source)) {
     Reflect.set(source, 'length', members.length)
     for (const [at, member] of members.entries()) Reflect.set(source, at, member)
-  } else if (plainClassOf(source) !== 'Date') {
-    const keys = new Set(members.filter((_, at) => at % 2 === 0))
-    for (const key of Reflect.ownKeys(source)) if (!keys.has(key)) Reflect.deleteProperty(source, key)
-    for (let at = 0; at < members.length; at += 2) {
-      const key = members[at] as PropertyKey
-      const isInherited = key in source && !Object.hasOwn(source, key)
-      if (!isInherited) Reflect.set(source, key, members[at + 1])
-    }
+  } else if (plainClassOf(source) !== 'Date') restoreFields(source, members)
+}
+
+function restoreFields(source: object, keysAndValues: readonly unknown[]): void {
+  const keys = new Set(keysAndValues.filter((_, at) => at % 2 === 0))
+  for (const key of Reflect.ownKeys(source)) if (!keys.has(key)) Reflect.deleteProperty(source, key)
+  for (let at = 0; at < keysAndValues.length; at += 2) {
+    const key = keysAndValues[at] as PropertyKey
+    const isInherited = key in source && !Object.hasOwn(source, key)
+    if (!isInherited) Reflect.set(source, key, keysAndValues[at + 1])
   }
 }
 
-/** Compares two results of a getter by their content. Dates and instances of classes do not count. */
+function isDateOrInstance(value: object): boolean {
+  const plainClass = plainClassOf(value)
+  return plainClass === null || plainClass === 'Date'
+}
+
+/** Compares by content, down to `depth` levels. In `one`, a date or an instance of a class matches any object. */
 export function isAlike(
   one: unknown,
   other: unknown,
@@ -60,31 +68,29 @@ export function isAlike(
   if (Object(one) !== one || Object(other) !== other) return false
   if (isArrayBuffer(one)) return isArrayBuffer(other) && equalBytes(new Uint8Array(one), new Uint8Array(other))
   if (isBytes(one)) return isBytes(other) && equalBytes(one, other)
-  // `plainClassOf` gives null for an instance of a class, which is treated like a date here.
-  if (!Array.isArray(one) && (plainClassOf(one as object) ?? 'Date') === 'Date') return true
+  if (!Array.isArray(one) && isDateOrInstance(one as object)) return true
   // With cycles, very many paths lead to the same pair.
   // So `seen` has the last partner of each object, and the depth to which that pair is compared.
-  const [partner, reach = 0] = seen.get(one) ?? []
-  if (partner === other && reach >= depth) return true
+  const [partner, comparedDepth = 0] = seen.get(one) ?? []
+  if (partner === other && comparedDepth >= depth) return true
   seen.set(one, [other, depth])
   const left = membersOf(one as object)
   const right = membersOf(other as object)
   return left.length === right.length && left.every((member, at) => isAlike(member, right[at], depth - 1, seen))
 }
 
-/**
- * Whether an object still has these members. A member that differs is read again, because a getter may return a new
- * object at each read. Such objects are compared by content. If even the content differs between two reads, a change
- * cannot be detected, and the member counts as the same.
- */
+/** Whether an object still has the members that {@link membersOf} has listed earlier. */
 export function hasMembers(source: object, before: readonly unknown[]): boolean {
   const members = membersOf(source)
-  let again: readonly unknown[] | undefined
+  let secondReading: readonly unknown[] | undefined
   const isSame = (member: unknown, at: number): boolean => {
     if (Object.is(member, before[at])) return true
-    again ??= membersOf(source)
-    const isFresh = !Object.is(member, again[at])
-    return isFresh && (isAlike(member, before[at]) || !isAlike(member, again[at]))
+    // A getter may return a new object at each read. A second reading tells that from a real change.
+    secondReading ??= membersOf(source)
+    const isNewAtEachRead = !Object.is(member, secondReading[at])
+    // Such objects are compared by content. If even that differs between two reads, a change cannot be detected, and
+    // the member counts as the same.
+    return isNewAtEachRead && (isAlike(member, before[at]) || !isAlike(member, secondReading[at]))
   }
   return members.length === before.length && members.every(isSame)
 }

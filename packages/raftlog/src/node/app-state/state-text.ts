@@ -1,12 +1,10 @@
-import { isOpaqueState, plainClassOf, STORED_FORM, tagOf } from '@leastwise/base'
+// Encodes a host's value as a string from which an exact copy can be made.
+//
+// The encoding of `plain-data.ts` loses details: shared references to one object, undefined fields, -0, `Buffer`, a
+// null prototype. Without these details, a state from a snapshot would behave differently from a state that was
+// computed from its events.
 
-/**
- * Encodes an application's value as a string from which an exact copy can be made.
- *
- * The encoding of `plain-data.ts` loses details: shared references to one object, undefined fields, -0, `Buffer`, a
- * null prototype. Without these details, a state from a snapshot would behave differently from a state that was
- * computed from its events.
- */
+import { isOpaqueState, plainClassOf, STORED_FORM, tagOf } from '@leastwise/base'
 
 /** An encoded value, with its size. */
 export interface EncodedState {
@@ -49,8 +47,8 @@ class StateEncoder {
    * How many more bytes the value needs in the encoding of `plain-data.ts` than in this encoding. `plain-data.ts`
    * repeats a shared object in each place where it occurs.
    */
-  extra = 0
-  /** The objects that were visited. `length` is null while the object is being encoded. */
+  extraPlainBytes = 0
+  /** The visited objects, each with its number and its size as plain data. That is null while it is being encoded. */
   readonly #seen = new Map<object, { readonly index: number; length: number | null }>()
   readonly #longStrings: string[] | undefined
 
@@ -58,7 +56,7 @@ class StateEncoder {
     this.#longStrings = longStrings
   }
 
-  encode(value: unknown, levels: number): string {
+  encode(value: unknown, levelsLeft: number): string {
     if (typeof value === 'string') return this.#string(value)
     if (typeof value === 'boolean' || value === null) return String(value)
     if (typeof value === 'number') return this.#number(value)
@@ -68,32 +66,34 @@ class StateEncoder {
       return '["undefined"]'
     }
     if (typeof value !== 'object') throw new TypeError(cannotStoreMessage(typeof value))
+
+    // An object is encoded where it first occurs. Each later place refers to it by its number.
     const known = this.#seen.get(value)
     if (known !== undefined) {
       if (known.length === null) this.flaw ??= cannotStoreMessage('an object that contains itself')
-      this.extra += known.length ?? 0
-      return this.#detail(`["same",${known.index}]`)
+      this.extraPlainBytes += known.length ?? 0
+      return this.#markNotPlain(`["same",${known.index}]`)
     }
-    if (levels === 0)
+    if (levelsLeft === 0)
       throw new TypeError(`a value with more than ${MAX_NESTING_DEPTH} levels cannot be kept; nest it less`)
     const place = { index: this.#seen.size, length: null as number | null }
     this.#seen.set(value, place)
-    const extraBefore = this.extra
-    const text = this.#object(value, levels - 1)
-    place.length = text.length + this.extra - extraBefore
+    const extraBefore = this.extraPlainBytes
+    const text = this.#object(value, levelsLeft - 1)
+    place.length = text.length + this.extraPlainBytes - extraBefore
     return text
   }
 
   /** Notes that the value has a detail that `plain-data.ts` would lose. Returns `text` unchanged. */
-  #detail(text: string): string {
+  #markNotPlain(text: string): string {
     this.isPlain = false
     return text
   }
 
   /** Notes that only a journal can store the value. Returns `text` unchanged. */
-  #forJournal(what: string, text: string): string {
+  #markJournalOnly(what: string, text: string): string {
     this.journalOnly ??= cannotStoreMessage(what)
-    return this.#detail(text)
+    return this.#markNotPlain(text)
   }
 
   #string(value: string): string {
@@ -103,47 +103,50 @@ class StateEncoder {
   }
 
   #number(value: number): string {
-    if (Object.is(value, -0)) return this.#detail('-0')
+    if (Object.is(value, -0)) return this.#markNotPlain('-0')
     if (Number.isFinite(value)) return String(value)
     this.flaw ??= `${value} cannot be kept; give a finite number`
     return `["number","${value}"]`
   }
 
-  #list(tag: string, items: Iterable<unknown>, levels: number): string {
+  #list(tag: string, items: Iterable<unknown>, levelsLeft: number): string {
     let text = `["${tag}"`
-    for (const item of items) text += `,${this.encode(item, levels)}`
+    for (const item of items) text += `,${this.encode(item, levelsLeft)}`
     return `${text}]`
   }
 
-  #record(tag: string, value: object, levels: number): string {
+  #record(tag: string, value: object, levelsLeft: number): string {
     let text = `["${tag}"`
     for (const key of Object.keys(value)) {
       const field = Object.getOwnPropertyDescriptor(value, key)
       if (field === undefined || !('value' in field)) throw new TypeError(cannotStoreMessage('a getter'))
-      const item = field.value === undefined ? this.#detail('["undefined"]') : this.encode(field.value, levels)
+      const item =
+        field.value === undefined ? this.#markNotPlain('["undefined"]') : this.encode(field.value, levelsLeft)
       text += `,${JSON.stringify(key)},${item}`
     }
     return `${text}]`
   }
 
-  #object(value: object, levels: number): string {
+  #object(value: object, levelsLeft: number): string {
     // An opaque state is not plain data, but its method `STORED_FORM` returns plain data from which it can be rebuilt.
-    if (isOpaqueState(value))
-      return this.#forJournal('the state of secretCatalogue', this.#list('opaque', [value[STORED_FORM]()], levels))
+    if (isOpaqueState(value)) {
+      const text = this.#list('opaque', [value[STORED_FORM]()], levelsLeft)
+      return this.#markJournalOnly('the state of secretCatalogue', text)
+    }
     const kind = plainClassOf(value)
-    if (kind === 'Object') return this.#record('o', value, levels)
+    if (kind === 'Object') return this.#record('o', value, levelsLeft)
     const prototype: unknown = Object.getPrototypeOf(value)
-    if (prototype === null) return this.#detail(this.#record('bare', value, levels))
+    if (prototype === null) return this.#markNotPlain(this.#record('bare', value, levelsLeft))
     // An array from another realm, such as a test runner's, also counts as an array.
-    if (Array.isArray(value) && Array.isArray(prototype)) return this.#list('a', value, levels)
-    this.extra += MAX_EXTRA_TAG_BYTES
-    if (kind === 'Set') return this.#list('set', value as Set<unknown>, levels)
+    if (Array.isArray(value) && Array.isArray(prototype)) return this.#list('a', value, levelsLeft)
+    this.extraPlainBytes += MAX_EXTRA_TAG_BYTES
+    if (kind === 'Set') return this.#list('set', value as Set<unknown>, levelsLeft)
     if (kind === 'Map') {
       const map = value as Map<unknown, unknown>
       // `plain-data.ts` puts two brackets around each entry.
-      this.extra += 2 * map.size
+      this.extraPlainBytes += 2 * map.size
       let text = '["map"'
-      for (const [key, item] of map) text += `,${this.encode(key, levels)},${this.encode(item, levels)}`
+      for (const [key, item] of map) text += `,${this.encode(key, levelsLeft)},${this.encode(item, levelsLeft)}`
       return `${text}]`
     }
     if (kind === 'Date') {
@@ -153,10 +156,10 @@ class StateEncoder {
     }
     if (value instanceof Uint8Array) {
       const base64 = Buffer.from(value).toString('base64')
-      return Buffer.isBuffer(value) ? this.#detail(`["buffer","${base64}"]`) : `["bytes","${base64}"]`
+      return Buffer.isBuffer(value) ? this.#markNotPlain(`["buffer","${base64}"]`) : `["bytes","${base64}"]`
     }
     if (tagOf(value) === 'Uint32Array')
-      return this.#forJournal('Uint32Array', this.#list('u32', value as Uint32Array, levels))
+      return this.#markJournalOnly('Uint32Array', this.#list('u32', value as Uint32Array, levelsLeft))
     throw new TypeError(
       cannotStoreMessage((value as { readonly constructor?: { readonly name: string } }).constructor?.name ?? 'this'),
     )
@@ -173,9 +176,9 @@ class StateEncoder {
 export function encodeState(value: unknown, levels: number = MAX_NESTING_DEPTH, longStrings?: string[]): EncodedState {
   const encoder = new StateEncoder(longStrings)
   const text = encoder.encode(value, levels)
-  const { isPlain, flaw, journalOnly, extra } = encoder
+  const { isPlain, flaw, journalOnly, extraPlainBytes } = encoder
   // A snapshot holds a value that is not plain in both encodings, so its text counts twice.
-  return { text, isPlain, flaw, journalOnly, bytes: Buffer.byteLength(text) * (isPlain ? 1 : 2) + extra }
+  return { text, isPlain, flaw, journalOnly, bytes: Buffer.byteLength(text) * (isPlain ? 1 : 2) + extraPlainBytes }
 }
 
 /** Returns the text of {@link encodeState}, or null if the value cannot be encoded. */
@@ -188,27 +191,27 @@ export function tryEncodeState(value: unknown): string | null {
 }
 
 /** The objects that were decoded, and the long strings that are still to come. */
-interface Seen {
+interface Decoding {
   readonly objects: unknown[]
   readonly longStrings: Iterator<string>
 }
 
 const notEncoded = (): TypeError => new TypeError('the string is not a result of encodeState')
 
-function takeLongString({ longStrings }: Seen): string {
+function takeLongString({ longStrings }: Decoding): string {
   const next = longStrings.next()
   if (next.done === true) throw notEncoded()
   return next.value
 }
 
-function decodeJsonValue(json: unknown, seen: Seen): unknown {
+function decodeJsonValue(json: unknown, decoding: Decoding): unknown {
   if (!Array.isArray(json)) return json
   const parts: readonly unknown[] = json
   const [tag, first] = parts
   // The tag `same` names an object by its number. The encoder numbers an object before its members, so each object is
   // remembered here before its members are decoded.
   const remember = <Value>(value: Value): Value => {
-    seen.objects.push(value)
+    decoding.objects.push(value)
     return value
   }
   switch (tag) {
@@ -217,7 +220,7 @@ function decodeJsonValue(json: unknown, seen: Seen): unknown {
       const record = remember((tag === 'o' ? {} : Object.create(null)) as Record<string, unknown>)
       for (let at = 1; at < parts.length; at += 2) {
         const key = String(parts[at])
-        const value = decodeJsonValue(parts[at + 1], seen)
+        const value = decodeJsonValue(parts[at + 1], decoding)
         // An assignment fails for `__proto__`, and for each field of a frozen `Object.prototype`.
         if (!(key in record)) record[key] = value
         else Object.defineProperty(record, key, { value, configurable: true, enumerable: true, writable: true })
@@ -226,18 +229,18 @@ function decodeJsonValue(json: unknown, seen: Seen): unknown {
     }
     case 'a': {
       const list = remember<unknown[]>([])
-      for (let at = 1; at < parts.length; at += 1) list.push(decodeJsonValue(parts[at], seen))
+      for (let at = 1; at < parts.length; at += 1) list.push(decodeJsonValue(parts[at], decoding))
       return list
     }
     case 'set': {
       const set = remember(new Set())
-      for (let at = 1; at < parts.length; at += 1) set.add(decodeJsonValue(parts[at], seen))
+      for (let at = 1; at < parts.length; at += 1) set.add(decodeJsonValue(parts[at], decoding))
       return set
     }
     case 'map': {
       const map = remember(new Map())
       for (let at = 1; at < parts.length; at += 2)
-        map.set(decodeJsonValue(parts[at], seen), decodeJsonValue(parts[at + 1], seen))
+        map.set(decodeJsonValue(parts[at], decoding), decodeJsonValue(parts[at + 1], decoding))
       return map
     }
     case 'date':
@@ -250,13 +253,13 @@ function decodeJsonValue(json: unknown, seen: Seen): unknown {
       return remember(Uint32Array.from(parts.slice(1), Number))
     case 'opaque': {
       const state = remember({ [STORED_FORM]: (): unknown => stored })
-      const stored = decodeJsonValue(first, seen)
+      const stored = decodeJsonValue(first, decoding)
       return state
     }
     case 'same':
-      return seen.objects[Number(first)]
+      return decoding.objects[Number(first)]
     case 'long':
-      return takeLongString(seen)
+      return takeLongString(decoding)
     case 'bigint':
       return BigInt(String(first))
     case 'number':
