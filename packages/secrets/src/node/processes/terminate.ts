@@ -1,8 +1,8 @@
 // Stops the processes of a task gracefully. A wrapper, such as a shell or `npm`, would end at SIGTERM before the
 // program below it has finished. So each wrapper is paused, and its programs get the signal first.
 //
-// A `Handle` refers to one process, also if its pid is reused later. It has nothing to do with `handles` of a
-// `TaskProcess`, which says whether the process has a handler for a signal.
+// `terminate`, at the end of this file, walks down the tree of processes. `terminateTrees` chooses the way to stop each
+// one, and `terminateSiblings` chooses the order among the children of one parent.
 
 import { constants, lstatSync, readlinkSync } from 'node:fs'
 import { parseExitCode, parseProcessStat, showsExitCode } from '../../linux/proc-text.ts'
@@ -32,6 +32,7 @@ const MAX_LOOKS = 10
 const DRAIN_LOOKS = 16
 const READ_EVERY_MS = 25
 
+/** Whether any process in these trees has a handler for SIGTERM. */
 const hasHandler = (trees: readonly TaskProcess[]): boolean => flatten(trees).some(({ handles }) => handles('SIGTERM'))
 
 /**
@@ -42,7 +43,7 @@ const isWrapper = ({ kind, handles, children }: TaskProcess): boolean =>
   (kind !== 'program' || !handles('SIGTERM')) && hasHandler(children)
 
 /** Returns functions that signal and inspect a process. `send` does nothing once the pid belongs to another process. */
-function handleOf(processes: Processes, pid: number) {
+function trackProcess(processes: Processes, pid: number) {
   const startedAt = startOf(processes, pid)
   const stat = (): string => processes.read(pid, 'stat') ?? ''
   const lives = (): boolean => startedAt !== null && startOf(processes, pid) === startedAt
@@ -57,32 +58,35 @@ function handleOf(processes: Processes, pid: number) {
   }
 }
 
-type Handle = ReturnType<typeof handleOf>
+type TrackedProcess = ReturnType<typeof trackProcess>
 
-/** Waits for a condition, but polls at most `most` times. */
-async function briefly({ processes, isOver }: Stop, most: number, isDone: () => boolean): Promise<void> {
+/** Waits for a condition, but polls at most `maxLooks` times. */
+async function waitBriefly({ processes, isOver }: Stop, maxLooks: number, isDone: () => boolean): Promise<void> {
   let looks = 0
-  await until(processes, () => (looks += 1) > most || isOver() || isDone())
+  await until(processes, () => {
+    looks += 1
+    return looks > maxLooks || isOver() || isDone()
+  })
 }
 
-/** Stops a process, and waits until `/proc` shows the state `T` (stopped). */
-async function pause(stop: Stop, process: Handle): Promise<void> {
+/** Pauses a process, and waits until `/proc` shows the state `T` (stopped). */
+async function pause(stop: Stop, process: TrackedProcess): Promise<void> {
   process.send('SIGSTOP')
-  await briefly(stop, MAX_LOOKS, () => !process.lives() || process.state() === 'T')
+  await waitBriefly(stop, MAX_LOOKS, () => !process.lives() || process.state() === 'T')
 }
 
 /**
  * Resumes a paused wrapper briefly, so that it can empty the pipe from its newest child. The child is paused meanwhile.
  * So the child cannot end, and the wrapper cannot start its next command.
  */
-async function letRead(stop: Stop, wrapper: Handle, child: Handle): Promise<void> {
+async function letWrapperRead(stop: Stop, wrapper: TrackedProcess, child: TrackedProcess): Promise<void> {
   const wasPaused = child.state() === 'T'
   try {
     await pause(stop, child)
     if (child.state() !== 'T') return
     wrapper.send('SIGCONT')
     // The wrapper has emptied the pipe when it leaves the state `R` (running).
-    await briefly(stop, MAX_LOOKS, () => wrapper.state() !== 'R')
+    await waitBriefly(stop, MAX_LOOKS, () => wrapper.state() !== 'R')
     await pause(stop, wrapper)
   } finally {
     if (!wasPaused) child.send('SIGCONT')
@@ -133,12 +137,12 @@ async function keepReading(stop: Stop, pid: number, isReleased: () => boolean): 
   const { processes } = stop
   const youngest = childrenOf(processes, pid).at(-1)
   if (youngest === undefined || !seemsToCaptureOutput(pid)) return
-  const wrapper = handleOf(processes, pid)
-  const child = handleOf(processes, youngest)
+  const wrapper = trackProcess(processes, pid)
+  const child = trackProcess(processes, youngest)
   while (!isReleased() && !stop.isOver() && child.lives()) {
     await processes.pause(READ_EVERY_MS)
     await stop.inTurn(async () => {
-      if (!isReleased()) await letRead(stop, wrapper, child)
+      if (!isReleased()) await letWrapperRead(stop, wrapper, child)
     })
   }
 }
@@ -148,34 +152,51 @@ async function keepReading(stop: Stop, pid: number, isReleased: () => boolean): 
  * write their input. The other children must keep running, because they may read the output of these programs, as `tee`
  * does. A program dies of SIGPIPE if its reader has ended.
  */
-function firstOf(trees: readonly TaskProcess[]): readonly TaskProcess[] {
+function chooseFirstTrees(trees: readonly TaskProcess[]): readonly TaskProcess[] {
   // Descriptor 0 is the input of a process, and 1 and 2 are its outputs.
-  const all = trees.map((tree) => ({ tree, reads: pipesOf(tree, [0]), writes: pipesOf(tree, [1, 2]) }))
-  const pipesWithReader = new Set(all.flatMap(({ reads }) => reads))
+  const siblings = trees.map((tree) => ({ tree, reads: pipesOf(tree, [0]), writes: pipesOf(tree, [1, 2]) }))
+  const pipesWithReader = new Set(siblings.flatMap(({ reads }) => reads))
   /** The pipes that carry the output of a program with a handler, also through further readers. */
-  const needed = new Set<string>()
+  const neededPipes = new Set<string>()
+  const firstTrees: TaskProcess[] = []
   // A shell starts a pipeline from left to right, so each writer comes before its reader in this list.
-  const first = all.filter(({ tree, reads, writes }) => {
-    const isReader = reads.some((pipe) => needed.has(pipe))
-    if (isReader || hasHandler([tree])) for (const pipe of writes) needed.add(pipe)
-    return !isReader && (hasHandler([tree]) || (reads.length === 0 && writes.some((pipe) => pipesWithReader.has(pipe))))
-  })
-  return hasHandler(first.map(({ tree }) => tree)) ? first.map(({ tree }) => tree) : trees
+  for (const { tree, reads, writes } of siblings) {
+    const readsNeededPipe = reads.some((pipe) => neededPipes.has(pipe))
+    if (readsNeededPipe || hasHandler([tree])) for (const pipe of writes) neededPipes.add(pipe)
+    if (readsNeededPipe) continue
+    const beginsPipeline = reads.length === 0 && writes.some((pipe) => pipesWithReader.has(pipe))
+    if (hasHandler([tree]) || beginsPipeline) firstTrees.push(tree)
+  }
+  // If no child stops gracefully, the order does not matter.
+  return hasHandler(firstTrees) ? firstTrees : trees
 }
 
 /** Stops the children of one parent, and waits for the children that handle the signal. */
 async function terminateSiblings(stop: Stop, trees: readonly TaskProcess[]): Promise<void> {
   const { processes } = stop
-  const handles = new Map(trees.map((tree) => [tree, handleOf(processes, tree.pid)]))
-  const lives = (tree: TaskProcess): boolean => handles.get(tree)?.lives() === true
-  const first = new Set(firstOf(trees))
-  const awaited = [...first].filter((tree) => hasHandler([tree]))
-  await terminateTrees(stop, [...first])
-  await until(processes, () => stop.isOver() || !awaited.some(lives))
+  const trackedByTree = new Map(trees.map((tree) => [tree, trackProcess(processes, tree.pid)]))
+  const lives = (tree: TaskProcess): boolean => trackedByTree.get(tree)?.lives() === true
+  const firstTrees = new Set(chooseFirstTrees(trees))
+  const gracefulTrees = [...firstTrees].filter((tree) => hasHandler([tree]))
+  await terminateTrees(stop, [...firstTrees])
+  await until(processes, () => stop.isOver() || !gracefulTrees.some(lives))
   // The other children get a moment to read the remaining output, and to end by themselves. Then it is their turn.
-  const others = trees.filter((tree) => !first.has(tree))
-  await briefly(stop, DRAIN_LOOKS, () => !others.some(lives))
+  const others = trees.filter((tree) => !firstTrees.has(tree))
+  await waitBriefly(stop, DRAIN_LOOKS, () => !others.some(lives))
   if (others.some(lives)) await terminateSiblings(stop, others.filter(lives))
+}
+
+/** A child of a wrapper. It is graceful if it, or a process below it, handles SIGTERM. */
+type WrappedChild = TrackedProcess & { readonly isGraceful: boolean }
+
+/** Reports the highest exit code of the graceful children. Call it while their wrapper is still paused. */
+function reportExitCode(stop: Stop, children: readonly WrappedChild[]): void {
+  const gracefulChildren = children.filter(({ isGraceful }) => isGraceful)
+  // An unknown exit code makes the highest one NaN, so that no code is reported.
+  const codes = gracefulChildren.map(({ exitCode }) => exitCode() ?? Number.NaN)
+  const highestCode = Math.max(...codes)
+  // Report code 0 only if all children exited with 0. A helper can exit with 0 while the signal kills the program.
+  if (highestCode > 0 || children.every(({ exitCode }) => exitCode() === 0)) stop.onExit(highestCode)
 }
 
 /**
@@ -183,27 +204,26 @@ async function terminateSiblings(stop: Stop, trees: readonly TaskProcess[]): Pro
  * the task early nor starts its next command, and the exit codes of its children can still be read.
  */
 async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess): Promise<void> {
-  const own = handleOf(stop.processes, pid)
+  const wrapper = trackProcess(stop.processes, pid)
   let isReleased = false
   try {
     await stop.inTurn(async () => {
-      await pause(stop, own)
+      await pause(stop, wrapper)
     })
-    const all = children.map((child) => ({ ...handleOf(stop.processes, child.pid), isAwaited: hasHandler([child]) }))
+    const wrappedChildren = children.map((child) => ({
+      ...trackProcess(stop.processes, child.pid),
+      isGraceful: hasHandler([child]),
+    }))
     // A package manager lets the program inherit its output, so there is no pipe to empty.
     if (kind !== 'package-manager') keepReading(stop, pid, () => isReleased).catch(() => undefined)
     await terminateSiblings(stop, children)
-    const codes = all.filter(({ isAwaited }) => isAwaited).map(({ exitCode }) => exitCode())
-    // An unknown exit code makes the result NaN, so that no code is reported.
-    const code = Math.max(...codes.map((one) => one ?? Number.NaN))
-    // Report code 0 only if all children exited with 0. A helper can exit with 0 while the signal kills the program.
-    if (code > 0 || all.every(({ exitCode }) => exitCode() === 0)) stop.onExit(code)
+    reportExitCode(stop, wrappedChildren)
   } finally {
     isReleased = true
     await stop.inTurn(() => {
-      own.send('SIGTERM')
+      wrapper.send('SIGTERM')
       // The paused wrapper gets the signal as soon as it runs again.
-      own.send('SIGCONT')
+      wrapper.send('SIGCONT')
     })
   }
 }
@@ -213,12 +233,12 @@ async function terminateWrapper(stop: Stop, { pid, kind, children }: TaskProcess
  * afterwards.
  */
 async function terminateProgram(stop: Stop, { pid, children }: TaskProcess): Promise<void> {
-  const own = handleOf(stop.processes, pid)
-  const left = children.map((tree) => ({ tree, ...handleOf(stop.processes, tree.pid) }))
-  own.send('SIGTERM')
-  if (left.length === 0) return
-  await until(stop.processes, () => stop.isOver() || !own.lives())
-  const orphans = left.filter(({ lives }) => lives()).map(({ tree }) => tree)
+  const program = trackProcess(stop.processes, pid)
+  const trackedChildren = children.map((tree) => ({ tree, ...trackProcess(stop.processes, tree.pid) }))
+  program.send('SIGTERM')
+  if (trackedChildren.length === 0) return
+  await until(stop.processes, () => stop.isOver() || !program.lives())
+  const orphans = trackedChildren.filter(({ lives }) => lives()).map(({ tree }) => tree)
   await terminateSiblings(stop, orphans)
 }
 
@@ -229,9 +249,18 @@ async function terminateTrees(stop: Stop, trees: readonly TaskProcess[]): Promis
       if (stop.isOver()) return
       if (isWrapper(tree)) await terminateWrapper(stop, tree)
       else if (tree.kind === 'program' && tree.handles('SIGTERM')) await terminateProgram(stop, tree)
-      else for (const { pid } of flatten([tree])) handleOf(stop.processes, pid).send('SIGTERM')
+      else for (const { pid } of flatten([tree])) trackProcess(stop.processes, pid).send('SIGTERM')
     }),
   )
+}
+
+/** Returns a function that runs each step after the previous one, also if that has failed. */
+function createTurns(): Stop['inTurn'] {
+  let lastStep = Promise.resolve()
+  return async (step) => {
+    lastStep = lastStep.then(step, step)
+    await lastStep
+  }
 }
 
 /**
@@ -246,18 +275,17 @@ async function terminateTrees(stop: Stop, trees: readonly TaskProcess[]): Promis
 export async function terminate(processes: Processes, root: TaskRoot, options: TerminateOptions): Promise<void> {
   try {
     let trees: readonly TaskProcess[] = []
-    // A task has no programs while its namespaces are being set up, so this waits for the first one. The read only
-    // tests whether this system lists the children of a process.
-    if (processes.read(root.pid, `task/${root.pid}/children`) !== null)
-      await until(processes, () => options.isOver() || (trees = programsOf(processes, root)).length > 0)
+    const findPrograms = (): boolean => {
+      trees = programsOf(processes, root)
+      return trees.length > 0
+    }
+    const canListChildren = processes.read(root.pid, `task/${root.pid}/children`) !== null
+    // A task has no programs while its namespaces are being set up, so this waits for the first one.
+    if (canListChildren) await until(processes, () => options.isOver() || findPrograms())
     if (options.isOver()) return
     // If the system does not list children, as on macOS, only the process group can be signalled.
     if (trees.length === 0) sendSignal(processes, root.pid, 'SIGTERM', 'group')
-    let last = Promise.resolve()
-    const inTurn: Stop['inTurn'] = async (step) => {
-      await (last = last.then(step, step))
-    }
-    await terminateTrees({ ...options, processes, inTurn }, trees)
+    await terminateTrees({ ...options, processes, inTurn: createTurns() }, trees)
   } catch {
     // Ignore the error. The caller sends SIGKILL later.
   }

@@ -1,25 +1,30 @@
-// A worker's poll says in `after` what it already has. It repeats one of two texts from the last response:
+// A worker's poll, and the text `after` with which it says what it already has. That text names two things:
 //
-// - `tag` is `HASH.NUMBER`: the hash of the node's view, and the number of the list of evictions.
-// - `held` is `tag`, with the mark of that list in place of the end of the hash. The next list can then be shorter.
+// - The node's view: its tasks, and the versions of their secrets. A hash names the view.
+// - The list of evictions. It has a rising number, and a mark with which a later list can continue it.
+//
+// Each response offers up to two such texts, and the next poll repeats one of them:
+//
+//   tag    <hash>.<number>                   the next list of evictions is whole
+//   held   <start of hash><mark>.<number>    the next list can have only the later entries
 //
 // Both have the same form, because a host's own route may check the form of `after`.
-//
-// A view lists the node's tasks and the versions of their secrets. A mark names one version of the list of evictions.
 
 import type { NodeView } from './node-view.ts'
 
-/**
- * The number of digits of the hash that `held` keeps. The mark follows them. For a plain `tag`, `listMarkOf` returns
- * the rest of the hash. That matches no mark, so the worker gets the whole list.
- */
+/** The number of digits of the hash that `held` keeps. */
 const KEPT_DIGITS = 14
 
+/** The worker chooses `after`, `cursor` and `isApplied`, and may lie. */
 export interface PollRequest {
-  /** It comes from a verified certificate. The worker chooses `after`, `cursor` and `isApplied`, and may lie. */
+  /** It comes from a verified certificate. */
   readonly nodeId: string
+  /** The `tag` or `held` of the last response. It decides when the poll is answered. */
   readonly after: string
-  /** The `resultsIn` of the worker's last set. A worker that takes only complete sets sends none. */
+  /**
+   * The whole hash of the view that the worker holds, so that the response can have only the changes since that view.
+   * A worker that always wants all its tasks and values sends none.
+   */
   readonly cursor?: string | undefined
   /** Whether the worker says that its files have the values of `after`. */
   readonly isApplied?: boolean
@@ -32,7 +37,11 @@ export const formatTag = ({ hash }: NodeView, listNumber: number): string => `${
 export const formatHeld = ({ hash }: NodeView, listMark: string, listNumber: number): string =>
   `${hash.slice(0, KEPT_DIGITS)}${listMark}.${listNumber}`
 
-export const listMarkOf = ({ after }: PollRequest): string => (after.split('.', 1)[0] ?? '').slice(KEPT_DIGITS)
+/** For a `tag`, it returns the rest of the hash. That matches no mark, so the worker gets the whole list. */
+export function listMarkOf({ after }: PollRequest): string {
+  const [beforeDot = ''] = after.split('.', 1)
+  return beforeDot.slice(KEPT_DIGITS)
+}
 
 export const listNumberOf = ({ after }: PollRequest): number => Number(after.split('.', 2)[1])
 

@@ -45,6 +45,7 @@ export function createOutcomeRecord(): OutcomeRecord {
   let hasAdopted = false
   let isInterrupted = false
   let firstFailedProgram: object | undefined
+  /** It stays 0 until the first failure. */
   let outcome: Outcome = 0
   const exited = (code: number | null, program?: object): void => {
     if (outcome === 0) {
@@ -58,18 +59,25 @@ export function createOutcomeRecord(): OutcomeRecord {
     startFailed: (error) => {
       if (!probeErrors.has(error)) exited(null)
     },
-    started: () => void (startCount += 1),
+    started: () => {
+      startCount += 1
+    },
     setupFailed: (program) => {
       failedSetupCount += 1
       if (program === firstFailedProgram) outcome = null
     },
-    interrupted: () => void (isInterrupted ||= outcome === 0),
+    interrupted: () => {
+      // After an earlier failure, the task has failed in any case.
+      if (outcome === 0) isInterrupted = true
+    },
     doubt: () => {
       if (isInterrupted) return 'interrupted'
       const hasEachSetupFailed = startCount > 0 && failedSetupCount === startCount
       return hasEachSetupFailed && !hasAdopted ? 'unstarted' : undefined
     },
-    adopted: () => void (hasAdopted = true),
+    adopted: () => {
+      hasAdopted = true
+    },
     runFailed: (error) => {
       const isBlockedByMachine = startCount === 0 && chainOf(error).some((link) => probeErrors.has(link))
       if (isBlockedByMachine) outcome = 'blocked'
