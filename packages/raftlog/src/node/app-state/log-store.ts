@@ -164,6 +164,21 @@ function createSnapshots<State, Event>(
   let isSaving = false
   const take = async (): Promise<Snapshot> => handOver(await snapshotOf(durable.state, durable.index, FIXED_LOG_TERM))
 
+  const save = async (): Promise<void> => {
+    lastSnapshot.index = durable.index
+    entryBytesSince = 0
+    lastSnapshot.removableBytes = sizeOf(durable.state)
+    const snapshot = await take()
+    lastSnapshot.bytes = snapshot.data.length
+    try {
+      await log.saveSnapshot(snapshot)
+      await log.compact(snapshot.index)
+    } catch (error) {
+      // The error is ignored if a change of the data key has saved a later snapshot meanwhile.
+      if ((log.snapshotAt?.index ?? 0n) < snapshot.index) throw error
+    }
+  }
+
   return {
     take,
     countEntry: (entry) => {
@@ -176,17 +191,8 @@ function createSnapshots<State, Event>(
       const entriesSince = durable.index - lastSnapshot.index
       if (isSaving || !isSnapshotDue(lastSnapshot.bytes - removedBytes, entriesSince, entryBytesSince)) return
       isSaving = true
-      lastSnapshot.index = durable.index
-      entryBytesSince = 0
-      lastSnapshot.removableBytes = sizeOf(durable.state)
-      const snapshot = await take()
-      lastSnapshot.bytes = snapshot.data.length
       try {
-        await log.saveSnapshot(snapshot)
-        await log.compact(snapshot.index)
-      } catch (error) {
-        // The error is ignored if a change of the data key has saved a later snapshot meanwhile.
-        if ((log.snapshotAt?.index ?? 0n) < snapshot.index) throw error
+        await save()
       } finally {
         isSaving = false
       }
