@@ -159,22 +159,21 @@ async function readSealed(files: Files, path: string): Promise<SealedKeyFile | n
   }
 }
 
-async function open(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
-  // `clear` means that the caller has no key, and expects a file without a lock.
-  const clear = wrapper.id === CLEAR_WRAPPER_ID
-  if (clear && file.wrapperId !== CLEAR_WRAPPER_ID) {
+async function decrypt(file: SealedKeyFile, wrapper: KeyWrapper): Promise<KeyFileContent> {
+  const callerHasNoKey = wrapper.id === CLEAR_WRAPPER_ID
+  if (callerHasNoKey && file.wrapperId !== CLEAR_WRAPPER_ID) {
     throw new IdentityError(
       'KEY_FILE_LOCKED',
       'the key file is locked; unlock it with the key under which it was saved',
     )
   }
   // A caller that supplies a key expects a file that this key protects, so an unencrypted file is refused.
-  const fitsWrapper = clear === (file.wrapperId === CLEAR_WRAPPER_ID)
-  const key = fitsWrapper ? await wrapper.unwrap(file.wrappedFileKey) : null
-  const content = key?.length === FILE_KEY_BYTES ? openSealedKeyFile(file, key) : null
-  key?.fill(0)
+  const fitsWrapper = callerHasNoKey === (file.wrapperId === CLEAR_WRAPPER_ID)
+  const fileKey = fitsWrapper ? await wrapper.unwrap(file.wrappedFileKey) : null
+  const content = fileKey?.length === FILE_KEY_BYTES ? openSealedKeyFile(file, fileKey) : null
+  fileKey?.fill(0)
   if (content !== null) return content
-  if (clear)
+  if (callerHasNoKey)
     throw new IdentityError(
       'KEY_FILE_MALFORMED',
       'the key file was changed after it was saved; restore it from a backup; a worker can also get a new identity with a join token, after you delete the file',
@@ -198,13 +197,12 @@ function checkKeyPair({ privateKey, certificateChain }: KeyFileContent): void {
 }
 
 async function encrypt(content: KeyFileContent, wrapper: KeyWrapper, random: RandomSource): Promise<Uint8Array> {
-  // This is the new file key, before the wrapper encrypts it.
-  const clear = random.bytes(FILE_KEY_BYTES)
+  const fileKey = random.bytes(FILE_KEY_BYTES)
   try {
-    const wrapped = await wrapper.wrap(clear)
-    return sealKeyFile(content, { wrapperId: wrapper.id, wrapped, clear }, random)
+    const wrapped = await wrapper.wrap(fileKey)
+    return sealKeyFile(content, { wrapperId: wrapper.id, wrapped, clear: fileKey }, random)
   } finally {
-    clear.fill(0)
+    fileKey.fill(0)
   }
 }
 
@@ -241,11 +239,11 @@ export async function openKeyFile(
     throw readFailed(error)
   }
   try {
-    const opened = await place.path().catch(refuse)
-    const directory = await files.facts(dirname(opened)).catch(refuse)
+    const heldPath = await place.path().catch(refuse)
+    const directory = await files.facts(dirname(heldPath)).catch(refuse)
     if (directory !== null) {
       checkDirectory(directory, files.user(), allowGroupWrite)
-      await removeLeftovers(files, opened).catch(refuse)
+      await removeLeftovers(files, heldPath).catch(refuse)
     }
   } catch (error) {
     await place.close()
@@ -254,15 +252,18 @@ export async function openKeyFile(
 
   const load = async (wrapper: KeyWrapper): Promise<KeyFileContent | null> => {
     const file = await readSealed(files, await place.path())
-    return file === null ? null : await open(file, wrapper)
+    return file === null ? null : await decrypt(file, wrapper)
   }
   const save = async (content: KeyFileContent, wrapper: KeyWrapper, isNewLock = false): Promise<void> => {
     checkKeyPair(content)
     const bytes = await encrypt(content, wrapper, random)
     // A new wrapper must open the new bytes once before they replace the file. A key management service may allow only
-    // encryption, and nothing could then open the file. The decrypted key is not needed, and is wiped. A public wrapper
-    // skips this trial, because it encrypts to a public key whose private key may be kept elsewhere.
-    if (isNewLock && wrapper.isPublic !== true) (await open(decodeKeyFile(bytes), wrapper)).privateKey.fill(0)
+    // encryption, and nothing could then open the file. A public wrapper skips this trial, because it encrypts to a
+    // public key whose private key may be kept elsewhere.
+    if (isNewLock && wrapper.isPublic !== true) {
+      const trialContent = await decrypt(decodeKeyFile(bytes), wrapper)
+      trialContent.privateKey.fill(0)
+    }
     await replaceFile(files, await place.path(), bytes, random).catch((error: unknown) => {
       throw writeFailed(error)
     })

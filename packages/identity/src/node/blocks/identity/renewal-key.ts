@@ -38,26 +38,30 @@ export function chooseCertificate({ credentials, file }: RenewalKeyParts, now: n
   if (isWithin(choice, now)) credentials.fallBackTo(choice)
 }
 
-export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): ChooseKey {
-  // The trust bundle at the last choice of a server. While it stays the same, each retry keeps the pending key.
+/** The pending key of a server may have leaked with the old root's key. So each rotation replaces it once. */
+function createServerChoice(credentials: LiveCredentials): (keyStore: PendingKeyStore) => Promise<PendingKey> {
+  // While the trust bundle stays the same, each retry keeps the pending key.
   let rootsAtLastChoice = ''
-  // The pending key that this process has last taken. Another one in the file is from another process.
-  let keyOfThisProcess = file.record().pendingKey
-
-  /** The pending key of a server may have leaked with the old root's key. So each rotation replaces it once. */
-  const nextKeyOfServer = async (keyStore: PendingKeyStore): Promise<PendingKey> => {
+  return async (keyStore) => {
     const { trustBundle } = credentials.current()
     const mayHaveLeaked = !credentials.hasNewestRoot() && rootsAtLastChoice !== trustBundle
     if (mayHaveLeaked) keyStore.drop()
     rootsAtLastChoice = trustBundle
     return await keyStore.take()
   }
-  /** Another process on the store may have completed the request of this one, or may wait for its own answer. */
-  const nextKeyOfWorker = async (
-    keyStore: PendingKeyStore,
-    pendingKey: PendingKey | null,
-    wantsLastKey: boolean,
-  ): Promise<PendingKey> => {
+}
+
+type WorkerChoice = (
+  keyStore: PendingKeyStore,
+  pendingKey: PendingKey | null,
+  wantsLastKey: boolean,
+) => Promise<PendingKey>
+
+/** Another process on a worker's store may have completed the request of this one, or may wait for its own answer. */
+function createWorkerChoice(file: IdentityFile): WorkerChoice {
+  // The pending key that this process has last taken. Another one in the file is from another process.
+  let keyOfThisProcess = file.record().pendingKey
+  return async (keyStore, pendingKey, wantsLastKey) => {
     const isOfThisProcess =
       pendingKey !== null && keyOfThisProcess !== null && equalBytes(pendingKey.publicKey, keyOfThisProcess.publicKey)
     if (!isOfThisProcess) {
@@ -68,7 +72,12 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
     keyOfThisProcess = await keyStore.take()
     return keyOfThisProcess
   }
+}
 
+/** Normally chooses a new key. A worker that has gone back to its previous certificate asks for its last key again. */
+export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): ChooseKey {
+  const nextKeyOfServer = createServerChoice(credentials)
+  const nextKeyOfWorker = createWorkerChoice(file)
   return async (nextKey, now) => {
     const { credentials: lastIssued, pendingKey, keyLinks } = file.record()
     const credentialsInUse = credentials.current()
@@ -86,6 +95,7 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
       if (pendingKey === null) await file.update(() => ({ pendingKey: key }))
       return { key, keyLinks }
     }
+
     // `nextKey` is the whole `keyStore`, but its public type hides `drop`.
     const keyStore = nextKey as PendingKeyStore
     const key = await (hasCa ? nextKeyOfServer(keyStore) : nextKeyOfWorker(keyStore, pendingKey, wantsLastKey))

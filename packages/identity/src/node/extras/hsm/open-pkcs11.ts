@@ -124,53 +124,51 @@ function checkChoice({ label, id }: TokenKeyChoice): void {
   if (label === undefined && id === undefined) throw new TypeError('give the label or the id of the key')
 }
 
+/** The key as it was last found, and the session in which that handle is valid. */
+interface KnownKey {
+  session: P11Crypto | null
+  key: P11Key | null
+}
+
 /**
  * Returns the key with this id in the current session. It is looked up once per session, because its handle changes.
  */
 async function keyInSession(crypto: P11Crypto, kind: TokenKeyKind, id: string, known: KnownKey): Promise<P11Key> {
-  if (known.in === crypto && known.key !== null) return known.key
+  if (known.session === crypto && known.key !== null) return known.key
   known.key = await findTokenKey(crypto, kind, { id })
   // An AES key is read once more, to name the mode and the uses that Web Crypto will ask of it.
   if (kind === 'wrapping')
     known.key = await crypto.keyStorage.getItem(known.key.id, { name: 'AES-GCM' }, ['encrypt', 'decrypt'])
-  known.in = crypto
+  known.session = crypto
   return known.key
 }
 
-/** The key as it was last found, and the session in which that handle is valid. */
-interface KnownKey {
-  in: P11Crypto | null
-  key: P11Key | null
-}
-
 function signerOf(turns: TokenTurns, facts: TokenKeyFacts, publicKey: Uint8Array): TokenSigner {
-  const known: KnownKey = { in: null, key: null }
+  const known: KnownKey = { session: null, key: null }
   const subtle: SubtleSigning<TokenKeyHandle> = {
     sign: async (algorithm, { id }, data) =>
-      await turns.use(
-        'repeatable',
-        async (crypto) => await crypto.subtle.sign(algorithm, await keyInSession(crypto, 'signing', id, known), data),
-      ),
+      await turns.use('repeatable', async (crypto) => {
+        const key = await keyInSession(crypto, 'signing', id, known)
+        return await crypto.subtle.sign(algorithm, key, data)
+      }),
   }
   return { ...webCryptoSigner({ subtle, privateKey: { id: facts.id }, publicKey }), facts }
 }
 
 function wrappingKeyOf(turns: TokenTurns, facts: TokenKeyFacts): TokenWrappingKey {
-  const known: KnownKey = { in: null, key: null }
-  const call =
+  const known: KnownKey = { session: null, key: null }
+  const methodFor =
     (operation: 'encrypt' | 'decrypt'): TokenWrappingKey['subtle']['encrypt'] =>
     async (parameters, { id }, bytes) => {
       // The call may wait in the queue, so it works on a copy. The data may be a key, so `wipe` overwrites that copy.
       const [{ algorithm, data }, wipe] = copyWithKeys({ algorithm: parameters, data: bytes })
-      return await turns
-        .use(
-          'repeatable',
-          async (crypto) =>
-            await crypto.subtle[operation](algorithm, await keyInSession(crypto, 'wrapping', id, known), data),
-        )
-        .finally(wipe)
+      const runInSession = async (crypto: P11Crypto): Promise<ArrayBuffer> => {
+        const key = await keyInSession(crypto, 'wrapping', id, known)
+        return await crypto.subtle[operation](algorithm, key, data)
+      }
+      return await turns.use('repeatable', runInSession).finally(wipe)
     }
-  return { facts, key: { id: facts.id }, subtle: { encrypt: call('encrypt'), decrypt: call('decrypt') } }
+  return { facts, key: { id: facts.id }, subtle: { encrypt: methodFor('encrypt'), decrypt: methodFor('decrypt') } }
 }
 
 /** Refuses a key without an id, because later operations find the key by its id. */
@@ -188,7 +186,7 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
   // `turns.use` runs one operation at a time. It repeats a `repeatable` one after a lost session.
   const turns = await openTurns(parts, load)
 
-  const open = async (kind: TokenKeyKind, given: TokenKeyChoice): Promise<TokenKeyFacts> => {
+  const findKeyFacts = async (kind: TokenKeyKind, given: TokenKeyChoice): Promise<TokenKeyFacts> => {
     const choice = copyArgument(given)
     checkChoice(choice)
     const facts = await turns.use('repeatable', async (crypto) => factsOf(await findTokenKey(crypto, kind, choice)))
@@ -196,7 +194,7 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     return facts
   }
   const openSigner = async (choice: TokenKeyChoice): Promise<TokenSigner> => {
-    const facts = await open('signing', choice)
+    const facts = await findKeyFacts('signing', choice)
     const publicKey = await turns.use(
       'repeatable',
       async (crypto) => await publicHalfOf(crypto, await findTokenKey(crypto, 'signing', { id: facts.id })),
@@ -204,13 +202,13 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     return signerOf(turns, facts, publicKey)
   }
   const openWrappingKey = async (choice: TokenKeyChoice): Promise<TokenWrappingKey> =>
-    wrappingKeyOf(turns, await open('wrapping', choice))
+    wrappingKeyOf(turns, await findKeyFacts('wrapping', choice))
 
   /**
    * Creates a key and returns its id. The check of the label and the creation are one queued operation, so no other
    * call can take the label in between.
    */
-  const create = async (
+  const createKey = async (
     algorithm: { readonly name: string; readonly label: string; readonly [parameter: string]: string | number },
     usages: readonly string[],
   ): Promise<string> => {
@@ -231,13 +229,13 @@ export async function openPkcs11With(options: Pkcs11Options, load: LoadP11): Pro
     listKeys: async () => await turns.use('repeatable', listTokenKeys),
     createSigner: async (wanted) => {
       const namedCurve = CURVES[wanted.keyType ?? 'p256']
-      const id = await create({ name: 'ECDSA', namedCurve, label: wanted.label }, ['sign', 'verify'])
+      const id = await createKey({ name: 'ECDSA', namedCurve, label: wanted.label }, ['sign', 'verify'])
       return await openSigner({ id })
     },
     openSigner,
     createWrappingKey: async (wanted) => {
       const algorithm = { name: 'AES-GCM', length: 256, label: wanted.label }
-      return await openWrappingKey({ id: await create(algorithm, ['encrypt', 'decrypt']) })
+      return await openWrappingKey({ id: await createKey(algorithm, ['encrypt', 'decrypt']) })
     },
     openWrappingKey,
     removeKey: async (id) => {

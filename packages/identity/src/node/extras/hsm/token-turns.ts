@@ -5,14 +5,7 @@ import { createSerialQueue } from '@leastwise/base'
 import { hsmError, isSessionGone, tokenFailure } from './p11-failure.ts'
 import { type LoadP11, libraryName } from './p11-library.ts'
 import type { P11Crypto, P11Package } from './p11-shape.ts'
-import {
-  closeSession,
-  type FoundToken,
-  findToken,
-  type LoginTime,
-  openSession,
-  type TokenChoice,
-} from './token-session.ts'
+import { closeSession, findToken, openSession, type TokenChoice } from './token-session.ts'
 
 /**
  * The PIN, or a function that asks for it. The function is called when the token is opened, and when a lost session is
@@ -52,44 +45,43 @@ async function readPin(pin: PinSource): Promise<string> {
   return value
 }
 
-/** Finds a token, logs in, and returns a queue for its operations. The token stays open until `close` is called. */
-export async function openTurns(parts: TokenParts, load: LoadP11): Promise<TokenTurns> {
-  const p11 = await load()
-  const library = libraryName(parts.library)
-  const foundToken = findToken(p11, library, parts.token)
-  const { label, serialNumber } = foundToken
+/** Marks a token as open in this process, and returns the function that removes the mark. */
+function markAsOpen(p11: P11Package, name: string): () => void {
   const openNames = openTokenNames.get(p11) ?? new Set<string>()
   openTokenNames.set(p11, openNames)
-  const name = `${library}\n${serialNumber}\n${label}`
   if (openNames.has(name))
     throw hsmError('HSM_BUSY', 'this process has the token open already; share it, or close it first')
-  // A lost session is reopened on the same token, even if the token has moved to another slot.
-  const choice: TokenChoice = { label, serialNumber }
-  const logIn = (found: FoundToken, pinText: string, time: LoginTime): P11Crypto =>
-    openSession(p11, found, { pin: pinText, time })
-  // The token is marked as open before the PIN is requested, because that request may take a while.
   openNames.add(name)
-  // The current session. It is null after a loss, until the next operation reopens it.
-  let crypto: P11Crypto | null
-  try {
-    crypto = logIn(foundToken, await readPin(parts.pin), typeof parts.pin === 'function' ? 'asked' : 'first')
-  } catch (error) {
-    openNames.delete(name)
-    throw error
-  }
+  return () => void openNames.delete(name)
+}
 
+interface QueueParts {
+  readonly firstSession: P11Crypto
+  readonly pin: PinSource
+  /** Opens a session in place of a lost one. */
+  readonly logInAgain: (pinText: string) => P11Crypto
+  readonly onClosed: () => void
+}
+
+/** Runs each operation in the current session, and replaces a session that is lost. */
+function queueOperations({ firstSession, pin, logInAgain, onClosed }: QueueParts): Pick<TokenTurns, 'close' | 'use'> {
+  // The session is null after a loss, until the next operation reopens it.
+  let session: P11Crypto | null = firstSession
   // After a refused PIN or `close`, each operation fails with this error.
   let finalError: Error | null = null
   let isClosed = false
   const inTurn = createSerialQueue()
 
+  const dropSession = (): void => {
+    if (session !== null) closeSession(session)
+    session = null
+  }
   const reopen = async (): Promise<P11Crypto> => {
-    if (crypto !== null) closeSession(crypto)
-    crypto = null
-    const pinText = await readPin(parts.pin)
+    dropSession()
+    const pinText = await readPin(pin)
     try {
-      crypto = logIn(findToken(p11, library, choice), pinText, 'again')
-      return crypto
+      session = logInAgain(pinText)
+      return session
     } catch (error) {
       // A refused PIN is not tried again, because the token allows only a few attempts.
       const failure = tokenFailure(error)
@@ -99,21 +91,18 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
   }
 
   return {
-    label,
-    serialNumber,
     use: async (repeat, work) =>
       await inTurn(async () => {
         if (finalError !== null) throw finalError
-        const isNewSession = crypto === null
-        const currentSession = crypto ?? (await reopen())
+        const isNewSession = session === null
+        const currentSession = session ?? (await reopen())
         try {
           return await work(currentSession)
         } catch (error) {
           if (!isSessionGone(error)) throw tokenFailure(error)
           // The work is not repeated if it may have had an effect, or if even a new session was lost.
           if (isNewSession || repeat === 'once') {
-            closeSession(currentSession)
-            crypto = null
+            dropSession()
             throw tokenFailure(error)
           }
         }
@@ -130,10 +119,32 @@ export async function openTurns(parts: TokenParts, load: LoadP11): Promise<Token
         if (isClosed) return
         isClosed = true
         finalError = hsmError('HSM_CLOSED', 'the HSM token was closed; open it again')
-        if (crypto !== null) closeSession(crypto)
-        crypto = null
-        openNames.delete(name)
+        dropSession()
+        onClosed()
       })
     },
   }
+}
+
+/** Finds a token, logs in, and returns a queue for its operations. The token stays open until `close` is called. */
+export async function openTurns(parts: TokenParts, load: LoadP11): Promise<TokenTurns> {
+  const { pin } = parts
+  const p11 = await load()
+  const library = libraryName(parts.library)
+  const foundToken = findToken(p11, library, parts.token)
+  const { label, serialNumber } = foundToken
+  // The token is marked as open before the PIN is requested, because that request may take a while.
+  const removeMark = markAsOpen(p11, `${library}\n${serialNumber}\n${label}`)
+  let firstSession: P11Crypto
+  try {
+    const pinText = await readPin(pin)
+    firstSession = openSession(p11, foundToken, { pin: pinText, time: typeof pin === 'function' ? 'asked' : 'first' })
+  } catch (error) {
+    removeMark()
+    throw error
+  }
+  // A lost session is reopened on the same token, even if the token has moved to another slot.
+  const logInAgain = (pinText: string): P11Crypto =>
+    openSession(p11, findToken(p11, library, { label, serialNumber }), { pin: pinText, time: 'again' })
+  return { label, serialNumber, ...queueOperations({ firstSession, pin, logInAgain, onClosed: removeMark }) }
 }

@@ -49,6 +49,27 @@ interface CountedSession {
   readonly finish: () => void
 }
 
+/** Lets a request that is aborted before its connection is established end at once, by a call of `endRequest`. */
+function endAtOnceWhileConnecting(
+  session: ClientHttp2Session,
+  stream: ClientHttp2Stream,
+  endRequest: () => void,
+): void {
+  const destroy = stream.destroy.bind(stream)
+  stream.destroy = (error) => {
+    destroy(error)
+    // Otherwise the next request would wait for the same pending connection.
+    if (session.connecting) endRequest()
+    return stream
+  }
+  const close = stream.close.bind(stream)
+  stream.close = (code, callback) => {
+    close(code, callback)
+    // Node would keep the closed stream until the connection is established.
+    if (session.connecting) stream.destroy()
+  }
+}
+
 /**
  * Counts the open requests of a session, so that the session closes only after the last one. Closing it earlier would
  * fail the requests that wait for the connection or for a free stream.
@@ -67,7 +88,7 @@ function countRequests(session: ClientHttp2Session, authority: string, giveUp: (
     const stream = readableAfterClose(resetsApart(request(headersWithAuthority, requestOptions)))
     openRequests += 1
     let isOver = false
-    const end = (): void => {
+    const endRequest = (): void => {
       if (isOver) return
       isOver = true
       openRequests -= 1
@@ -75,20 +96,8 @@ function countRequests(session: ClientHttp2Session, authority: string, giveUp: (
       if (session.connecting) giveUp()
       else if (isRetired) session.close()
     }
-    stream.once('close', end)
-    const destroy = stream.destroy.bind(stream)
-    stream.destroy = (error) => {
-      destroy(error)
-      // The request ends at once, so that the next request does not wait for the same pending connection.
-      if (session.connecting) end()
-      return stream
-    }
-    const close = stream.close.bind(stream)
-    stream.close = (code, callback) => {
-      close(code, callback)
-      // Node would keep the closed stream until the connection is established.
-      if (session.connecting) stream.destroy()
-    }
+    stream.once('close', endRequest)
+    endAtOnceWhileConnecting(session, stream, endRequest)
     return stream
   }
   return {
@@ -120,11 +129,11 @@ export function hotHttp2(hot: HotTls, authority: string | URL, options: HotHttp2
   }
   const open = (): CountedSession => {
     const socket = dial()
-    // The last argument gives up a connection that is not established yet, once no request waits for it.
-    const opened = countRequests(connect(url, { ...settings, createConnection: () => socket }), url.host, () => {
+    const giveUp = (): void => {
       if (current === opened) current = null
       socket.destroy()
-    })
+    }
+    const opened = countRequests(connect(url, { ...settings, createConnection: () => socket }), url.host, giveUp)
     // The session's error is ignored, because each affected request reports its own error.
     opened.session.on('error', () => undefined)
     const finish = (): void => {

@@ -6,12 +6,14 @@
 // A key in an HSM or another service cannot be passed to a thread. `keyOfSigner` then returns null, and no thread
 // starts.
 
+import type { KeyObject } from 'node:crypto'
 import { IdentityError } from '../../../errors.ts'
 import type { Authority } from '../../../issuing/authority.ts'
 import type { RandomSource } from '../../../ports.ts'
 import { keyOfSigner } from '../../keys/signer.ts'
 import { type BatchRequest, type BatchResult, beginBatch, type Share } from './batch.ts'
 import { issueHere } from './issue-here.ts'
+import type { ThreadAuthority } from './issue-message.ts'
 import { createIssueQueue } from './issue-queue.ts'
 import { CHUNKS_IN_HAND, type IssueThread, startIssueThread } from './issue-thread.ts'
 
@@ -66,34 +68,41 @@ const LARGEST_CHUNK = 128
 // With a larger minimum, the last thread works alone for longer at the end of a batch.
 const SMALLEST_CHUNK = 4
 
-/**
- * Creates a pool of worker threads that issue certificates from `authority`. Each thread uses the same key, which never
- * leaves the process, and calls {@link issueCertificate}. A thread that dies is not replaced, and the other threads
- * take over its requests.
- *
- * @throws RangeError if a number is out of range.
- */
-export function createIssuePool(authority: Authority, options: IssuePoolOptions): IssuePool {
-  const { workers, random, maxQueued = DEFAULT_MAX_QUEUED } = options
-  if (!Number.isInteger(workers) || workers < 0 || workers > MAX_ISSUE_WORKERS)
-    throw new RangeError(`workers must be a whole number from 0 to ${MAX_ISSUE_WORKERS}`)
-  if (!Number.isInteger(maxQueued) || maxQueued < 1) throw new RangeError('maxQueued must be a whole number above 0')
+/** Returns a quarter of a thread's part of the queue. So chunks shrink with it, and all threads finish together. */
+function chunkSize(waitingRequests: number, threadCount: number): number {
+  const quarter = Math.ceil(waitingRequests / (threadCount * 4))
+  return Math.min(LARGEST_CHUNK, Math.max(SMALLEST_CHUNK, quarter))
+}
 
+/** Returns undefined if no thread has room. */
+function leastBusyOf(threads: ReadonlySet<IssueThread>): IssueThread | undefined {
+  let found: IssueThread | undefined
+  for (const thread of threads) if (thread.inHand < (found?.inHand ?? CHUNKS_IN_HAND)) found = thread
+  return found
+}
+
+const threadAuthorityOf = (authority: Authority, key: KeyObject): ThreadAuthority => ({
+  key,
+  certificate: authority.certificate.der,
+  intermediates: authority.intermediates.map(({ der }) => der),
+})
+
+/** The worker threads of a pool, and the queue from which they get their requests. */
+interface Dispatcher {
+  readonly threadCount: () => number
+  /** Queues requests. Their batch gets the results. */
+  readonly add: (share: Share) => void
+  /** Stops the threads, and queues their unfinished requests again. */
+  readonly close: () => Promise<void>
+}
+
+function createDispatcher(authority: Authority, workers: number): Dispatcher {
   const key = keyOfSigner(authority.signer)
   const threads = new Set<IssueThread>()
   const queue = createIssueQueue()
-  let queued = 0
   let issuingOnThisThread: Promise<void> | null = null
   let isDispatchPlanned = false
 
-  const leastBusyThread = (): IssueThread | undefined => {
-    let found: IssueThread | undefined
-    for (const thread of threads) if (thread.inHand < (found?.inHand ?? CHUNKS_IN_HAND)) found = thread
-    return found
-  }
-  /** Returns a quarter of a thread's part of the queue. So chunks shrink with it, and all threads finish together. */
-  const chunkSize = (): number =>
-    Math.min(LARGEST_CHUNK, Math.max(SMALLEST_CHUNK, Math.ceil(queue.size / (threads.size * 4))))
   /** Hands the waiting requests to the threads that have room. Without any thread, this thread issues them. */
   const dispatch = (): void => {
     if (threads.size === 0 && queue.size > 0) {
@@ -102,8 +111,8 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
         dispatch()
       })
     }
-    for (let thread = leastBusyThread(); thread !== undefined && queue.size > 0; thread = leastBusyThread()) {
-      const shares = queue.take(chunkSize())
+    for (let thread = leastBusyOf(threads); thread !== undefined && queue.size > 0; thread = leastBusyOf(threads)) {
+      const shares = queue.take(chunkSize(queue.size, threads.size))
       if (shares.length > 0) thread.issue(shares)
     }
   }
@@ -122,14 +131,10 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
   }
 
   if (key !== null) {
-    const parts = {
-      key,
-      certificate: authority.certificate.der,
-      intermediates: authority.intermediates.map(({ der }) => der),
-    }
+    const threadAuthority = threadAuthorityOf(authority, key)
     for (let index = 0; index < workers; index += 1) {
       const thread: IssueThread = startIssueThread({
-        authority: parts,
+        authority: threadAuthority,
         onRoom: dispatch,
         onEnd: (unfinished) => {
           threads.delete(thread)
@@ -140,16 +145,39 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
     }
   }
 
-  const close = async (): Promise<void> => {
-    const closingThreads = [...threads]
-    threads.clear()
-    const unfinished = await Promise.all(closingThreads.map(async (thread) => await thread.close()))
-    takeBack(unfinished.flat())
+  return {
+    threadCount: () => threads.size,
+    add: (share) => {
+      queue.add(share)
+      dispatchNextTurn()
+    },
+    close: async () => {
+      const closingThreads = [...threads]
+      threads.clear()
+      const unfinished = await Promise.all(closingThreads.map(async (thread) => await thread.close()))
+      takeBack(unfinished.flat())
+    },
   }
+}
 
+/**
+ * Creates a pool of worker threads that issue certificates from `authority`. Each thread uses the same key, which never
+ * leaves the process, and calls {@link issueCertificate}. A thread that dies is not replaced, and the other threads
+ * take over its requests.
+ *
+ * @throws RangeError if a number is out of range.
+ */
+export function createIssuePool(authority: Authority, options: IssuePoolOptions): IssuePool {
+  const { workers, random, maxQueued = DEFAULT_MAX_QUEUED } = options
+  if (!Number.isInteger(workers) || workers < 0 || workers > MAX_ISSUE_WORKERS)
+    throw new RangeError(`workers must be a whole number from 0 to ${MAX_ISSUE_WORKERS}`)
+  if (!Number.isInteger(maxQueued) || maxQueued < 1) throw new RangeError('maxQueued must be a whole number above 0')
+
+  const dispatcher = createDispatcher(authority, workers)
+  let queued = 0
   return {
     get workers() {
-      return threads.size
+      return dispatcher.threadCount()
     },
     get queued() {
       return queued
@@ -169,8 +197,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
       queued += count
       try {
         await new Promise<void>((done) => {
-          queue.add({ batch: { ...batch, now, signal, done }, from: 0, to: count })
-          dispatchNextTurn()
+          dispatcher.add({ batch: { ...batch, now, signal, done }, from: 0, to: count })
         })
         signal.throwIfAborted()
         return batch.results
@@ -178,7 +205,7 @@ export function createIssuePool(authority: Authority, options: IssuePoolOptions)
         queued -= count
       }
     },
-    close,
-    [Symbol.asyncDispose]: close,
+    close: dispatcher.close,
+    [Symbol.asyncDispose]: dispatcher.close,
   }
 }
