@@ -20,7 +20,8 @@ export const readOwnPublication = async (folder: string, seen: Seen): Promise<Pu
   await readPublication(directorySource(folder), seen).catch((error: unknown) => {
     if (!(error instanceof TrustError)) throw error
     // A message has the form `problem; remedy`. The problem stays, and the remedy is replaced.
-    const [[problem = ''], remedy] = [error.message.split('; '), REMEDIES[error.code]]
+    const [problem = ''] = error.message.split('; ')
+    const remedy = REMEDIES[error.code]
     if (remedy === undefined) throw error
     throw new TrustError(error.code, `the folder public is refused: ${problem}; ${remedy}`, { cause: error })
   })

@@ -149,23 +149,26 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
     warnUnchecked("publisher.sign: a file's digest is undefined, so any content passes; give its SHA-256, or omit it")
   // `custom` holds the statement, which describes the work. Release 0.4 would refuse a zone in the statement of work
   // without sealed secrets. So that zone goes into a member beside the statement, which that release ignores.
-  const outer = exact.sealed === undefined && zone !== undefined ? { [ZONE_MEMBER]: zone } : {}
-  const kind = image === undefined ? (handler === undefined ? 'program' : 'function') : 'image'
+  const isSealed = exact.sealed !== undefined
+  const besideStatement = !isSealed && zone !== undefined ? { [ZONE_MEMBER]: zone } : {}
+  const kindWithoutImage = handler === undefined ? 'program' : 'function'
+  const kind = image === undefined ? kindWithoutImage : 'image'
   // Undefined members are left out. So work without the newer fields stays readable for older nodes.
-  const newer = { handler, image: image?.name, exact: Object.keys(exact).length === 0 ? undefined : exact }
+  const newerFields = { handler, image: image?.name, exact: Object.keys(exact).length === 0 ? undefined : exact }
   const content = {
     kind,
     command,
     files,
     may,
-    ...newer,
-    zone: exact.sealed === undefined ? undefined : zone,
+    ...newerFields,
+    zone: isSealed ? zone : undefined,
     openOutput: openOutput === false ? undefined : openOutput,
   }
-  const custom = new Map([...(checked({ ...content, signed }, readStatement) as JsonObject), ...toJson(outer)])
+  const statement = checked({ ...content, signed }, readStatement) as JsonObject
+  const custom = new Map([...statement, ...toJson(besideStatement)])
   if (kind === 'program' && command.length === 0)
     throw new TrustError('METADATA_MALFORMED', 'a program to be signed needs a command')
-  if (image === undefined) return { custom, ...factsOf(jsonOf({ ...content, ...outer })) }
+  if (image === undefined) return { custom, ...factsOf(jsonOf({ ...content, ...besideStatement })) }
   const members = new Map([...custom, ...toJson(describeReplacedSignatures(former))])
   return { custom: members, length: image.length, hashes: { sha256: image.sha256 } }
 }

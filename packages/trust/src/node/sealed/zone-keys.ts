@@ -48,21 +48,26 @@ async function sealAgain(
   formerRecipient: string,
   files: ZoneFiles,
 ): Promise<readonly TargetChange[]> {
+  /** The identities of the former zone keys, by recipient. Null stands for a key that is not here. */
   const keys = new Map<string, string | null>()
   const changes: TargetChange[] = []
   for (const [name, { former: _, sealedFor = formerRecipient, ...secret }] of secrets) {
     if (!keys.has(sealedFor)) keys.set(sealedFor, await files.findKey({ recipient: sealedFor }))
-    const convert = async (facts: SealedFile): Promise<SealedFile | null> => {
-      const [identity = null, file] = [keys.get(sealedFor), await files.findValue(name, facts)]
+    /** Returns null if the file or its key is missing. */
+    const sealFileAgain = async (facts: SealedFile): Promise<SealedFile | null> => {
+      const identity = keys.get(sealedFor) ?? null
+      const file = await files.findValue(name, facts)
       if (identity === null || file === null) return null
       const value = await decrypt(identity, file)
-      return await files.saveValue(name, await encrypt(recipient, value).finally(() => value.fill(0)))
+      const newFile = await encrypt(recipient, value).finally(() => value.fill(0))
+      return await files.saveValue(name, newFile)
     }
-    const [current, next] = [await convert(secret.current), secret.next && (await convert(secret.next))]
-    const kept: SignedSecret =
-      current === null || next === null
-        ? { ...secret, sealedFor }
-        : { ...secret, current, ...(next === undefined ? {} : { next }) }
+    const current = await sealFileAgain(secret.current)
+    const next = secret.next && (await sealFileAgain(secret.next))
+    const isLost = current === null || next === null
+    const kept: SignedSecret = isLost
+      ? { ...secret, sealedFor }
+      : { ...secret, current, ...(next === undefined ? {} : { next }) }
     // A holder of the former zone key could read these values. They count as exposed until they are replaced.
     const exposed = [kept.current, kept.next ?? []].flat().map(({ sha256 }) => sha256)
     changes.push(toSecretTarget(zone, name, { ...kept, exposed }))
@@ -81,8 +86,9 @@ async function replaceZoneKey(
 ): Promise<readonly TargetChange[]> {
   const key = await createAgeKey()
   // A new zone has no former key, and no secret that would need one.
-  const [secrets, former] = [secretsOfZone(metadata, zone), findZone(metadata, zone)?.recipient ?? '']
-  const changes = await sealAgain({ zone, recipient: key.recipient }, secrets, former, files)
+  const secrets = secretsOfZone(metadata, zone)
+  const formerRecipient = findZone(metadata, zone)?.recipient ?? ''
+  const changes = await sealAgain({ zone, recipient: key.recipient }, secrets, formerRecipient, files)
   onNewKey(key)
   const readers = new Map<string, ZoneKeyCopy>()
   for (const [name, { recipient }] of wanted.readers) readers.set(name, await copyFor(recipient, key.identity))

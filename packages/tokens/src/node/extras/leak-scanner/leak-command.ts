@@ -137,10 +137,8 @@ const LINE = /^([0-9a-f]{32})\s+\S/
  */
 function readAllowed(text: string): ReadonlySet<string> | number {
   const allowed = new Set<string>()
-  for (const [index, line] of text
-    .replace(/^\ufeff/, '')
-    .split('\n')
-    .entries()) {
+  const lines = text.replace(/^\ufeff/, '').split('\n')
+  for (const [index, line] of lines.entries()) {
     const trimmed = line.trim()
     if (trimmed === '' || trimmed.startsWith('#')) continue
     const [, fingerprint] = LINE.exec(trimmed) ?? []

@@ -52,14 +52,11 @@ interface Typed {
   readonly isSymbolicLink: () => boolean
 }
 
-const kindOf = (entry: Typed): Kind =>
-  entry.isFile()
-    ? 'file'
-    : entry.isDirectory()
-      ? 'directory'
-      : entry.isSymbolicLink()
-        ? 'symbolic-link'
-        : 'special-file'
+function kindOf(entry: Typed): Kind {
+  if (entry.isFile()) return 'file'
+  if (entry.isDirectory()) return 'directory'
+  return entry.isSymbolicLink() ? 'symbolic-link' : 'special-file'
+}
 
 /**
  * Finds leaked tokens and keys in the contents and the names of files.
@@ -152,12 +149,12 @@ function* scanFile(
     const limit = status.size === 0 ? Math.min(maxBytes, MAX_UNSIZED_BYTES) : maxBytes
     yield FILE_COST_BYTES
     // Most files contain no prefix of a token or key. Only the other files are read again and scanned fully.
-    const looked = yield* look(file, buffer, limit)
-    if (looked === 'pointer') return yield { type: 'unread', path: shown, reason: 'pointer' }
-    if (looked !== null)
-      return yield looked > limit
-        ? { type: 'unread', path: shown, reason: 'too-large' }
-        : { type: 'scanned', path: shown, bytes: looked }
+    const preview = yield* searchPrefixes(file, buffer, limit)
+    if (preview === 'pointer') return yield { type: 'unread', path: shown, reason: 'pointer' }
+    if (preview !== 'has-prefix') {
+      if (preview.bytes > limit) return yield { type: 'unread', path: shown, reason: 'too-large' }
+      return yield { type: 'scanned', path: shown, bytes: preview.bytes }
+    }
     const scanner = createByteScanner()
     let bytes = 0
     for (;;) {
@@ -176,16 +173,19 @@ function* scanFile(
 }
 
 /**
- * Searches a file for the prefixes of tokens and keys. Returns null if it finds one, and `pointer` for a pointer of Git
- * LFS. Otherwise it returns the number of bytes read, which exceeds `limit` if the file is too large.
+ * The result of a quick search. `pointer` stands for a pointer of Git LFS. A file without a prefix gives the number of
+ * bytes that were read, which exceeds the limit if the file is too large.
  */
-function* look(file: number, buffer: Buffer, limit: number): Generator<number, number | 'pointer' | null, void> {
+type Preview = 'has-prefix' | 'pointer' | { readonly bytes: number }
+
+/** Searches a file for the prefixes of tokens and keys. It yields the size of each chunk that it has read. */
+function* searchPrefixes(file: number, buffer: Buffer, limit: number): Generator<number, Preview, void> {
   let bytes = 0
   for (let kept = 0; ; ) {
     const read = readSync(file, buffer, kept, CHUNK_BYTES - kept, bytes)
-    if (read === 0 || bytes > limit) return bytes
+    if (read === 0 || bytes > limit) return { bytes }
     const seen = buffer.subarray(0, kept + read)
-    if (mayLeak(seen)) return null
+    if (mayLeak(seen)) return 'has-prefix'
     if (bytes === 0 && pointedAt(seen) !== null) return 'pointer'
     bytes += read
     // A prefix may span two chunks, so the end of this chunk is kept for the next search.

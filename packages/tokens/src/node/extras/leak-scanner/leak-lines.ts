@@ -4,10 +4,6 @@
 // Plain text has one byte for each ASCII character. Wide text is UTF-16 or UTF-32, with a stride of two or four bytes.
 // `at` is the offset in the stream of the first byte that is not counted yet. `bytes` is the part of the stream
 // that is in memory, and `base` is its offset.
-//
-// `createLineCounter` begins with plain text, unless a byte order mark says otherwise. It switches to wide text at a
-// zero byte, and back at a long run of ASCII. In plain text, it looks for that zero up to two bytes beyond `until`, as
-// the byte before a zero may belong to the same character. A zero at the start of a code unit means big-endian text.
 
 const LINE_FEED = 10
 const CARRIAGE_RETURN = 13
@@ -62,6 +58,19 @@ const FIRST_RUN: Readonly<PlainRun> = {
   hasOnlyCrLf: true,
 }
 
+/** The state of `createLineCounter`. */
+interface Cursor {
+  at: number
+  line: number
+  lineOffset: number
+  /** The encoding of the present wide text, or null in plain text. */
+  form: Form | null
+  /** Whether the stream begins with a byte order mark. */
+  isMarked: boolean
+  /** The latest run of plain text. */
+  plain: PlainRun
+}
+
 /** Tracks the current line in a byte stream. */
 export interface LineCounter {
   /**
@@ -101,104 +110,103 @@ export interface WideLineCounter extends LineCounter {
  * line.
  */
 export function createLineCounter(): WideLineCounter {
-  let at = 0
-  let line = 1
-  let lineOffset = 0
-  /** The encoding of the present wide text, or null in plain text. */
-  let form: Form | null = null
-  let marked = false
-  let plain: PlainRun = { ...FIRST_RUN }
-
-  const readMark = (bytes: Buffer): void => {
-    const [mark, found] = ORDER_MARKS.find(([each]) => each.every((byte, index) => bytes[index] === byte)) ?? []
-    // If ASCII text follows, these bytes are not treated as a byte order mark of UTF-16 or UTF-32.
-    if (mark === undefined || found === undefined || (found !== null && isPlainRun(bytes, mark.length))) return
-    marked = true
-    form = found
-    at = mark.length
-    lineOffset = mark.length
-    plain = { ...plain, start: at, lineOffset }
-  }
-
-  const checkUtf8 = (byte: number): void => {
-    if (plain.missingBytes > 0) {
-      plain.isUtf8 &&= byte >= 0x80 && byte < 0xc0
-      plain.missingBytes -= 1
-    } else if (byte >= 0x80) {
-      plain.isUtf8 &&= byte >= 0xc2 && byte < 0xf5
-      plain.missingBytes = byte < 0xe0 ? 1 : byte < 0xf0 ? 2 : 3
-    }
-  }
-
-  /** Reads single-byte text, until a zero byte indicates UTF-16 or UTF-32. */
-  const readPlain = (bytes: Buffer, base: number, until: number): void => {
-    const zero = bytes.subarray(0, until + 2 - base).indexOf(0, at - base)
-    // The byte before a zero may belong to the same wide character, so the plain text ends before it.
-    const end = zero < 0 ? until : Math.max(at, base + zero - 1)
-    for (; at < end && at - plain.start < TRIED_AS_UTF8 && plain.isUtf8; at += 1) {
-      const byte = bytes[at - base] ?? 0
-      checkUtf8(byte)
-      if (byte === LINE_FEED) endLine(at + 1, bytes[at - base - 1] === CARRIAGE_RETURN)
-    }
-    // The rest needs no check for UTF-8, so a faster search finds its line ends.
-    const rest = bytes.subarray(0, end - base)
-    for (let feed = rest.indexOf(LINE_FEED, at - base); feed >= 0; feed = rest.indexOf(LINE_FEED, feed + 1))
-      endLine(base + feed + 1, bytes[feed - 1] === CARRIAGE_RETURN)
-    at = Math.max(at, end)
-    if (zero >= 0) widen(bytes, base, base + zero)
-  }
-
-  const endLine = (next: number, isCrLf: boolean): void => {
-    line += 1
-    lineOffset = next
-    plain.hasOnlyCrLf &&= isCrLf
-  }
-
-  /** Switches to wide text at a zero byte. If the bytes before it were probably wide too, they are counted again. */
-  const widen = (bytes: Buffer, base: number, zero: number): void => {
-    const stride = bytes[zero - base + 1] === 0 && bytes[zero - base + 2] === 0 ? 4 : 2
-    const hasLines = line > plain.line
-    // Wide text without ASCII characters has no zero bytes, so it may have been read as plain text until here.
-    // Valid UTF-8 counts as plain, unless it is short and has a line end in its middle.
-    // Other bytes count as plain only if they have lines, and each of those ends with CR LF.
-    const wasPlain = plain.isUtf8
-      ? !hasLines || lineOffset === at || at - plain.start >= PLAIN_RUN
-      : hasLines && plain.hasOnlyCrLf
-    if (!plain.isSure && !wasPlain) {
-      at = plain.start
-      line = plain.line
-      lineOffset = plain.lineOffset
-    }
-    form = { stride, isBigEndian: (zero - at) % 2 === 0 }
-  }
-
-  const readWide = (bytes: Buffer, base: number, until: number, { stride, isBigEndian }: Form): void => {
-    // The place in a code unit of the byte that holds an ASCII character.
-    const asciiByte = isBigEndian ? stride - 1 : 0
-    for (; at < until; at += stride) {
-      const index = at - base
-      if (isPlain(bytes[index]) && isPlain(bytes[index + 1]) && isPlainRun(bytes, index)) {
-        form = null
-        plain = { isSure: true, start: at, line, lineOffset, isUtf8: true, missingBytes: 0, hasOnlyCrLf: true }
-        return
-      }
-      // An odd number of bytes was inserted, so the alignment has to shift by one byte.
-      if (stride === 2 && isShifted(bytes, index, isBigEndian ? 1 : 0)) at -= 1
-      else if (bytes[index + asciiByte] === LINE_FEED && hasZeroPadding(bytes, index, stride, asciiByte)) {
-        line += 1
-        lineOffset = at + stride
-      }
-    }
-  }
-
+  const cursor: Cursor = { at: 0, line: 1, lineOffset: 0, form: null, isMarked: false, plain: { ...FIRST_RUN } }
   const advance = (bytes: Buffer, base: number, until: number): void => {
-    if (at === 0 && until > 0) readMark(bytes)
-    while (at < until) {
-      if (form === null) readPlain(bytes, base, until)
-      else readWide(bytes, base, until, form)
+    if (cursor.at === 0 && until > 0) readMark(cursor, bytes)
+    // Each reader stops early where the text changes between plain and wide.
+    while (cursor.at < until) {
+      if (cursor.form === null) readPlain(cursor, bytes, base, until)
+      else readWide(cursor, bytes, base, until, cursor.form)
     }
   }
-  return { advance, line: () => line, lineOffset: () => lineOffset, isMarked: () => marked }
+  return { advance, line: () => cursor.line, lineOffset: () => cursor.lineOffset, isMarked: () => cursor.isMarked }
+}
+
+/** Skips a byte order mark at the start of the stream, and takes its encoding. */
+function readMark(cursor: Cursor, bytes: Buffer): void {
+  const [mark, found] = ORDER_MARKS.find(([each]) => each.every((byte, index) => bytes[index] === byte)) ?? []
+  // If ASCII text follows, these bytes are not treated as a byte order mark of UTF-16 or UTF-32.
+  if (mark === undefined || found === undefined || (found !== null && isPlainRun(bytes, mark.length))) return
+  cursor.isMarked = true
+  cursor.form = found
+  cursor.at = mark.length
+  cursor.lineOffset = mark.length
+  cursor.plain = { ...cursor.plain, start: cursor.at, lineOffset: cursor.lineOffset }
+}
+
+function checkUtf8(plain: PlainRun, byte: number): void {
+  if (plain.missingBytes > 0) {
+    plain.isUtf8 &&= byte >= 0x80 && byte < 0xc0
+    plain.missingBytes -= 1
+  } else if (byte >= 0x80) {
+    plain.isUtf8 &&= byte >= 0xc2 && byte < 0xf5
+    plain.missingBytes = byte < 0xe0 ? 1 : byte < 0xf0 ? 2 : 3
+  }
+}
+
+/** Reads single-byte text, until a zero byte indicates UTF-16 or UTF-32. */
+function readPlain(cursor: Cursor, bytes: Buffer, base: number, until: number): void {
+  // A zero up to two bytes beyond `until` can still belong to a character that begins before it.
+  const zero = bytes.subarray(0, until + 2 - base).indexOf(0, cursor.at - base)
+  // The byte before a zero may belong to the same wide character, so the plain text ends before it.
+  const end = zero < 0 ? until : Math.max(cursor.at, base + zero - 1)
+  for (; cursor.at < end && cursor.at - cursor.plain.start < TRIED_AS_UTF8 && cursor.plain.isUtf8; cursor.at += 1) {
+    const byte = bytes[cursor.at - base] ?? 0
+    checkUtf8(cursor.plain, byte)
+    if (byte === LINE_FEED) endLine(cursor, cursor.at + 1, bytes[cursor.at - base - 1] === CARRIAGE_RETURN)
+  }
+  // The rest needs no check for UTF-8, so a faster search finds its line ends.
+  const rest = bytes.subarray(0, end - base)
+  for (let feed = rest.indexOf(LINE_FEED, cursor.at - base); feed >= 0; feed = rest.indexOf(LINE_FEED, feed + 1))
+    endLine(cursor, base + feed + 1, bytes[feed - 1] === CARRIAGE_RETURN)
+  cursor.at = Math.max(cursor.at, end)
+  if (zero >= 0) widen(cursor, bytes, base, base + zero)
+}
+
+function endLine(cursor: Cursor, next: number, isCrLf: boolean): void {
+  cursor.line += 1
+  cursor.lineOffset = next
+  cursor.plain.hasOnlyCrLf &&= isCrLf
+}
+
+/** Whether the latest run was probably plain. Wide text without ASCII has no zero bytes, so it is read as plain too. */
+function looksPlain({ at, line, lineOffset, plain }: Cursor): boolean {
+  const hasLines = line > plain.line
+  // Valid UTF-8 counts as plain, unless it is short and has a line end in its middle.
+  if (plain.isUtf8) return !hasLines || lineOffset === at || at - plain.start >= PLAIN_RUN
+  return hasLines && plain.hasOnlyCrLf
+}
+
+/** Switches to wide text at a zero byte. If the bytes before it were probably wide too, they are counted again. */
+function widen(cursor: Cursor, bytes: Buffer, base: number, zero: number): void {
+  const stride = bytes[zero - base + 1] === 0 && bytes[zero - base + 2] === 0 ? 4 : 2
+  if (!cursor.plain.isSure && !looksPlain(cursor)) {
+    cursor.at = cursor.plain.start
+    cursor.line = cursor.plain.line
+    cursor.lineOffset = cursor.plain.lineOffset
+  }
+  // A zero at the start of a code unit means big-endian text.
+  cursor.form = { stride, isBigEndian: (zero - cursor.at) % 2 === 0 }
+}
+
+/** Reads UTF-16 or UTF-32, until a long run of ASCII indicates plain text. */
+function readWide(cursor: Cursor, bytes: Buffer, base: number, until: number, { stride, isBigEndian }: Form): void {
+  // The place in a code unit of the byte that holds an ASCII character.
+  const asciiByte = isBigEndian ? stride - 1 : 0
+  for (; cursor.at < until; cursor.at += stride) {
+    const index = cursor.at - base
+    if (isPlain(bytes[index]) && isPlain(bytes[index + 1]) && isPlainRun(bytes, index)) {
+      cursor.form = null
+      cursor.plain = { ...FIRST_RUN, isSure: true, start: cursor.at, line: cursor.line, lineOffset: cursor.lineOffset }
+      return
+    }
+    // An odd number of bytes was inserted, so the alignment has to shift by one byte.
+    if (stride === 2 && isShifted(bytes, index, isBigEndian ? 1 : 0)) cursor.at -= 1
+    else if (bytes[index + asciiByte] === LINE_FEED && hasZeroPadding(bytes, index, stride, asciiByte)) {
+      cursor.line += 1
+      cursor.lineOffset = cursor.at + stride
+    }
+  }
 }
 
 function isPlainRun(bytes: Buffer, start: number): boolean {
