@@ -251,6 +251,24 @@ describe('leastwise-scan-leaks --staged', requires('git'), () => {
     expect(run(dir, ['--staged'])).toMatchObject({ status: 1, out: 'dump:1:1: unlock-key\n' })
   })
 
+  it('follows a pointer of Git LFS that arrives in two pieces', () => {
+    const [dir, programs] = [repository(), tempDir()]
+    writeFileSync(
+      join(dir, 'dump'),
+      `version https://git-lfs.github.com/spec/v1\noid sha256:${'a'.repeat(64)}\nsize 53\n`,
+    )
+    git(dir, 'add', '.')
+    // The pause keeps the pipe from joining the pieces again.
+    const inPieces = 'git "$@" | { dd bs=1 count=100 2>/dev/null; sleep 0.3; cat; }'
+    const slowGit = `#!/bin/sh\nPATH=$REAL_PATH\ncase "$*" in *cat-file*) ${inPieces} ;; *) exec git "$@" ;; esac\n`
+    writeFileSync(join(programs, 'git'), slowGit, { mode: 0o755 })
+    const env = { ...PLAIN_ENV, PATH: programs, REAL_PATH: process.env['PATH'] }
+    expect(run(dir, ['--staged'], { env })).toMatchObject({
+      status: 2,
+      err: expect.stringContaining('git lfs fetch') as string,
+    })
+  })
+
   it('prints a command that fetches old Git LFS content, and keeps the working tree', requires('git-lfs'), () => {
     const [origin, dir] = [repository(), tempDir()]
     git(origin, 'lfs', 'install', '--local')

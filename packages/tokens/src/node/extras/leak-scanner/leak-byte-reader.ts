@@ -13,6 +13,8 @@ export interface ByteReader {
   readonly line: () => Promise<string | null>
   /** Returns the next 1 to `limit` bytes. Returns `null` at the end of the stream. */
   readonly some: (limit: number) => Promise<Buffer | null>
+  /** Like `some`, but returns fewer than `length` bytes only if the stream ends first. */
+  readonly all: (length: number) => Promise<Buffer | null>
 }
 
 /** Creates a {@link ByteReader} for a stream of chunks. Await each call of the reader before you make the next call. */
@@ -31,6 +33,16 @@ export function byteReader(chunks: AsyncIterable<Buffer>): ByteReader {
     return part
   }
 
+  const all = async (length: number): Promise<Buffer | null> => {
+    let bytes = await some(length)
+    while (bytes !== null && bytes.length < length) {
+      const part = await some(length - bytes.length)
+      if (part === null) break
+      bytes = Buffer.concat([bytes, part])
+    }
+    return bytes
+  }
+
   const line = async (): Promise<string | null> => {
     let text = ''
     while (text.length <= MAX_LINE_BYTES) {
@@ -45,5 +57,5 @@ export function byteReader(chunks: AsyncIterable<Buffer>): ByteReader {
     }
     return null
   }
-  return { line, some }
+  return { line, some, all }
 }

@@ -9,7 +9,7 @@ import { byteReader } from './leak-byte-reader.ts'
 import { createByteScanner } from './leak-bytes.ts'
 import { scanFiles } from './leak-files.ts'
 import { type FileFinding, leaksInName } from './leak-finding.ts'
-import { pointedAt } from './leak-pointer.ts'
+import { MAX_POINTER_BYTES, pointedAt } from './leak-pointer.ts'
 
 const MAX_ERROR_CHARS = 2000
 /**
@@ -70,7 +70,14 @@ export async function textOf(args: readonly string[], options: Options): Promise
   return Buffer.concat(chunks).toString()
 }
 
-/** Finds leaks like `scanFiles`, but reads the contents from git's object database instead of the work tree. */
+/**
+ * Finds leaks like `scanFiles`, but reads the contents from git's object database instead of the work tree. One git
+ * process gets the ids of all objects, and answers in the same order. After its leaks, each object yields its outcome:
+ *
+ * - `unread`, if git lacks the object, or its answer is incomplete.
+ * - The findings of the real content, if the object is recognized as a pointer of Git LFS.
+ * - `scanned` otherwise.
+ */
 export async function* scanObjects(
   files: readonly GitFile[],
   { signal }: Options,
@@ -89,7 +96,7 @@ export async function* scanObjects(
     const reader = byteReader(git.stdout)
     for (const { path, object, commit } of files) {
       signal.throwIfAborted()
-      // In a scan of the history, file names are scanned as part of the tree objects.
+      // A file without a commit comes from the index. In the history, names are scanned as part of the tree objects.
       if (commit === undefined) yield* leaksInName(path)
       if (object === null) continue
       const shown = redact(path)
@@ -105,20 +112,23 @@ export async function* scanObjects(
       const place = type === 'blob' ? 'content' : type === 'tree' ? 'name' : 'message'
       const scanner = createByteScanner()
       let left = Number(size)
-      let pointer: string | null = null
+      let lfsHash: string | null = null
+      // Git LFS stores a small pointer in place of a large file. The pointer has the hash of the real content. It is
+      // only recognized as a whole, although the pipe may deliver it in pieces.
+      const mayBePointer = left < MAX_POINTER_BYTES
       while (left > 0) {
-        const chunk = await reader.some(left)
+        const chunk = await (mayBePointer ? reader.all(left) : reader.some(left))
         signal.throwIfAborted()
         if (chunk === null) break
-        // A small object may be a pointer of Git LFS. The real content is then scanned too.
-        if (chunk.length === Number(size)) pointer = pointedAt(chunk)
+        if (mayBePointer) lfsHash = pointedAt(chunk)
         for (const found of scanner.push(chunk)) yield { type: 'leak', path: shown, place, ...found, ...origin }
         left -= chunk.length
       }
       // The line feed after a complete object is read as an empty line.
-      if (left > 0 || (await reader.line()) !== '') yield { type: 'unread', path: shown, reason: 'failed', ...origin }
-      else if (pointer !== null)
-        for await (const finding of scanKept(pointer, shown, signal)) yield { ...finding, ...origin }
+      const isIncomplete = left > 0 || (await reader.line()) !== ''
+      if (isIncomplete) yield { type: 'unread', path: shown, reason: 'failed', ...origin }
+      else if (lfsHash !== null)
+        for await (const finding of scanLfsFile(lfsHash, shown, signal)) yield { ...finding, ...origin }
       else yield { type: 'scanned', path: shown, bytes: Number(size), ...origin }
     }
   } finally {
@@ -129,10 +139,10 @@ export async function* scanObjects(
 }
 
 /** Scans a file in the local store of Git LFS. Reports `pointer` if the file was not fetched. */
-async function* scanKept(name: string, path: string, signal: AbortSignal): AsyncGenerator<FileFinding, void, void> {
+async function* scanLfsFile(hash: string, path: string, signal: AbortSignal): AsyncGenerator<FileFinding, void, void> {
   const common = (await textOf(['rev-parse', '--git-common-dir'], { signal })).replace(/\n$/, '')
-  const kept = `${common}/lfs/objects/${name.slice(0, 2)}/${name.slice(2, 4)}/${name}`
-  for await (const finding of scanFiles([kept], { signal }))
+  const lfsPath = `${common}/lfs/objects/${hash.slice(0, 2)}/${hash.slice(2, 4)}/${hash}`
+  for await (const finding of scanFiles([lfsPath], { signal }))
     yield finding.type === 'unread' && finding.reason === 'absent'
       ? { ...finding, path, reason: 'pointer' }
       : { ...finding, path }

@@ -4,7 +4,7 @@
 const POINTER =
   /^version https:\/\/git-lfs\.github\.com\/spec\/v1\n(?:[a-z0-9.-]+ [^\n]*\n)*?oid sha256:([0-9a-f]{64})\n/
 /** Git LFS does not treat a longer file as a pointer. */
-const MAX_POINTER_BYTES = 1024
+export const MAX_POINTER_BYTES = 1024
 
 /** Returns the object id if the content is a pointer file of Git LFS, and `null` otherwise. */
 export const pointedAt = (content: Buffer): string | null =>
