@@ -25,10 +25,12 @@ function followingCopyOf(hostValue: unknown): unknown {
   if (lastCopy === hostObject) return hostValue
   const names = Object.keys(lastCopy)
   const readCurrent = (): Fields => {
+    // Only a changed string counts as a renewal. Overwritten bytes and a deleted field do not.
     const hasNewText = names.some((name) => typeof hostObject[name] === 'string' && hostObject[name] !== lastCopy[name])
     if (hasNewText && holderOf(hostObject) === holderOf(lastCopy)) lastCopy = copySettings(hostObject, ['managers'])
     return lastCopy
   }
+  // The members that `Object.keys` does not list, such as inherited ones, come from the first copy.
   const followingCopy = Object.create(lastCopy) as object
   for (const name of names)
     Object.defineProperty(followingCopy, name, { get: () => readCurrent()[name], enumerable: true })
@@ -38,10 +40,14 @@ function followingCopyOf(hostValue: unknown): unknown {
 /**
  * Lets the credential in a copy of options follow a host that renews it in place. It does not follow a wiped key, or an
  * object that is filled in for another holder.
+ *
+ * @param copy - Our copy of `hostOptions`. It is changed in place, and returned.
+ * @param name - The option that holds the credential, such as `client`.
  */
-export function followRenewals<Options>(copy: Options, hostValue: Options, name: string): Options {
-  const field = Object.getOwnPropertyDescriptor(Object(hostValue), name)
-  if (copy !== hostValue && typeof field?.value === 'object')
+export function followRenewals<Options>(copy: Options, hostOptions: Options, name: string): Options {
+  // A getter of the host has no `value` here, and is left as it is.
+  const field = Object.getOwnPropertyDescriptor(Object(hostOptions), name)
+  if (copy !== hostOptions && typeof field?.value === 'object')
     Reflect.set(copy as object, name, followingCopyOf(field.value))
   return copy
 }

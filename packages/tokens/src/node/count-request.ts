@@ -1,8 +1,13 @@
 // Decides whether a request repeats an earlier one, or costs a further use of its token.
 //
-// Each key that gets a grant costs a use of the token. A request usually counts by its text. But a host with one route
-// for joins and renewals also redeems the renewals of an expired machine, which writes many requests for one key. They
-// count by that key, so they cost one use together with the machine's later join.
+// Each use of a token is recorded under a hash. A request is a repeat if the hash of its text or of its key is recorded
+// already. Any other request costs a use:
+//
+// - A join is recorded by its text. So is a request whose key cannot be read.
+// - A renewal is recorded by its key.
+//
+// Renewals arrive here if a host has one route for joins and renewals, and passes both to `redeem`. An expired machine
+// writes many different requests for one key. By that key, they cost one use together with the machine's later join.
 import { createHash } from 'node:crypto'
 import { decodeText, formatHex, RENEWAL_ID_PREFIX, RETURN_CLAIM } from '@leastwise/base'
 import { systemDigest, systemRandom } from '@leastwise/base/node'
@@ -39,6 +44,7 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
   if (request === null) return { isRenewal, hashFor: () => textHash }
   // Keys get SHA-512 and texts get SHA-256, so that no text has the hash of a key.
   const keyHash = formatHex(createHash('sha512').update(request.key).digest(), 0, HASH_BYTES)
+  // A join looks for the hash of its key too, because a renewal of its machine may have paid for the use.
   const hashOfNewUse = isRenewal ? keyHash : textHash
   return { isRenewal, hashFor: (isRecorded) => [textHash, keyHash].find(isRecorded) ?? hashOfNewUse }
 }
@@ -46,7 +52,8 @@ export function countRequest(csr: string | Uint8Array | undefined): CountedReque
 /**
  * Marks the id in the grant for a renewal that the host has passed to `redeem`.
  *
- * A running machine would not use a certificate for a new id, so `ca.sign` refuses this one. That is no access control,
+ * `redeem` draws a new node id, but the renewing machine has an id already, and would not use a certificate for another
+ * one. So the start of the new id is overwritten with a prefix that `ca.sign` refuses. The prefix is no access control,
  * because another CA signs any id.
  */
 export const withUnusableId = <Grant extends { readonly nodeId: string }>(grant: Grant): Grant => ({

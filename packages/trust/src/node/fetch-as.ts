@@ -101,6 +101,7 @@ async function requestToken(
   send: Send,
   signal: AbortSignal,
 ): Promise<HttpResponse> {
+  // With `hasSecret`, a request without TLS never goes through a proxy.
   const request = { maxBytes: MAX_TOKEN_BYTES, signal, hasSecret: credentials !== undefined }
   if (credentials?.identityToken === undefined) {
     const headers = credentials === undefined ? {} : { authorization: basic(credentials) }

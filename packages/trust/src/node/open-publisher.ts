@@ -38,11 +38,13 @@ function checkPublisherOptions({ freshMs, manager }: PublisherOptions): void {
  * @throws {@link TrustError} `STATE_EXISTS` if the directory already holds a repository.
  */
 export async function createPublisher(options: PublisherOptions): Promise<Publisher & Sealer & PublicationExchange> {
+  // The host cannot change the copied settings later, except that it may renew its `credentials` in place.
   const copied = followRenewals(copySettings(options), options, 'credentials')
   const { directory, wrapper, signers = [] } = copied
   checkPublisherOptions(copied)
   await mkdir(directory, { recursive: true })
   await mkdir(join(directory, 'keys'), { recursive: true, mode: 0o700 })
+  // Either file shows that the directory has a repository.
   const isThere =
     (await fileMemory(join(directory, 'keys', 'seen')).load()) ??
     (await readBounded(join(directory, 'public', 'root.json'), MAX_ROOT_BYTES))
@@ -52,13 +54,13 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
   const keys = signingKeys(join(directory, 'keys'), wrapper, signers)
   const holder = async (): Promise<Keyholders> => ({ keys: [await keys.create()], threshold: 1 })
   // The root and the list of work each get a key. The two roles that a timer may renew share a third one.
-  const [people, top, machine] = [await holder(), await holder(), await holder()]
+  const [rootHolders, targetsHolders, timerHolders] = [await holder(), await holder(), await holder()]
   let root = emptyBody('root', { consistent_snapshot: true, keys: {}, roles: {} })
   for (const [role, holders] of [
-    ['root', people],
-    ['targets', top],
-    ['snapshot', machine],
-    ['timestamp', machine],
+    ['root', rootHolders],
+    ['targets', targetsHolders],
+    ['snapshot', timerHolders],
+    ['timestamp', timerHolders],
   ] as const)
     root = withHolders(root, role, holders)
   const targets = withTargets(emptyTargets(), [[POLICY_NAME, policyTarget({ rules: [{ signers: ['targets'] }] })]])
@@ -66,6 +68,7 @@ export async function createPublisher(options: PublisherOptions): Promise<Publis
     ['root', root],
     ['targets', targets],
   ])
+  // `workshop` creates the publisher, and also gives the internal step that signs and writes a publication.
   const { publisher, publish } = workshop(copied)
   // The null says that there is no earlier publication.
   await publish(edits, null)

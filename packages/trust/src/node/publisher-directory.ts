@@ -49,7 +49,7 @@ export interface PublicFolder {
   readonly store: (next: Publication, before: Publication | null) => Promise<void>
 }
 
-/** The calls that sign and publish. Only `publish` and `finish` do not wait for their turn. */
+/** The calls that sign and publish. `change` and `countersign` wait for their turn; `publish` and `finish` do not. */
 export interface Publishing {
   readonly inTurn: <Value>(work: () => Promise<Value>) => Promise<Value>
   /** Signs the draft with this operator's keys. Publishes it if that is enough, and otherwise returns it. */
@@ -61,7 +61,7 @@ export interface Publishing {
   readonly countersign: (id: string) => Promise<DraftFacts | null>
   /** Delays the saving of a new key until its change is signed. */
   readonly saveWhenSigned: (save: () => Promise<void>) => void
-  /** Sets the check that runs before each publication is written. */
+  /** Sets the check that `finish` runs before it writes a publication. */
   readonly beforePublishing: (check: (() => Promise<unknown>) | null) => void
 }
 
@@ -114,7 +114,10 @@ export function createPublishing(
 ): Publishing {
   const { keys, now, freshMs } = settings
   const inTurn = createQueue()
-  /** New keys are saved only after their change is signed. If the passphrase was omitted, they would be unencrypted. */
+  /**
+   * New keys are saved only after their change is signed. If the operator has forgotten to give the passphrase, the
+   * signing fails first. Otherwise the new keys would be saved unencrypted.
+   */
   const unsavedKeys: (() => Promise<void>)[] = []
   let checkPublishing: (() => Promise<unknown>) | null = null
 
@@ -124,6 +127,7 @@ export function createPublishing(
     const facts = factsOf(signed, published)
     const hasAllSignatures = facts.roles.every(({ missing }) => missing === 0)
     // `complete` adds a snapshot and a timestamp. It returns the publication, or the roles for which it lacks a key.
+    // While signatures are missing, it is not called, and `facts` already names the roles that lack them.
     const outcome = hasAllSignatures ? await complete(signed, desk, freshMs) : []
     const isPublication = 'files' in outcome
     if (isPublication) await checkPublishing?.()

@@ -49,6 +49,7 @@ interface OwnRole extends Pick<Delegation, 'role' | 'covers'> {
   readonly list: Targets | null
 }
 
+/** Walks down the delegations of a role, and yields each delegated role that lists the key with this fingerprint. */
 function* rolesOf(fingerprint: string, { metadata, delegated }: Role): Generator<OwnRole> {
   const lists = new Map(delegated.map(({ delegation, role }) => [delegation.role, role]))
   for (const { role, signers, covers } of metadata.delegations) {
@@ -72,6 +73,7 @@ function plainOf(der: Uint8Array): Buffer {
   for (const end of [HALF_BYTES, 2 * HALF_BYTES]) {
     const length = der[at + 1] ?? 0
     const number = der.subarray(at + 2, at + 2 + length)
+    // DER may put a zero before a number as its sign, and omits other leading zeros. So the number is cut or padded.
     const digits = number.subarray(Math.max(0, length - HALF_BYTES))
     halves.set(digits, end - digits.length)
     at += 2 + length
@@ -111,6 +113,7 @@ async function listWith(
 async function upload(lists: ReadonlyMap<string, Uint8Array<ArrayBuffer>>, signing: TagSigning): Promise<void> {
   const form = new FormData()
   for (const [role, list] of lists) form.append('files', new Blob([list]), role)
+  // This `Response` only encodes the form as a multipart body, with its content type.
   const encoded = new Response(form)
   const { url: place, credentials } = splitCredentials(signing.url, signing.credentials)
   place.pathname = `${place.pathname.replace(/\/$/, '')}/`

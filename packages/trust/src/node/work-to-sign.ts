@@ -105,8 +105,8 @@ function toJson(content: object): JsonObject {
   }
 }
 
-/** Returns the `custom` of a target, if nodes can read it. */
-function checked(content: object, read: (content: JsonObject) => unknown): Json {
+/** Wraps `content` as the `custom` of a target. `read` is the parser of the nodes, and throws for invalid content. */
+function toCheckedCustom(content: object, read: (content: JsonObject) => unknown): Json {
   const written = toJson(content)
   read(written)
   return customOf(written)
@@ -137,6 +137,7 @@ export async function resolveWork(work: SignableWork, search: ImageSearch): Prom
  * Creates the target for signed work. Its digest does not depend on the signer or the time, so that the signatures of
  * several roles agree.
  *
+ * @param signed - The time of signing, in epoch milliseconds.
  * @param former - The target that has the name so far.
  * @throws {@link TrustError} `METADATA_MALFORMED`
  */
@@ -144,6 +145,7 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
   const { command = [], handler, image, files = {}, may = {}, zone, openOutput, ...fields } = work
   // The exact fields are those that a task must have with exactly these values, such as `env` and `sealed`.
   const exact = readExactFields(toJson(fields))
+  // `parseZone` throws for an invalid name.
   if (zone !== undefined) parseZone(zone)
   if (Object.values<unknown>({ ...files }).includes(undefined))
     warnUnchecked("publisher.sign: a file's digest is undefined, so any content passes; give its SHA-256, or omit it")
@@ -155,7 +157,7 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
   const kind = image === undefined ? kindWithoutImage : 'image'
   // Undefined members are left out. So work without the newer fields stays readable for older nodes.
   const newerFields = { handler, image: image?.name, exact: Object.keys(exact).length === 0 ? undefined : exact }
-  const content = {
+  const untimedStatement = {
     kind,
     command,
     files,
@@ -164,13 +166,15 @@ export function workTarget(work: ResolvedWork, signed: number, former?: Target):
     zone: isSealed ? zone : undefined,
     openOutput: openOutput === false ? undefined : openOutput,
   }
-  const statement = checked({ ...content, signed }, readStatement) as JsonObject
-  const custom = new Map([...statement, ...toJson(besideStatement)])
+  const customWithStatement = toCheckedCustom({ ...untimedStatement, signed }, readStatement) as JsonObject
+  const custom = new Map([...customWithStatement, ...toJson(besideStatement)])
   if (kind === 'program' && command.length === 0)
     throw new TrustError('METADATA_MALFORMED', 'a program to be signed needs a command')
-  if (image === undefined) return { custom, ...factsOf(jsonOf({ ...content, ...besideStatement })) }
-  const members = new Map([...custom, ...toJson(describeReplacedSignatures(former))])
-  return { custom: members, length: image.length, hashes: { sha256: image.sha256 } }
+  // Work without an image has no manifest, so its description is hashed, without the time of signing.
+  if (image === undefined) return { custom, ...factsOf(jsonOf({ ...untimedStatement, ...besideStatement })) }
+  // An image's target also names the signatures that it replaces, so that a node may restart the image that it ran.
+  const imageCustom = new Map([...custom, ...toJson(describeReplacedSignatures(former))])
+  return { custom: imageCustom, length: image.length, hashes: { sha256: image.sha256 } }
 }
 
 function describeTarget(target: Target): Pick<ListedWork, 'signedAt' | 'work'> {
@@ -198,6 +202,7 @@ export const listWork = (lists: readonly (readonly [role: string, list: Targets]
   lists
     .flatMap(([role, { targets }]) =>
       [...targets]
+        // The top role `targets` also lists the policy, the zones and the sealed values, which are not work.
         .filter(([name, target]) => role !== 'targets' || (name !== POLICY_NAME && !isSealingTarget(target)))
         .map(([name, target]) => ({ name, role, ...describeTarget(target) })),
     )
@@ -209,6 +214,6 @@ export const listWork = (lists: readonly (readonly [role: string, list: Targets]
  * @throws {@link TrustError} `METADATA_MALFORMED`
  */
 export const policyTarget = (policy: Policy): object => {
-  const custom = checked(policy, readPolicy)
+  const custom = toCheckedCustom(policy, readPolicy)
   return { custom, ...factsOf(custom) }
 }

@@ -76,6 +76,7 @@ function createTimeLimit(Refusal: Block['Refusal']) {
       const problem = `has failed (${reasonOfStoreFailure(cause)}); check the store, and try again`
       const error = storeError(Refusal, method, problem, cause)
       if (timeoutError !== undefined) {
+        // Only the call right after a first timeout has the shorter limit.
         const isFirstTimeout = allowedMs === STORE_TIMEOUT_MS
         if (isFirstTimeout) nextLimitMs = SECOND_TIMEOUT_MS
         else silenceError = error
@@ -89,8 +90,9 @@ function createTimeLimit(Refusal: Block['Refusal']) {
 }
 
 export function callStore({ name, Refusal, inTurn }: Block, hostStore: Store): StoreCalls {
-  // `withVerifiedTrim` reads a new snapshot back before it trims. A store without `trim` needs that check too, because
-  // the host discards the former unlock key after a `lock`.
+  // `withVerifiedTrim` reads a new snapshot back before the older records are deleted. That check also runs if the
+  // host's store has no `trim`, and so deletes nothing. After `lock` has set a new unlock key, the host discards the
+  // former key, and the older records are then as good as deleted.
   const store = withVerifiedTrim(outsideCallersContext(hostStore))
   const { callInTime, lastSilence } = createTimeLimit(Refusal)
   return {

@@ -2,11 +2,15 @@
 // Several processes may write parts for the same record. The first attempt that is complete counts, and the others are
 // ignored. The parts are not authenticated: the caller authenticates the whole record.
 //
-// An append stores one part after the other, and gives up if another process completes a record with its index first.
-// The caller's indexes count whole records, and those of the underlying store count parts.
+// An append stores one part after the other. It loses, and gives up, if another process completes a record with its
+// index first. The caller's indexes count whole records, and are the `NUMBER` in a part's header. The indexes of the
+// underlying store count parts.
 //
-// Some blocks store their records unsplit, and without a header, until one is too large. From then on they store only
-// parts. Each such part begins with a fixed text, the `mark`. An empty mark means that there are only parts.
+// The `mark` is a fixed text at the start of each part. It chooses between two modes:
+//
+// - An empty mark, for a journal and the secrets: each record is stored in parts, even a small one.
+// - Any other mark, for the other blocks: records are stored unsplit, and without a header, until one is too large.
+//   From then on, each record is stored in parts. The mark tells a part from an unsplit record.
 
 import { randomFillSync } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -15,7 +19,8 @@ import type { BlockStore } from './call-store.ts'
 import { isSnapshot } from './store-records.ts'
 
 // The table describes the parts for a journal, which stores nothing else. The parts of other blocks have the same form,
-// after their mark if they have one. A claim is a record that asks other writers to wait.
+// after their mark if they have one. A claim is a record that asks other writers to wait. This file writes only the
+// header lines and the announcement. The claims and the content of a whole record come from the caller.
 
 // Table (records of a journal in a store):
 // - name | `journal`, or `journal.NAME`
@@ -45,10 +50,12 @@ const randomHex = (): string => randomFillSync(idBytes).toString('hex')
 /** Returns the text that begins each part of a block whose records may also be whole. */
 export const partMarkOf = (name: string): string => `leastwise-${name} 3 part `
 
+/** An empty record gives no parts. */
 function splitIntoParts(record: Uint8Array): Uint8Array[] {
   if (record.length > 0 && record.length <= MAX_LAST_PART_BYTES) return [record]
   const emptyLastParts = record.length > MAX_LAST_PART_BYTES ? 1 : 0
   const count = Math.ceil(record.length / PART_BYTES) + emptyLastParts
+  // The slice for the extra last part begins at or after the end of the record, and so is empty.
   return Array.from({ length: count }, (_, offset) => record.subarray(offset * PART_BYTES, (offset + 1) * PART_BYTES))
 }
 
@@ -116,8 +123,9 @@ interface Attempt {
 /**
  * Whether the store has changed or cut a part that this process has sent.
  *
- * Before older records are deleted, `verified-trim.ts` checks only the appends that were reported as stored. A driver
- * that repeats an append reports a stored part as refused, so that part must be compared here.
+ * A damaged record must be noticed before a trim deletes the older records, which are then the only intact state.
+ * `verified-trim.ts` reads back the parts that the store has reported as stored. But a driver may send an append twice,
+ * and report the refusal of the second one. Such a part is stored although it seems refused, so it is compared here.
  */
 function hasChangedPart(attempt: Attempt | undefined, sentParts: readonly Uint8Array[]): boolean {
   return sentParts.some((sentPart, partNumber) => {
@@ -155,7 +163,10 @@ interface PartLog {
   writesParts: boolean
   /** Whether the store has lost a known part. Reads are then empty for good, so the caller notices the rollback. */
   hasGoneBack: boolean
-  /** Whether a lost `append` has just read the store. `read` then skips its query, or the retry would lose again. */
+  /**
+   * Whether an `append` has just read the store, and given up. The caller's next `read` then skips its query. That
+   * query would delay the retry, and give another writer the time to win again.
+   */
   hasJustRead: boolean
 }
 

@@ -1,6 +1,13 @@
 // Keeps the state of a block in one file: a snapshot, and then one line for each group of changes. The state in memory
 // changes only after its write is durable. Nothing is appended behind an end that is unknown: the file is replaced
 // then.
+//
+// A failed write can leave three marks. Replacing the file clears all of them.
+//
+// - `end` is null: no record may be appended.
+// - `isInDoubt`: a change that was reported as failed may be in the file.
+// - `block.stateFile.mayBeUnflushed`: the file may have bytes that are readable, but not on the disk. This mark reaches
+//   the next process through the lock of the directory, and a crash sets it too.
 
 import { rm } from 'node:fs/promises'
 import { createNotifier, type Notifier } from '../../async/notifier.ts'
@@ -116,10 +123,12 @@ async function appendRecord<State, Event>(file: StateFile<State, Event>, end: Fi
   try {
     await appendDurably(file.path, line)
   } catch (error) {
+    // `cutBack` truncates the file to its former end.
     const isCutBack = await cutBack(file.path, end.bytes)
     if (!isCutBack) file.block.stateFile.mayBeUnflushed = true
     // On a full disk, the next change then needs room only for itself, and not for a snapshot.
     if (isCutBack && isDiskFullError(error)) file.end = end
+    // Only a write that the disk has refused, as full, read-only or denied, counts as certainly not stored.
     file.isInDoubt = !isRefusedWrite(error)
     throw error
   }
@@ -159,12 +168,14 @@ async function loadFile<State, Event>(file: StateFile<State, Event>, content: Bu
   const { header, records, isComplete } = await decodeStateFile(block, content)
   file.state = await replay(rules, file.state, records.flat())
   await rm(block.pathOf('state.tmp'), { force: true })
+  // A file that may be unflushed is replaced by a copy of itself. If that fails, appending may be unsafe.
   const takesAppends = await renewIfUnflushed(block, content)
   // The snapshot is the line after the header, so it ends at the second LF.
   const snapshotBytes = content.indexOf('\n', header.line.length + 1)
   if (isComplete && takesAppends) file.end = endAfter(header, records.length, content.length, snapshotBytes)
   const hasFormerUnlockKey = header.wrapper !== block.wrapper()
   if (!hasFormerUnlockKey) return
+  // The snapshot moves the file to the block's current unlock key.
   await writeSnapshot(file, file.state)
   block.keyChanged()
 }
@@ -197,7 +208,8 @@ export async function openStateFile<State, Event>(
   // A rewrite replaces the whole file, also without events, so that removed data leaves the disk.
   const rewrite = async ({ decide }: Group<State, Event>): Promise<boolean> => {
     const decision = decide(file.state)
-    if (decision.accepted > 0 || file.isInDoubt) await writeSnapshot(file, decision.state)
+    const hasAcceptedCall = decision.accepted > 0
+    if (hasAcceptedCall || file.isInDoubt) await writeSnapshot(file, decision.state)
     return true
   }
   const durable = (): State => file.state

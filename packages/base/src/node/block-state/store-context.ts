@@ -34,7 +34,11 @@ export function outsideCallersContext(store: Store): StoreMethods {
     if (stored !== undefined) lastRecord = { index: stored.index, digest: digestOf(stored) }
   }
 
-  /** Leaves the opening's context if only that context fails. Returns the newest records then, and otherwise none. */
+  /**
+   * Switches to the loading context if a read works there, and fails in the opening's context.
+   *
+   * @returns After a switch, the records from the last known one on. An empty list means that this call did not switch.
+   */
   const leaveEndedContext = async (name: string): Promise<readonly StoredRecord[]> => {
     const knownRecord = lastRecord
     const inFailingContext = inContext

@@ -28,16 +28,16 @@ export interface StoreReader<State> extends Pick<BlockState<State, never>, 'curr
   readonly readToEnd: () => Promise<readonly StoredRecord[]>
   /** Takes a record that this process has stored, with the state after it. */
   readonly take: (stored: SealedRecord, state: State) => void
-  /** Also accepts snapshots with this key from now on. */
+  /** Also accepts snapshots with this new unlock key from now on, because another process may have set it already. */
   readonly offerKey: (wrapper: KeyWrapper) => void
   readonly isFailing: () => boolean
   readonly isRolledBack: () => boolean
 }
 
 /**
- * Warns if a record has another unlock key than the one before it. While the host gives a pair of keys, a thief of the
- * former key could forge a snapshot. This is only a warning, because the key may change in both directions during a
- * rolling restart.
+ * Warns if a record has another unlock key than the one before it. To change that key, the host gives a pair: first the
+ * new key, and second the former one. Both are accepted, so a thief of the former key could forge a snapshot. This is
+ * only a warning, because the key may change in both directions during a rolling restart.
  */
 function warnOfOtherKey({ name, formerWrapper }: Block, before: Position, { header }: Position): void {
   if (formerWrapper() === null || header.wrapper === before.header.wrapper) return
@@ -115,6 +115,7 @@ export function createStoreReader<State, Event>(
         return newRecords
       } catch (error) {
         isFailing = true
+        // `STORE_FAILED` means that the read itself has failed. Any other error is about the records that it returned.
         isBehind ||= errorCodeOf(error) !== 'STORE_FAILED'
         throw error
       } finally {

@@ -1,5 +1,8 @@
 // A database may store a change after its caller has got an error, as after a timeout. The change then counts, but
 // nobody has emitted its audit events. This file notices that, and tells the host's audit log by the event `missed`.
+//
+// A store numbers its records, and takes only one record for each number, the index. So a failed change is in doubt
+// until some record has its index.
 
 import { isRefusedWrite } from '../../errors/failure-reason.ts'
 import { bindContext } from '../bind-context.ts'
@@ -43,9 +46,11 @@ export function createWriteDoubt(reader: Pick<StoreReader<unknown>, 'last' | 'li
     },
     callFailed: (index) => {
       owesMissedEvent ||= index === doubtfulIndex
+      // A read may have found a record at that index already, before the call failed.
       reportIfSettled()
     },
     acknowledged: () => {
+      // If an event is still owed, this record has taken the index in doubt. So the failed change can never be stored.
       owesMissedEvent = false
     },
   }

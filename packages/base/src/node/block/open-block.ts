@@ -363,7 +363,8 @@ export async function openBlock<Opened>(
       settled,
       methods,
     })
-    // A file now has the first key of the pair, and no other process can change that.
+    // In a directory, the state is now locked with the first key of a pair, and no other process can change that. So
+    // the second key is no longer needed.
     if (store === null) wrappers.former = null
     return opened
   } catch (error) {

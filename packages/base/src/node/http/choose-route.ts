@@ -70,13 +70,16 @@ export async function sendDirectlyOrThroughProxy<Response extends { readonly sta
     if (protocol === 'https:') proxiedOrigins.add(origin)
     return response
   } catch (error) {
+    // The direct route has won, the attempt through the proxy has failed, or the caller has aborted.
     proxiedOrigins.delete(origin)
     // A proxy that inspects TLS shows its own certificate, so the direct route may still succeed.
     if (hasReachedServer(error)) await waitForDirect(DIRECT_GRACE_MS)
     // If the proxy has sent a POST or has reached the server, its error counts. Otherwise the direct result counts.
     if (!hasDirectWon() && (hasProxyWon() || hasReachedServer(error))) throw error
     return await directResponse.catch((directError: unknown) => {
-      throw error instanceof ProxyRefusal && error.needsLogin && !hasDirectWon() ? error : directError
+      // If no route has reached the server, a login that the proxy has refused is the more useful error.
+      const isLoginRefused = error instanceof ProxyRefusal && error.needsLogin
+      throw isLoginRefused && !hasDirectWon() ? error : directError
     })
   } finally {
     direct.abort()

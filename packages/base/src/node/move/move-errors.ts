@@ -1,5 +1,8 @@
 // The errors of `moveBlocks`. Their remedies depend on how far the move has come, because a wrong remedy could leave
 // two live copies of a CA, or none.
+//
+// A move copies the state of blocks from one storage, the source, to another, the target. It closes the source, so that
+// no server runs on it again. The option `targetIsLost` undoes a move: it lets the source open again.
 
 import { type ErrorClass, errorCodeOf } from '../../errors/coded-errors.ts'
 import type { BlockErrorClass } from '../block/open-block.ts'

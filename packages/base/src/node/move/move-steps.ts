@@ -8,8 +8,11 @@
 // A side is `empty`, has a state (`live`), or has a marker: `reserved` in a target, and `moved` in a retired source.
 // The id of `moved` begins with the id of the reservation, which ties the source to one target.
 //
-// A store numbers its records, and takes only one write for each number, the index. To fence a store is to write a
-// record that changes nothing. It takes the next index, so a delayed write for that index fails.
+// A store numbers its records, and takes only one write for each number, the index. A write that loses its index to
+// another writer does not throw, and only updates the status of the side.
+//
+// A store may also apply a write late, after the call that sent it has failed. To fence a store is to write a record
+// that changes nothing. That record takes the next index, so a delayed write for that index fails.
 //
 // `moveAll` runs these steps. With the option `targetIsLost`, `reopenAll` runs instead, and undoes a move whose target
 // is gone: each retired source becomes live again.
@@ -76,14 +79,18 @@ async function checkSource({ name, source, target, Refusal }: Move): Promise<voi
  * Proves that the target has the state of this source, because the operator will delete the source. The reservation
  * does not prove that, because two sources can share one.
  *
- * In a store, the state must have the id of the source's marker. A file has no id, so its snapshot must have the
- * source's events. A server may replace that snapshot at any time. So a file proves nothing if `hasEnded`, which says
- * that an earlier call has moved all blocks.
+ * - In a store, the state must have the id of the source's marker.
+ * - A file has no id, so its snapshot must have the source's events.
+ *
+ * @param hasEnded - Whether an earlier call has moved all blocks. A server may then have started on the target, and
+ *   replaced the snapshot. So a file proves nothing any more.
  */
 async function checkArrival(move: Move, hasEnded: boolean): Promise<void> {
   const { id, records } = await move.target.read()
-  const hasArrived =
-    id === null ? !hasEnded && isDeepStrictEqual(records[0], await eventsOf(move.source)) : id === nextStep(move).id
+  const isFile = id === null
+  const hasArrived = isFile
+    ? !hasEnded && isDeepStrictEqual(records[0], await eventsOf(move.source))
+    : id === nextStep(move).id
   if (!hasArrived) throw notArrivedError(move.Refusal, move.name)
 }
 
@@ -119,7 +126,9 @@ async function reserveTargets(moves: readonly Move[], arrived: readonly Move[]):
     await catchUp(move)
     const { step, id } = nextStep(move)
     if (step === 'reserve') await move.target.mark({ kind: 'reserved', id })
+    // The reservation may have lost against the other process, and so have shown a newer status of the target.
     await catchUp(move)
+    // A block that has arrived since step 1 needs the same proof as those that had arrived before.
     const hasJustArrived = !arrived.includes(move) && nextStep(move).step === 'done'
     if (hasJustArrived) await checkArrival(move, false)
   }
@@ -145,6 +154,7 @@ async function fillTargets(moves: readonly Move[], arrived: readonly Move[]): Pr
       await fillTarget(move)
       await checkArrival(move, false)
     }
+    // In a store, `finish` appends an empty record. Servers poll the last record, which should not be the snapshot.
     await move.target.finish?.()
   }
 }
@@ -164,18 +174,19 @@ export async function moveAll(moves: readonly Move[]): Promise<void> {
 /** Fills each retired source with its own events. The new id keeps out the servers that have run on it before. */
 export async function reopenAll(moves: readonly Move[]): Promise<void> {
   for (const move of moves) await checkSource(move)
-  // The marker `moved` of a failed move may still arrive, and would retire a live source after this call.
+  // The marker `moved` of a failed move may still arrive, and would retire a live source. The fence prevents that.
   for (const { source } of moves) if (source.status().kind === 'live') await source.fence?.()
   for (const { name, source } of moves.toReversed()) {
+    // The read comes first, because it also updates the status.
     let events = await eventsOf(source)
     if (source.status().kind !== 'moved') continue
-    // A delayed copy of the marker can take the snapshot's index.
+    // A delayed write of the marker can take the snapshot's index. The source then stays retired, and is filled again.
     while (source.status().kind === 'moved') {
       await source.fill(events, randomUUID())
       if (source.status().kind === 'moved') events = await eventsOf(source)
     }
     emitWarning(`"${name}" opens again; delete the target of its move, and repeat any changes that were made there`)
-    // `finish` completes the fill. It needs this read, which finds the new end of the state.
+    // `finish` chains its empty record to the last record that was read, so the new snapshot is read first.
     await source.read()
     await source.finish?.()
   }

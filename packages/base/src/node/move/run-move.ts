@@ -2,6 +2,12 @@
 // closes all sides again. It holds their directories until the end, so that no server can open one in between.
 //
 // A marker on each side records how far the move has come: `reserved` in a target, and `moved` in a retired source.
+//
+// An error of a storage advises the operator what to do. That advice depends on the stage of the run:
+//
+// - `begun`: no retired source waits for its target yet.
+// - `halfway`: a source is retired, and its target is still only reserved.
+// - `written`: this run has filled the last target, but may not have read it back yet.
 
 import { stat } from 'node:fs/promises'
 import { errorCodeOf } from '../../errors/coded-errors.ts'
@@ -25,8 +31,8 @@ interface Run {
   /** The blocks whose sides are open. */
   readonly moves: Move[]
   /**
-   * Whether the run was halfway before its last write to a target. After that write, the markers no longer show that
-   * the targets have yet to be read back.
+   * Whether the run was at the stage `halfway` before its latest fill. A fill replaces the target's marker, so only
+   * this flag tells `written` from `begun`. It stays false in an undo, which has no reserved target.
    */
   wasHalfway: boolean
 }
@@ -97,8 +103,8 @@ async function withOpenSide(
       fence: async () => await side.fence?.().catch(fail),
       finish: async () => await side.finish?.().catch(fail),
     })
-    // Only `close` is used. `methods` requires a function for `lock`, so `settled` stands in for it, and is never
-    // called.
+    // This closes the block. `methods` builds both `close` and `lock`, and takes a callback that only `lock` calls. A
+    // move never calls `lock`, so `block.settled` is only a placeholder.
     await block.methods(block.settled).close()
   })
 }
@@ -115,13 +121,13 @@ async function fillTarget(run: Run, target: Side, events: readonly unknown[], id
   }
 }
 
-/** Says how far the run has come. The remedy for an error depends on that. */
+/** Returns the stage of the run, from which `withSideName` chooses the advice in an error. */
 function stageOf({ moves, wasHalfway }: Run): 'begun' | 'halfway' | 'written' {
   if (moves.some(isHalfway)) return 'halfway'
   return wasHalfway ? 'written' : 'begun'
 }
 
-/** Whether the source is closed, and the target is not open yet. */
+/** Whether the source is retired, and the target still waits for its state. */
 const isHalfway = ({ source, target }: Move): boolean =>
   source.status().kind === 'moved' && target.status().kind === 'reserved'
 

@@ -1,4 +1,5 @@
-// Reads and writes one side of a move, the source or the target, if that side is a state file.
+// `moveBlocks` copies the state of a block from a source to a target, which are the sides of a move. This file reads
+// and writes a side that is a state file.
 //
 // A marker is a line at the start of the file that says how far the move has come: `reserved` in a target, and `moved`
 // in a retired source.
@@ -41,9 +42,10 @@ export async function sideInDirectory(block: Block): Promise<Side> {
       const file = bytes ?? Buffer.of()
       // The marker `moved` is one line before the unchanged content.
       const start = status().kind === 'moved' ? file.indexOf('\n') + 1 : 0
+      // Only a state in a store has an id.
       return { records: (await decodeStateFile(block, file.subarray(start))).records, id: null }
     },
-    // The marker comes before the former content. A target has none.
+    // The marker comes before the former content. A target has no content yet.
     mark: async (marker) => await write([encodeMarker(block.name, marker), bytes ?? Buffer.of()]),
     fill: async (events) => {
       // A move does not interpret the events, so it cannot tell whether an older version would do.

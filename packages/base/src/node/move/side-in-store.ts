@@ -1,7 +1,10 @@
-// Reads and writes one side of a move, the source or the target, if that side is in a store.
+// A move (`moveBlocks`) copies the state of a block from a source to a target. This file reads and writes one of these
+// two sides, if that side is in a store. `side.ts` describes each method.
 //
 // A store takes only one record for each index. A record that is too large for it is written in parts. A marker is a
 // record that says how far the move has come: `reserved` in a target, and `moved` in a retired source.
+//
+// A fence takes the next index with a record that changes nothing, so that a delayed write for that index fails.
 
 import { isDeepStrictEqual } from 'node:util'
 import { inSlices } from '../block/in-slices.ts'
@@ -31,6 +34,7 @@ function statusOf({ name }: Block, records: readonly StoredRecord[]): ReturnType
 /** Returns the last snapshot and the records after it. They end before the marker `moved`, which a fence may repeat. */
 function recordsOfState(block: Block, records: readonly StoredRecord[]): readonly StoredRecord[] {
   const status = statusOf(block, records)
+  // In a retired source, `status` is the marker `moved`. Its copies at the end are cut off.
   const isStateRecord = ({ record }: StoredRecord): boolean => !isDeepStrictEqual(markerIn(block.name, record), status)
   const stateRecords = status.kind === 'moved' ? records.slice(0, records.findLastIndex(isStateRecord) + 1) : records
   const start = stateRecords.findLastIndex(isSnapshot)
@@ -44,7 +48,7 @@ export async function sideInStore(block: Block, hostStore: Store): Promise<Side>
   const partMark = block.name === 'secrets' ? '' : partMarkOf(block.name)
   const connect = (): PartedStore => storeInParts(callStore(block, hostStore), () => damaged(block), partMark)
   let store = connect()
-  /** The last records of the store. */
+  /** All records at first and after `refresh`. After `append`, only those from the index of that append on. */
   let lastRecords = await store.read(0)
   /** The position of the state's last record at the last `read`. A marker does not count. */
   let stateEnd: Position | null = null
@@ -53,8 +57,8 @@ export async function sideInStore(block: Block, hostStore: Store): Promise<Side>
   const append = async (next: StoredRecord): Promise<void> => {
     if (store.isOversized(next.record)) store.useParts()
     const isStored = await store.append(next)
-    // The append may be refused although no record has its index, because a delayed first part of an earlier write has
-    // taken the place. The store then knows that there are parts, so a second attempt is in parts, and follows it.
+    // A delayed first part of an earlier write may have taken the place. The append is then refused, although no whole
+    // record has its index. The read shows that part to `store`, which writes the second attempt in parts after it.
     if (!isStored && (await store.read(next.index)).length === 0) await store.append(next)
     const added = await store.read(next.index)
     if (added.length === 0)
@@ -85,7 +89,8 @@ export async function sideInStore(block: Block, hostStore: Store): Promise<Side>
     mark,
     fill: async (events, id) =>
       await append(await sealSnapshot(block, { index: lastIndex(), id }, events, block.wrapper())),
-    // A fence takes the next index with a record that changes nothing, so that a delayed write for that index fails.
+    // A retired source repeats its marker. A state gets an empty record, which is chained to the state's last record.
+    // So a state gets no fence if a record has been added since the last `read`.
     fence: async () => {
       const status = statusOf(block, lastRecords)
       if (status.kind === 'moved') await mark(status)

@@ -12,7 +12,10 @@ export interface Content {
   readonly id: string | null
 }
 
-/** The source or the target of one block in a move. A write that loses a race only updates `status`. */
+/**
+ * The source or the target of one block in a move. If another process has written to a store first, a write does not
+ * throw. `status` then shows what the other process has written.
+ */
 export interface Side {
   /** The size limit for the JSON of a snapshot. Release 0.12 could not read a larger one. */
   readonly maxSnapshotBytes: number
@@ -27,8 +30,8 @@ export interface Side {
   /** Puts a state in the place of the marker, in one atomic step. */
   readonly fill: (events: readonly unknown[], id: string) => Promise<void>
   /**
-   * Only in a store. A write that an earlier call has sent may still arrive, and change `status`. This prevents that,
-   * by giving the index of that write to a record that changes nothing.
+   * Only in a store. A write that an earlier call has sent may still arrive, and change `status`. A store accepts
+   * only one record for each index. So this appends a record that changes nothing, and the late write is refused.
    *
    * If the side is `live`, call `read` first, because the new record is chained to the last one that was read.
    */

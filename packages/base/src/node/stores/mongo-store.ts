@@ -150,6 +150,7 @@ function openInDatabase(db: Database, collectionName: string): ReadyStore {
   const inspect = async (): Promise<Findings> => {
     const { setName, msg, secondary } = (await db.command?.({ hello: 1 }, { readPreference: 'primary' })) ?? {}
     isReplicated = setName !== undefined || msg === 'isdbgrid'
+    // `unsafe` lists the server's settings that can lose a write. `hiding` says why a read can lack records.
     return { unsafe: [], hiding: secondary === true ? IS_REPLICA : undefined }
   }
   // Makes all earlier writes durable. A single server of MongoDB 8 acknowledges `w: 'majority'` before it has flushed
@@ -161,9 +162,11 @@ function openInDatabase(db: Database, collectionName: string): ReadyStore {
   /** For each name that was read or written, the index of the last head that needs no further check. */
   const confirmed = new Map<string, number>()
   /**
-   * Returns the head of a name, or null if it has no record from the index `from` on. A read at the level `local`
-   * shows whether the head has changed. A failover may still undo a changed head, so `findCommitted` reads it again at
-   * `majority`, and if that lags, at `linearizable`.
+   * Returns the head of a name, or null if it has no record from the index `from` on.
+   *
+   * 1. A read at the level `local` shows whether the head has changed. A head that is in `confirmed` needs no more.
+   * 2. A failover may still undo a changed head. So `findCommitted` reads it again at a stricter level.
+   * 3. A crash of a single server may undo it too. So the server is made to flush.
    */
   const findDurableHead = async (_id: string, from: number): Promise<Head | null> => {
     const filter = { _id, index: { $gte: from } }

@@ -1,5 +1,7 @@
 // Asks an SQL server about its settings, and warns of those that could lose or hide records. It also explains the
-// errors whose text does not name the cause.
+// errors whose text does not name the cause, and asks PostgreSQL whether a write may make itself durable.
+//
+// A finding is `unsafe` if a crash can lose an acknowledged write, and `hiding` if a read can lack stored records.
 
 import { statfs } from 'node:fs/promises'
 import { emitWarning } from '../warning.ts'

@@ -18,7 +18,7 @@ export interface SqliteConnection {
   readonly prepare: (sql: string) => Prepared
 }
 
-/** Never wait for a lock, commit to the disk, and overwrite deleted records. */
+/** The settings, in order: never wait for a lock; commit to the disk (3 is `EXTRA`); overwrite deleted records. */
 const pragmasFor = (schema: string): Record<string, number> => ({
   busy_timeout: 0,
   [`${schema}.synchronous`]: 3,
@@ -134,6 +134,7 @@ export function runOnConnection(db: SqliteConnection, statement: Statement): unk
   } finally {
     for (const pragma of undo) db.exec(pragma)
   }
+  // Only the error "inside a transaction" gets here. `sql-retries.ts` repeats a statement after "database is locked".
   throw new Error('database is locked by a transaction on the same connection; do not wait for the store inside it')
 }
 

@@ -22,7 +22,7 @@ const EXPIRED = { kind: 'certificate', reason: 'unspecified', at: 0, until: 1000
 
 /**
  * Returns the id in the certificate with which `openCa` signs lists if an external CA has the root's key. No node gets
- * this id.
+ * this id. The hash is cut to 25 characters, which is the length of a node id.
  */
 export const listSignerId = (clusterId: string): NodeId =>
   formatHex(systemDigest.sha256(Buffer.from(`leastwise list signer ${clusterId}`))).slice(0, 25) as NodeId

@@ -73,9 +73,11 @@ export function createPendingKeyStore({
   own: currentCredentials,
 }: PendingKeyStoreOptions): PendingKeyStore {
   let currentKey = copyData(savedKey)
-  // Callers get only copies of the key, through `lend`, which remembers the last copy. This call needs no result: it
-  // only registers the caller's own object as that copy, so that `take` returns the same object.
+  // `currentKey` stays private, so that no caller can change it. `lend(key)` returns a copy for the caller. That copy
+  // is the same object each time while it is unchanged, because programs compare it with `===`.
+  // The caller already has `savedKey`, so the second argument registers that object as the copy.
   if (currentKey !== null && savedKey !== null) lend(currentKey, savedKey)
+  // A caller uses `hold` if its previous certificate no longer works. `failed` must then keep the key.
   let mustKeepKey = false
   const drop = (): void => {
     currentKey = null

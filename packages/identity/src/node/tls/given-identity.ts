@@ -30,7 +30,8 @@ export function pemForTls(certificates: CertificatesInput): string {
   const file = fileOf(input)
   const text = typeof file === 'string' ? file : decodeText(file)
   try {
-    // Such a text goes to TLS unchanged, and so does one that cannot be read, so that TLS decides what it trusts.
+    // A text that TLS reads differently stays unchanged, so that TLS decides what it trusts. So does a text that cannot
+    // be parsed. A file in DER is converted even if its bytes happen to match the pattern.
     return READ_DIFFERENTLY.test(text) && !isLongDer(file) ? text : pemInFile('certificate', file)
   } catch {
     return text

@@ -1,4 +1,6 @@
-// Makes the shutdown of a gRPC server also end the connections that our TLS server has handed to it.
+// Our TLS server accepts connections, and injects them: it hands them to the host's gRPC server. At its shutdown, gRPC
+// closes those connections itself. This file adds two things: new connections are refused from then on, and the
+// callback of `tryShutdown` waits until the open ones have closed.
 
 import type { Server, TLSSocket } from 'node:tls'
 
@@ -29,6 +31,7 @@ export function followShutdown(service: GrpcShutdown, server: Server): void {
   if (tryShutdown === undefined || forceShutdown === undefined) return
   const openSockets = new Set<TLSSocket>()
   let isShutDown = false
+  // A server that listens again accepts connections again.
   server.on('listening', () => {
     isShutDown = false
   })

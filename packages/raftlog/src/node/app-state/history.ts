@@ -4,6 +4,9 @@
 //
 // There are two encodings. `plain-data.ts` is the usual one, and loses details such as shared references.
 // `state-text.ts` is exact. A state is plain if the usual encoding loses nothing of it.
+//
+// A journal stores such a state, and so does a manager. A journal accepts some values that a manager refuses.
+// `journalOnly` of a checkpoint is null unless the state has such a value.
 
 import { parseTagged, stringifyTagged } from './plain-data.ts'
 import { copyOfState, decodeState, type EncodedState, encodeState, MAX_NESTING_DEPTH } from './state-text.ts'
@@ -87,7 +90,10 @@ export class StateHistory {
   readonly length: number
   /** The last event in the encoding of `plain-data.ts`. It is empty for the empty history and a stored checkpoint. */
   readonly #eventText: string
-  /** All events so far, for `equals`. It is null if there are too many, or if the history begins with a checkpoint. */
+  /**
+   * All events so far. With this text, `equals` recognizes two objects for the same position. It is null if there are
+   * too many events, or if the history begins with a stored checkpoint.
+   */
   readonly #allEventsText: string | null
   #before: StateHistory | null
   #checkpoint: EncodedState | null = null
@@ -131,7 +137,9 @@ export class StateHistory {
    * Returns the history with one more record appended. Appending the same event again returns the same object. So a
    * state that was computed before the event was written can be reused afterwards.
    *
-   * @param isDecoded - Whether the record was just decoded from plain data, so that its state may become the live state.
+   * The last two parameters only speed up the loading of a large checkpoint.
+   *
+   * @param isDecoded - Whether the record was just decoded from plain data, and no other code holds its state.
    * @param stateText - The text from which that state was decoded.
    */
   after(record: AppStateRecord, isDecoded = false, stateText?: string): StateHistory {
@@ -151,8 +159,10 @@ export class StateHistory {
   }
 
   /**
-   * Whether both histories lead to the same state. The empty history does not cache its successor, so the first events
-   * of a state can exist as several objects.
+   * Whether both histories are known to lead to the same state. `replica.ts` then reuses a state that it has computed.
+   *
+   * Usually, equal histories are one object. But the empty history does not cache its successor, so the first events
+   * of a state can exist as several objects. Short histories are therefore compared by their events too.
    */
   equals(other: StateHistory | undefined): boolean {
     if (this === other) return true
@@ -160,7 +170,10 @@ export class StateHistory {
     return eventsText !== null && other?.length === this.length && other.#allEventsText === eventsText
   }
 
-  /** Replaces all events of this history with a checkpoint of the state that those events produce. */
+  /**
+   * Replaces all events of this history with a checkpoint of the state that those events produce. The position changes
+   * in place, so all later positions now begin at this checkpoint too, and the earlier events can be freed.
+   */
   fold(checkpoint: EncodedState): void {
     this.#checkpoint = checkpoint
     this.#before = null
@@ -207,7 +220,8 @@ function checkpointOf(
   stateText: string | undefined,
 ): EncodedState {
   if (exact !== undefined) return encodeStoredState(decodeState(exact))
-  // Only a state that was just decoded is known to be plain, and to have no other user.
+  // The exact encoding of a large state is slow, so `lazyCheckpoint` puts it off. That needs a state that was just
+  // decoded: only such a state is known to be plain, and can be handed out without a copy.
   if (!isDecoded || state === undefined) return encodeStoredState(state)
   const plainText = stateText ?? stringifyTagged(state)
   return plainText.length < LARGE_STATE_LENGTH ? encodeStoredState(state) : lazyCheckpoint(plainText, [state])

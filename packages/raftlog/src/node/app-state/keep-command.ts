@@ -2,6 +2,7 @@
 // command as it was at the call, and the host must see what the last run has written into the command.
 //
 // So `decide` gets the host's own objects where it can, and a copy from the time of the call is kept in reserve.
+// `decide` may use up its input, as with `command.items.pop()`. So its writes are undone before it runs again.
 //
 // - A source is one of the host's objects in the command.
 // - A note lists the members that a source should have. If they differ, the host has changed it, and `decide` gets the
@@ -51,8 +52,14 @@ function recordRun(note: Note, journal: object): Run {
 }
 
 /**
- * A run that has lost a race may have used up its input. The later runs of its journal have lost with it, so their
- * writes are undone too. An object stays as it is if the host has changed it, or another journal has used it since.
+ * Gives a source the members that it had before a run that has lost a race. Later commands of the same journal may
+ * share the source. Their runs have lost the same race, so their writes are undone too.
+ *
+ * The source stays as it is in three cases:
+ *
+ * - One of these runs is undone already.
+ * - Another journal has used the source since.
+ * - The host has changed the source since.
  */
 function undoRun(lostRun: Run): void {
   const { note, journal, membersBefore } = lostRun
@@ -64,12 +71,13 @@ function undoRun(lostRun: Run): void {
   const isChangedByHost = !isSourceAsNoted(note)
   if (isChangedByHost) return
   for (const run of lostRuns) run.isUndone = true
+  // The note goes back first. The source then differs from it only if `decide` has written there.
   note.members = membersBefore
   const hasDecideWritten = !isSourceAsNoted(note)
   if (hasDecideWritten) restoreMembers(note.source, membersBefore)
 }
 
-/** The copies from the time of the call, by the host's objects. An object that has no copy stands for itself. */
+/** The copies from the time of the call, by their sources. An instance of a class is not copied, and maps to itself. */
 type Copies = ReadonlyMap<object, object>
 
 /** Takes a note of each copied source. Bytes get none, because a note would keep a secret that the host has wiped. */
@@ -119,9 +127,11 @@ export type WithCommand<Command> = <Result>(decide: (command: Command) => Result
 export function keepCommand<Command>(command: Command, journal: object = {}): WithCommand<Command> {
   // `copyAll` makes a deep copy, and adds the copy of each source to this map.
   const copies = new Map<object, object>()
-  // With a list here, even an empty one, `copyAll` also copies a command that is a plain object with methods.
+  // `copyAll` leaves an object with methods uncopied. Given a list of fields to share, even an empty list, it copies
+  // the command itself in spite of its methods. Only a plain object gets that list.
   const sharedFields = plainClassOf(Object(command) as object) === 'Object' ? [] : undefined
-  const commandAtCall = copyAll(command, sharedFields, false, copies)
+  const keepsGettersLive = false
+  const commandAtCall = copyAll(command, sharedFields, keepsGettersLive, copies)
   const { notes, buffers } = noteSources(copies)
 
   /** What the last run of `decide` has written into each object. A further run undoes that first. */
@@ -134,14 +144,16 @@ export function keepCommand<Command>(command: Command, journal: object = {}): Wi
     }
   }
   return (decide) => {
+    // If `decide` has run before, that run has lost a race.
     for (const run of lastRuns) undoRun(run)
     const changedSources = buffers.filter((bytes) => !isAlike(bytes, copies.get(bytes)))
     for (const note of notes) if (!isSourceAsNoted(note)) changedSources.push(note.source)
     if (changedSources.length === 0) return runWith(notes, () => decide(command))
 
     const intactSources = findIntactSources(copies, changedSources)
-    // Each run gets new copies, because an earlier run may have used up its input. An intact source replaces its copy.
-    const restoredCommand = copyAll(commandAtCall, sharedFields, false, new Map(), intactSources)
+    // Each run gets new copies, because an earlier run may have used up its input. The last argument makes `copyAll`
+    // put each intact source in the place of its copy.
+    const restoredCommand = copyAll(commandAtCall, sharedFields, keepsGettersLive, new Map(), intactSources)
     const givenSources = new Set(intactSources.values())
     const givenNotes = notes.filter(({ source }) => givenSources.has(source))
     return runWith(givenNotes, () => decide(restoredCommand))

@@ -28,7 +28,7 @@ export function membersOf(value: object): readonly unknown[] {
   return members
 }
 
-/** Gives an object its earlier members, as far as it accepts them. */
+/** Gives an object its earlier members, as far as it accepts them. A date is left as it is. */
 export function restoreMembers(source: object, members: readonly unknown[]): void {
   if (isSet(source)) {
     source.clear()
@@ -57,7 +57,10 @@ function isDateOrInstance(value: object): boolean {
   return plainClass === null || plainClass === 'Date'
 }
 
-/** Compares by content, down to `depth` levels. In `one`, a date or an instance of a class matches any object. */
+/**
+ * Compares by content, down to `depth` levels. What is not compared counts as alike: the deeper levels, and a date or
+ * an instance of a class in `one`, which matches any object.
+ */
 export function isAlike(
   one: unknown,
   other: unknown,

@@ -32,7 +32,7 @@ export const MAX_NESTING_DEPTH = 500
 /** A type tag of `plain-data.ts` is at most this many bytes longer than a tag of this encoding. */
 const MAX_EXTRA_TAG_BYTES = 12
 
-/** Stands for a string that is kept aside. No stored text has it. */
+/** Stands for a long string that is kept aside, so that a large state is quick to measure. No stored text has it. */
 export const LONG_STRING_PLACEHOLDER = '["long"]'
 const MAX_SHORT_STRING_LENGTH = 64
 

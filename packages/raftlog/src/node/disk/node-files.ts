@@ -98,6 +98,7 @@ async function replaceByCopy(path: string, temporary: string): Promise<void> {
  */
 export function nodeFiles(directory: string): LogFiles {
   const flush = flusher()
+  // A closed file leaves its read buffer here for the next file.
   const spareBuffer: SpareBuffer = { buffer: null }
   // Whether the last writes may exist only in the page cache. The system reports a failed flush only once.
   let isInDoubt = false
@@ -168,6 +169,7 @@ export function nodeFiles(directory: string): LogFiles {
     rename: async (from, to) => {
       await guarded(async () => {
         checkStillHeld()
+        // The watch must not take this writer's new segment for that of another process.
         takeoverWatch?.renaming(from, to)
         await rename(path(from), path(to))
       })

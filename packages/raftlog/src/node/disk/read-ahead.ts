@@ -104,9 +104,11 @@ export function readAhead(
       heldStretch = joined
       return
     }
-    // Use the same layout as a prefetch, so that a later prefetch can reuse this buffer.
+    // A read of this length is likely part of a replay. It gets the layout of a prefetch, so that a later prefetch can
+    // reuse the buffer.
     const at = length === AHEAD_BYTES ? ROOM_BYTES : 0
     const buffer = takeBuffer(spareBuffer, sharedSpare, at + length)
+    // `buffer` may be the spare one, which is not free while it is being filled.
     spareBuffer = new Uint8Array(0)
     const filledBytes = await fill(buffer.subarray(at, at + length), offset)
     spareBuffer = heldStretch.buffer

@@ -13,7 +13,8 @@ import type { DirectoryLock } from './directory-lock.ts'
 /** Finds a second writer of a locked directory. */
 export interface TakeoverWatch {
   /**
-   * Throws after a takeover. The new holder locks before it reads, so it has each write that precedes a passed check.
+   * Throws after a takeover. A new holder takes the lock before it reads the log. So if this check passes, any new
+   * holder will read all writes that were made before the check.
    */
   readonly check: () => void
   /** Call it before each own rename, so that this writer's new segment is not taken for that of another. */
@@ -30,12 +31,14 @@ const statOf = (path: string): Stats | undefined => lstatSync(path, { throwIfNoE
  */
 export function watchForTakeover(directory: string, lock: DirectoryLock): TakeoverWatch {
   const lastSegmentOnDisk = (): string => readdirSync(directory).filter(isSegment).sort().at(-1) ?? ''
+  // The newest segment that this writer knows. Its inode, `ino`, is known only if this writer has put it in place.
   let newestSegment: { readonly name: string; readonly ino?: number | undefined } = { name: lastSegmentOnDisk() }
   /** The lock file as it was when it last named this holder. */
   let ownLockFile: Stats | undefined
   let isTakenOver = false
 
   const isForeign = (lockFile: Stats): boolean => {
+    // An unchanged lock file need not be read again.
     if (lockFile.ino === ownLockFile?.ino && lockFile.mtimeMs === ownLockFile.mtimeMs) return false
     if (readFileSync(lock.path, 'utf8') !== lock.text) return true
     ownLockFile = lockFile
@@ -44,9 +47,11 @@ export function watchForTakeover(directory: string, lock: DirectoryLock): Takeov
   const findsOtherHolder = (): boolean => {
     const lockFile = statOf(lock.path)
     if (lockFile?.isFile() === true) return isForeign(lockFile)
-    // Either the other holder has closed the log again, or somebody has only removed the file.
-    // Another holder would have added a segment, or replaced the newest one by a copy.
+    // The lock file is gone. Either another holder has come and closed the log again, or somebody has only removed the
+    // file. The segments tell these cases apart: another holder would have added a segment.
     if (lastSegmentOnDisk() > newestSegment.name) return true
+    // Or that holder would have replaced our newest segment by a copy, which has another inode. A missing segment
+    // proves nothing, and neither does one whose inode we never knew.
     const { name, ino: ownInode } = newestSegment
     const inodeOnDisk = statOf(join(directory, name))?.ino ?? ownInode
     return ownInode !== undefined && inodeOnDisk !== ownInode
@@ -67,6 +72,7 @@ export function watchForTakeover(directory: string, lock: DirectoryLock): Takeov
         )
     },
     renaming: (from, to) => {
+      // A rename keeps the inode, so the file at `from` already has the inode of the new segment.
       if (isSegment(to) && to >= newestSegment.name)
         newestSegment = { name: to, ino: statOf(join(directory, from))?.ino }
     },

@@ -23,6 +23,7 @@ export function createUnlockKeyWrapper(unlockKey: string | Uint8Array): DerivedK
 
 /** Replaces the data key and its wrapper. A log in files needs no snapshot for that: it encrypts all its entries again. */
 export const lockWhole = async (log: SealedLog, wrapper: KeyWrapper): Promise<void> =>
+  // The cast drops the second parameter of `lock`, whose options supply a snapshot.
   await (log.lock as (wrapper: KeyWrapper) => Promise<void>)(wrapper)
 
 /** The option `unlockKey` of a log in a directory: one key, or the pair `[next, former]`. */
@@ -71,6 +72,7 @@ export function createUnlockKeys(unlockKey: string | readonly string[]): UnlockK
     isLockedWithFormer: () => isLockedWithFormer,
     lockWithNext: async (log) => {
       // `lock` replaces the data key. Otherwise `former` and an older copy of the key file would open all later writes.
+      // If `former` was not needed, the log still uses `opener`, which knows both keys. `rewrap` replaces it by `next`.
       await (isLockedWithFormer ? lockWhole(log, next) : log.rewrap(next))
       isLockedWithFormer = false
     },

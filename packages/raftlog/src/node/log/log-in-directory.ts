@@ -1,6 +1,8 @@
 // Opens the directory of a journal or a Raft storage: the file `keys` with the wrapped data key, and the folder `log`.
 // A directory that has lost one of them is refused, because an empty log would forget votes and entries.
 //
+// A log is locked if an unlock key wraps its data key. The lock file is something else: it keeps other processes out.
+//
 // With a pair of unlock keys, the opening also locks the log with the new key. On a full disk, an existing journal
 // opens only for reading. After that, or after a failed write, `reopen` tries to open the log for writing again.
 

@@ -37,8 +37,8 @@ export interface LogRecovery {
   /** Runs a change of the log's keys, which can also make the log fail. */
   readonly changeKeys: (change: () => Promise<void>) => Promise<void>
   /**
-   * Drops the entries before the snapshot, which stay if a `close` or a crash has directly followed it. Call it only
-   * after the snapshot was read. It never rejects.
+   * Drops the entries before the snapshot. They are left over if a `close` or a crash has directly followed the
+   * snapshot. Call it only after the snapshot was read. It never rejects.
    */
   readonly finishCompaction: () => Promise<void>
   /** Prevents further attempts, waits for the running one, and closes the log. */
@@ -130,7 +130,7 @@ export function createLogRecovery({ log, disk, resume, onFailed, diskFullError }
     },
     close: async () => {
       isClosing = true
-      // The writes that wait for the attempt go first.
+      // `recover` starts no attempt now. It waits for the running one, behind the writes that wait for it already.
       if (attempt !== null) await recover().catch(() => undefined)
       // A full disk has no room for the mark at the end of the log. No entry depends on it.
       await log.close().catch((error: unknown) => {

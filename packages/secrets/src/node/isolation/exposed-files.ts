@@ -22,6 +22,7 @@ function topOf(directory: string): string | null {
  */
 export function isOpenToOthers(path: string, cwd = '/'): boolean {
   const top = topOf(dirname(path))
+  // A program starts at `/` or at `cwd`. From `cwd`, it reaches the path if both lie below the same open directory.
   const isReached = top === '/' || (top !== null && top === topOf(cwd))
   return isReached && (statSync(path).mode & 0o007) !== 0
 }
@@ -67,6 +68,7 @@ export function warnOfExposedFiles(
 ): void {
   // `shared[0]` is the real path of `cwd`.
   const shared = realPathsOf([cwd, ...share])
+  // Hiding a single file covers only the file that is there now. A later file in a reachable directory is visible.
   warnOf(
     'read this file once it is replaced, and new files beside it; hide its directory',
     // SQLite keeps further files with these suffixes beside a database.

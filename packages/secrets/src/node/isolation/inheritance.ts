@@ -130,6 +130,7 @@ const exitIfOrphaned = (): string => `[ "$PPID" = ${process.pid} ] || exit 1`
  */
 function withOrphanCheck(plan: IsolationPlan, setpriv: string | null, sh: string | null): readonly string[] {
   const words = [...plan.args]
+  // `planIsolation` begins the command line with `setpriv --pdeathsig KILL unshare`. So `words[2]` is a program.
   const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
   if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')
   return words
@@ -171,7 +172,7 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
     )
   }
   // The command line is a chain, in which each program starts the next: Perl for the keyring, `setpriv` for the limits,
-  // and a shell. The task's variables pass that chain under other names, and the shell restores them.
+  // and a shell. The task's variables pass that chain under numbered names, and the shell restores them.
   const env = carried(plan.env)
   const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]
   const script = `${exitIfOrphaned()}\n${launchScript(Object.keys(env).length)}`

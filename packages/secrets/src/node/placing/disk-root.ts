@@ -32,7 +32,7 @@ function realWritablePath(directory: string | undefined): string | undefined {
 }
 
 function newRootPath(tmpfs: string | undefined): string {
-  // A program may name a directory that only its servers have.
+  // The option `tmpfs` may name a directory that exists only in production. The temporary directory then replaces it.
   const parent = realWritablePath(tmpfs) ?? realWritablePath(tmpdir())
   if (parent === undefined)
     throw new SecretsError(
@@ -82,6 +82,7 @@ async function wipeRootsBeside(ownRoot: string): Promise<void> {
   }
 }
 
+/** Callers with the same key, here `reach` and `tmpfs`, share one root until the last of them releases it. */
 const holdOnDisk = /* @__PURE__ */ createRootPool<FileMount>(wipeRootsBeside)
 
 /** As `holdProcessRoot`, but on any file system. The default place is the user's temporary directory. */

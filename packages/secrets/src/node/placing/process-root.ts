@@ -89,6 +89,7 @@ export function startWiper(root: string): () => void {
 /** Arranges that a shell or a later process wipes a root. Returns a function that cancels both. */
 async function wipeAfterExit(root: string): Promise<() => void> {
   // Besides wiping the roots of dead processes, this call opens the socket that marks `root` as in use.
+  // The callback would hear of each wiped root, and nobody needs that here.
   const unmark = await wipeAbandonedRoots(root, () => undefined)
   const cancel = startWiper(root)
   return () => {
@@ -171,6 +172,7 @@ export function createRootPool<Mount extends FileMount>(
   return async (key, open) => await inTurn(async () => await hold(JSON.stringify(key), open))
 }
 
+/** Each caller, also one that shares an open root, wipes the roots of dead processes. The wipes are not reported. */
 const holdInMemory = /* @__PURE__ */ createRootPool<ProcessRoot['mount']>(
   async (ownRoot) => await wipeOtherRoots(ownRoot, () => undefined, [dirname(ownRoot)]),
 )

@@ -1,5 +1,8 @@
 // Finds out which levels of isolation work on this machine, by trying each with a small task.
 //
+// At the level `namespace`, a task has its own mount and PID namespaces. At `uid`, it has its own user. At `directory`,
+// it has only its own directory, which needs no test.
+//
 // In this file, `root` says whether the worker is the superuser, but `mount.root` is the directory with the files of
 // all tasks. `runSecrets` says whether a task sees its files at `/run/secrets`.
 
@@ -21,7 +24,7 @@ export interface ProbeIsolationOptions {
   readonly signal: AbortSignal
 }
 
-/** A level passes the probe only if the task can read its own file, and cannot read the file of the other task. */
+/** A level passes the probe only if the task can read its own file, and cannot read the other task's file, `$1`. */
 const PROBE = 'test "$(cat "$LEASTWISE_SECRETS_DIR/own")" = own || exit 1; cat "$1" >/dev/null 2>&1 && exit 2; exit 0'
 
 const MAX_STDERR_CHARS = 300

@@ -42,6 +42,7 @@ function reloads(process: TaskProcess, signal: NodeJS.Signals): boolean {
   if (!process.handles(signal)) return false
   if (process.kind !== 'shell') return usesSecrets(process)
   const trap = trapOf(process, signal)
+  // No trap was found in the script. A handler then counts as a reload only if the shell does not also catch SIGTERM.
   if (trap === null) return CATCHES_ONLY_FOR_TRAPS.test(nameOf(process)) && !process.handles('SIGTERM')
   return trap === 'reload'
 }
@@ -69,7 +70,8 @@ interface Audience {
 /** Searches each tree from the top for the processes that should get the signal. */
 function audienceOf(trees: readonly TaskProcess[], signal: NodeJS.Signals, parent?: TaskProcess): Audience {
   const parts = trees.map((process): Audience => {
-    // An inherited handler is about to be reset, and the signal would then kill the new command.
+    // Between fork and exec, a process still has the handlers of its parent. Exec resets them, and the signal would
+    // then kill the new command.
     if (process.mayBeStarting && process.handles(signal) && parent?.handles(signal) === true)
       return { receivers: [], unreached: [process] }
     if (reloads(process, signal)) return { receivers: [process], unreached: [] }
@@ -116,6 +118,7 @@ function deferralOf(shell: TaskProcess): (later: TaskProcess) => boolean {
   // The children are sorted by age. The foreground command is younger than the last background child, if there is one.
   const from = shell.children.findLastIndex((child) => isInBackground(shell, child)) + 1
   const awaited = new Set(shell.children.slice(from).map(({ pid }) => pid))
+  // The shell still waits if it has started no new child, and one of the awaited children still runs.
   return ({ children }) => children.every(({ pid }) => known.has(pid)) && children.some(({ pid }) => awaited.has(pid))
 }
 

@@ -48,7 +48,8 @@ const scriptOf = ({ pid, words }: TaskProcess): string =>
 function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
   const script = scriptOf(shell)
   const traps = [...script.matchAll(TRAP)]
-  // A shell that does not catch SIGTERM does not catch all signals. So its handler already proves that it has a trap.
+  // `trapOf` is asked only about a signal that the shell catches. Some shells catch every signal, even without a trap
+  // for it. A shell that does not catch SIGTERM is not one of those, so it must have set a trap itself.
   if (!shell.handles('SIGTERM')) return traps
   // A trap in the command line of a child shell, or directly after `(`, is not that of this shell.
   const lines = flatten(shell.children).map(({ words }) => words.join('\n'))
@@ -59,6 +60,7 @@ function ownTraps(shell: TaskProcess): readonly RegExpMatchArray[] {
 
 /** Whether a trap's action, or the function that it names, ends the shell or its programs. */
 function cleansUp(shell: TaskProcess, action: string): boolean {
+  // A single word is taken for the name of a function, except for two built-in commands.
   const isFunction = /^\w+$/.test(action) && !['exit', 'true'].includes(action)
   const definition = isFunction ? new RegExp(`\\b${action}\\s*(?:\\(\\))?\\s*\\{[^]*?[;\\s]\\}`) : null
   // If the script does not contain the function's definition, assume that the function cleans up.
@@ -100,7 +102,7 @@ const hasExitCommand = (action: string): boolean => /(?:^|[;\n])\s*exit\b/.test(
  *
  * - `reload`: The shell has a trap for this signal alone, and keeps running.
  * - `may-end`: The trap has `exit`, or it also handles a signal that asks the shell to end.
- * - `end`: The trap cleans up, or the signal is ignored.
+ * - `end`: The signal cannot cause a reload, because the trap cleans up, or ignores or resets the signal.
  */
 export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may-end' | 'reload' | null {
   const traps = ownTraps(shell).map(toTrap)
@@ -117,6 +119,7 @@ export function trapOf(shell: TaskProcess, signal: NodeJS.Signals): 'end' | 'may
   // An action that may also run at a request to stop does not prove a reload.
   const stopActions = new Set([...actionsFor(traps, STOP_NAMES), ...possibleActions])
   const reloadActions = actions.filter((action) => !stopActions.has(action))
+  // If `actions` is empty, each trap was a clean-up, or has ignored or reset the signal. The result is then `end`.
   if (reloadActions.length === 0) return actions.every((action) => cleansUp(shell, action)) ? 'end' : 'may-end'
   return reloadActions.some(hasExitCommand) ? 'may-end' : 'reload'
 }

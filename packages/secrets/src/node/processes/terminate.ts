@@ -47,14 +47,15 @@ function trackProcess(processes: Processes, pid: number) {
   const startedAt = startOf(processes, pid)
   const stat = (): string => processes.read(pid, 'stat') ?? ''
   const lives = (): boolean => startedAt !== null && startOf(processes, pid) === startedAt
-  const isReadable = showsExitCode(stat())
+  // `showsExitCode` needs a living process, so the permission is checked now.
+  const mayReadExitCode = showsExitCode(stat())
   return {
     lives,
     send: (signal: NodeJS.Signals): void => {
       if (lives()) sendSignal(processes, pid, signal)
     },
     state: (): string | null => (lives() ? parseProcessStat(stat()).state : null),
-    exitCode: (): number | null => (isReadable ? parseExitCode(stat()) : null),
+    exitCode: (): number | null => (mayReadExitCode ? parseExitCode(stat()) : null),
   }
 }
 

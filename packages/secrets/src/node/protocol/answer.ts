@@ -3,6 +3,9 @@
 //
 // A set lists the node's tasks and values, or only their changes since the set that the worker's cursor names. The mark
 // of a list of evictions names its version, so that the next list needs only the new entries.
+//
+// Each answer has a `tag`, which names what the node has been sent. The next poll passes it as `after`, so that the
+// server can wait for a change. `held` is a form of the tag that also has the mark.
 
 import { isBytes } from '@leastwise/base'
 import type { AssignmentSet } from '../../assignments/assignment-set.ts'

@@ -9,7 +9,7 @@ import { hasTasks } from './secrets-state.ts'
 import type { ServerParts } from './server-parts.ts'
 
 export interface DeliveryEvents {
-  /** Whether this poll is a receipt that has had no event yet. The worker must hold the view. */
+  /** Whether this poll is a receipt that has had no event yet. Call it only if the worker holds the view. */
   readonly isNewReceipt: (request: PollRequest, view: NodeView) => boolean
   /** Emits that the values of this view are about to leave, or that they have arrived. */
   readonly report: (request: PollRequest, view: NodeView) => void
@@ -17,7 +17,7 @@ export interface DeliveryEvents {
 }
 
 export function createDeliveryEvents({ stored, emit }: ServerParts): DeliveryEvents {
-  /** The hash that each node has confirmed since its last set. */
+  /** For each node, the hash of the view in its last receipt. The entry is dropped when values are sent again. */
   const confirmedHashes = new Map<string, string>()
   const needsEvents = (view: NodeView): boolean => emit !== undefined && view.secrets.length > 0
 

@@ -40,6 +40,7 @@ export function createViewCache(newestState: () => SecretsState): ViewCache {
     viewFor: (state, request, zone = '') => {
       const { nodeId } = request
       let view = computeView(state, nodeId, zone, viewsByNode.get(nodeId)?.lastView)
+      // The caller may have waited since it read `state`. A task that was withdrawn meanwhile must not be sent.
       if (newestState() !== state) view = withoutWithdrawnTasks(view, newestState())
       // `forget` is called when a node loses its last task. An entry that is added after that would stay for ever.
       if (hasTasks(newestState(), nodeId)) remember(request, view)
@@ -49,7 +50,7 @@ export function createViewCache(newestState: () => SecretsState): ViewCache {
       // This worker takes only complete sets, so it needs no cursor in return.
       if (cursor === undefined) return completeSetOf(state, view)
       const heldView = viewsByNode.get(nodeId)?.heldView
-      // An incremental set must change the cursor.
+      // A worker refuses an incremental set that leaves its cursor unchanged.
       if (heldView?.hash === cursor && cursor !== view.hash) return incrementalSetOf(state, heldView, view)
       return { ...completeSetOf(state, view), resultsIn: view.hash }
     },

@@ -1,15 +1,15 @@
 // Tells file watchers that the files of a task have changed.
 //
 // A set is a directory with one version of all files of a task. An exchange fills another set, and then points the link
-// `..data` to it. That last step is the swap. A watcher can miss it in two ways.
+// `..data` to it. That last step is the swap. A watcher, such as the library chokidar, can miss the swap in two ways:
 //
-// A watch on `..data` stays with the set to which the link pointed when the watch began, which may be a former set by
-// now. And if an exchange reuses that set, the watcher gets its events during the filling, before `..data` leads to the
-// new values. So after the swap, each file of each set gets an event.
+// - A watch on `..data` stays with the set that was current when the watch began. That may be a former set by now.
+// - If an exchange reuses the watched set, the events come during the filling, before `..data` leads to the new values.
 //
-// The files of a former set become links to the current ones. Such a set is `redirected` while it still has its old
-// values, and `free` for reuse once they are gone. `inTurns` works in batches, so each of its steps returns the number
-// of bytes that it has written. chokidar is a widely used library for watching files.
+// So after the swap, `announceSet` gives each file of each set an event. That includes the former sets: the
+// `redirected` ones, which still have their old values, and the `free` ones, which wait for reuse.
+//
+// `inTurns` works in batches, so each of its steps returns the number of bytes that it has written.
 
 import { closeSync, constants, fchmodSync, fstatSync, lutimesSync, openSync, readdirSync, renameSync } from 'node:fs'
 import type { SecretFile } from '../../secret-file.ts'
@@ -23,16 +23,20 @@ import { COMING_FILE, removeIfPresent, type SetWork, whileOpen, whileWritable } 
 export const REMINDER_DELAY_MS = 25
 
 /**
- * Gives a file an event by setting its times. The time of access is 1 ms after the time of modification. Otherwise
- * chokidar would take any later event of the file for a change. If that event came just before the next swap, chokidar
- * would drop the real change as a repetition.
+ * Gives a file an event by setting its times. The time of access is 1 ms after the time of modification.
+ *
+ * Without that gap, chokidar takes any later event of the file for a change. After such a false change just before the
+ * next swap, chokidar would drop the real change as a repetition.
  */
 function touch(path: string): void {
   const now = Date.now()
   lutimesSync(path, new Date(now + 1), new Date(now))
 }
 
-/** Renames a second copy over each current file. The first copy is unlinked, so nothing can overwrite it later. */
+/**
+ * Renames a second copy over each current file, for watchers that ignore a file that is only touched. This has a cost:
+ * the first copy is only unlinked, so a later wipe cannot overwrite its bytes.
+ */
 async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files: readonly SecretFile[]): Promise<void> {
   await whileWritable(directory, sets.owner, async (taskPath) => {
     // The copy is written outside the set, so that a program that lists its secrets finds no temporary file.
@@ -41,7 +45,8 @@ async function rewriteCurrentFiles({ directory, sets, mayGoOn }: SetWork, files:
       await whileWritable(`${taskPath}/${sets.current}`, sets.owner, async (setPath) => {
         await inTurns(files, mayGoOn, (file) => {
           const path = `${setPath}/${file.name}`
-          // The caller owns the value, and may have overwritten its bytes since the exchange.
+          // The caller owns the value, and may have overwritten its bytes since the exchange. So the value is written
+          // again only if it still equals the file.
           if (isInPlace(setPath, file)) {
             writeComingFile(taskPath, taskPath, file)
             touch(copyPath)
@@ -70,7 +75,7 @@ async function touchFiles({ directory, mayGoOn }: SetWork, setName: string): Pro
  * Gives the watchers of each set an event. Call it before the mode of the former set changes: chokidar 6 takes that
  * change for a removal, and misses the events that follow.
  *
- * @param rewritableFiles - The current files, if they may be replaced. Some watchers ignore a file that is only touched.
+ * @param rewritableFiles - The current files, if they may be replaced. With null, they are only touched.
  */
 export async function announceSet(
   work: SetWork,
@@ -87,15 +92,17 @@ export async function announceSet(
 
 /**
  * Gives each current file one more event, for a watcher that throttles. Such a watcher may have reacted to the filling
- * of a reused set, and dropped the events after the swap. Each file gets the mode that it has, so that a watcher that
- * compares times does not reload twice.
+ * of a reused set, and dropped the events after the swap.
+ *
+ * The event comes from a `chmod` to the mode that the file already has. The time of modification stays the same, so a
+ * watcher that compares times does not reload twice.
  */
 export async function remindWatchers({ directory, sets, mayGoOn }: SetWork): Promise<void> {
   const device = deviceAbove(directory)
   await whileOpen(`${directory}/${sets.current}`, async (setPath) => {
-    await inTurns(sets.names, mayGoOn, (name) => {
+    await inTurns(sets.names, mayGoOn, (fileName) => {
       const descriptor = openSync(
-        `${setPath}/${name}`,
+        `${setPath}/${fileName}`,
         constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
       )
       try {

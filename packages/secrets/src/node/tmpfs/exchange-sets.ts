@@ -1,4 +1,4 @@
-// Replaces the files of a task. One rename makes a complete new set current, so a reader never mixes old and new values.
+// Replaces the files of a task. One rename makes a complete new set current, so no reader mixes old and new values.
 //
 // A set is a subdirectory with one version of all files, and the link `..data` points to the current one. A free set is
 // a former one whose values are wiped. `mayGoOn` throws if the work must stop.

@@ -2,12 +2,15 @@
 // This file takes the old values out of a former set. A program may still have that set open, for example as
 // its working directory. So the set stays, and each of its names leads to the current value.
 //
-// The links are symbolic. Replacing a hard link would give a watcher of the current file an event just before the next
-// swap, and chokidar 3 could then drop the real event as a repetition.
+// `freeSet` turns the names into links, and overwrites the old values. The set is then free for reuse. A program that
+// still has an old file open would read zeros, so a caller has two other choices:
+// - It calls `redirectSet` first. That only turns the names into links, and keeps the old values under reserved names
+//   such as `..0`. A later `freeSet` wipes them.
+// - It gives `unlinkOnly` to `freeSet`. Nothing is overwritten, and an open file keeps its value until it is closed.
 //
-// That can take two steps. `redirectSet` turns the names into links, and keeps the old values under reserved names such
-// as `..0`. `freeSet` removes the old values, after which the set is free for reuse. `COMING_LINK` is the temporary
-// name of a new link.
+// The links are symbolic. Replacing a hard link would give a watcher of the current file an event just before the next
+// swap, and chokidar 3 could then drop the real event as a repetition. `COMING_LINK` is the temporary name of a new
+// link.
 
 import { linkSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { inTurns } from './in-turns.ts'
@@ -63,7 +66,7 @@ export async function redirectSet(work: SetWork, formerSet: string): Promise<voi
   await followNames(work, [...sets.redirected, ...sets.free])
 }
 
-/** Unlinks the file of an old value. If the task knows its name, that name becomes a link to the current value. */
+/** Unlinks the file of an old value. A reserved name is removed, and any other becomes a link to the current value. */
 function unlinkValue(setPath: string, name: string): void {
   if (isReservedName(name)) {
     unlinkSync(`${setPath}/${name}`)

@@ -26,12 +26,13 @@ export function prepareRetirement(sets: TaskSets, formerSet: string, newFiles: r
     if (!isAnnounced) {
       // Each exchange stores a new object in `names`, so this shows whether a later exchange has happened.
       const areNewFilesCurrent = sets.names === namesAfterExchange
-      // Some watchers notice only a file that is written again. That unlinks its first copy without overwriting it, so
-      // it is done only for a caller that accepts this.
+      // Some watchers notice only a file that is written again. The first copy of such a file is unlinked, and never
+      // overwritten. So the new files are written again only with `unlinkOnly`, by which the caller accepts that.
       const rewritableFiles = unlinkOnly && areNewFilesCurrent ? newFiles : null
       // A failure of these events must not keep an old value.
       await announceSet(work, formerSet, rewritableFiles).catch(() => undefined)
       isAnnounced = true
+      // This throws if the operation must stop. The `catch` above may have swallowed the same error.
       work.mayGoOn()
     }
     if (keepOpenFiles) {

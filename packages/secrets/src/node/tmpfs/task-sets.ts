@@ -4,6 +4,9 @@
 //   ..data -> ..2      the link to the current set
 //   ..1, ..2           the sets: directories that each have all files
 //
+// An exchange fills another set, and points `..data` to it. The former set is then *redirected*: its files become links
+// to the current files. After its old values are wiped, that set is *free* for a later exchange.
+//
 // A task may own this directory, and replace any path in it. So the worker changes a set only through an open descriptor.
 
 import { closeSync, fchmodSync, symlinkSync, unlinkSync } from 'node:fs'
@@ -35,6 +38,7 @@ export interface TaskSets {
   readonly owner: FileOwner
   /** The names of the current files. Each exchange stores a new object here. */
   names: ReadonlySet<string>
+  /** The name of the set to which `..data` points. */
   current: string
   /**
    * Former sets whose values are wiped. Their files are links to the current files. These directories are reused and
@@ -97,7 +101,7 @@ export async function whileOpen(
   }
 }
 
-/** Like {@link whileOpen}, and makes the read-only directory writable meanwhile. */
+/** Like {@link whileOpen}, and makes the read-only directory writable meanwhile. On success, `owner` owns it. */
 export async function whileWritable(
   path: string,
   owner: FileOwner,

@@ -52,7 +52,7 @@ function openAnyway(path: string, flags: number, mode: 0o600 | 0o700): number {
  * truncated to the maximum size of a secret, and a file with holes is truncated to nothing.
  *
  * @param options - `device` is the device on which the file must be. `removeName` unlinks or replaces the file's name.
- *   It is called after the file is opened, and before it is overwritten.
+ *   It is called between the opening and the overwriting, so that no later reader of that name gets zeros.
  */
 export function overwrite(
   path: string,
@@ -132,7 +132,8 @@ function wipeDirectory(path: string): void {
 }
 
 /**
- * Wipes every entry of a directory, and continues after errors. Returns the number of wiped entries, and the errors.
+ * Empties the parent of the tasks' directories, and continues after errors. It wipes each directory, and only unlinks
+ * any other entry. Returns the number of removed entries, and the errors.
  */
 export function sweep(anchor: string): { readonly swept: number; readonly faults: readonly unknown[] } {
   const leftovers = readdirSync(anchor, { withFileTypes: true })

@@ -74,7 +74,8 @@ export function renameDirectory(from: string, to: string): void {
 /**
  * Creates one secret file. It sets the owner and mode before it writes the value.
  *
- * @param finalPath - The file is moved there between those two steps.
+ * @param finalPath - The file is moved there when it has its owner and mode, and is still empty. So a task never sees
+ *   the file with another owner, and the value is never outside the task's directory.
  */
 export function writeSecretFile(
   directory: string,
@@ -100,7 +101,11 @@ export function writeSecretFile(
   }
 }
 
-/** Creates secret files in a directory, and yields to the event loop between batches. */
+/**
+ * Creates secret files in a directory, and yields to the event loop between batches.
+ *
+ * @param mayGoOn - Is called after each pause, and throws to stop the work.
+ */
 export async function writeFiles(directory: string, files: readonly SecretFile[], mayGoOn: () => void): Promise<void> {
   await inTurns(files, mayGoOn, (file) => {
     writeSecretFile(directory, file)

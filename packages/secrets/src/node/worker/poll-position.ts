@@ -5,7 +5,11 @@
 //   tasks, values and evictions. The server waits for another version. An empty `after` gets a set at once.
 // - `cursor` decides what a set has: the changes since the set that it names. An empty `cursor` gets a complete set.
 //
-// A response may offer `held` in place of `tag`. With it, the next list of evictions has only the new entries.
+// A response also has a list of evictions. Beside `tag`, it may offer `held`, which is the tag plus a mark from which
+// the server can continue that list. The worker repeats one of the two as `after`, and so chooses its next list:
+//
+// - `tag` gets the whole list.
+// - `held` can get only the later entries. The worker sends it only if it has accepted the list.
 
 import { type Clock, readMonotonic } from '@leastwise/base'
 import type { Answer } from '../protocol/answer.ts'
@@ -33,8 +37,11 @@ export interface PollPosition {
 
 /** @param countEvictedServers - Without it, the worker cannot notice a server's eviction, so each set is complete. */
 export function createPollPosition(clock: Clock, countEvictedServers: (() => number) | undefined): PollPosition {
+  // The `tag` or `held` that the next poll repeats.
   let after = ''
+  // The last plain `tag`. It shows whether a response has news, and replaces `held` if the whole list is needed.
   let lastTag = ''
+  // The count at the last `beginPoll`.
   let evictedServerCount = 0
   let needsCompleteSet = true
   let lastCompleteSetAt = 0
@@ -45,6 +52,7 @@ export function createPollPosition(clock: Clock, countEvictedServers: (() => num
     hasLostServer,
     beginPoll: (heldCursor) => {
       // The age counts up to the last set, and not up to now. So a worker that gets no changes fetches nothing again.
+      // The difference can be negative, because a clock without a monotonic time may be set back.
       const isCompleteSetOld = Math.abs(lastSetAt - lastCompleteSetAt) >= MAX_INCREMENTS_MS
       // An evicted server may have sent forged tasks with the true tag. An honest server would then see no reason to
       // answer, so the worker forgets its tag.
@@ -54,6 +62,7 @@ export function createPollPosition(clock: Clock, countEvictedServers: (() => num
       }
       evictedServerCount = countEvictedServers?.() ?? 0
       if (after.length > MAX_TAG_LENGTH) after = ''
+      // A worker without a tag has just started, or has dropped the tag above. In both cases it starts afresh.
       if (after === '' || countEvictedServers === undefined) needsCompleteSet = true
       return { after, cursor: needsCompleteSet ? '' : heldCursor }
     },
@@ -68,8 +77,9 @@ export function createPollPosition(clock: Clock, countEvictedServers: (() => num
     },
     advance: ({ tag, held }, continuesList) => {
       const hasChanged = tag !== null && tag !== lastTag
-      // A CA that does not know the node sends no tag. The worker then keeps its position.
+      // A CA that does not know the node sends no tag. The worker then keeps its last tag.
       lastTag = tag ?? lastTag
+      // The plain tag asks for the whole list. If the list may continue and no tag has come, `after` stays as it is.
       if (!continuesList) after = lastTag
       else if (tag !== null) after = held ?? tag
       return hasChanged

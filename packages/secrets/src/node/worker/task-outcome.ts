@@ -8,16 +8,17 @@ export type Outcome = number | null | 'blocked'
 
 /** Derives the outcome of one task from what happens in it. */
 export interface OutcomeRecord {
-  /** The test of this machine's isolation has failed. */
+  /** The probe, which is the test of this machine's isolation, has failed. */
   readonly probeFailed: (error: unknown) => void
   readonly startFailed: (error: unknown) => void
   readonly started: () => void
+  /** `program` only identifies the process, so that `setupFailed` can withdraw its exit code. */
   readonly exited: (code: number | null, program?: object) => void
   /** A started process has failed before it became the program. So its exit code is that of a wrapper. */
   readonly setupFailed: (program: object) => void
   /** A program has died of a stop signal that did not come from this process. Call it before `exited`. */
   readonly interrupted: () => void
-  /** `run` has returned a process of its own. That makes up for a program that the machine could not isolate. */
+  /** `run` has returned a process of its own. A failed probe alone then no longer makes the task fail. */
   readonly adopted: () => void
   readonly runFailed: (error: unknown) => void
   readonly read: () => Outcome
@@ -37,8 +38,8 @@ function chainOf(error: unknown): readonly unknown[] {
 }
 
 export function createOutcomeRecord(): OutcomeRecord {
-  // The errors of the probe, which is the test of this machine's isolation. They are recognized as objects and not by
-  // their code, because a wrong request has the code `ISOLATION_UNAVAILABLE` too.
+  // The errors of the probe are recognized as objects and not by their code, because a wrong request has the code
+  // `ISOLATION_UNAVAILABLE` too.
   const probeErrors = new Set<unknown>()
   let startCount = 0
   let failedSetupCount = 0

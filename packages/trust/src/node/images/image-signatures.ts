@@ -30,7 +30,9 @@ function keysOf(rules: readonly Rule[], now: number): readonly ImageKey[] {
 async function resolve(registry: ImageRegistry, { tag, sha256 }: ImageReference) {
   const tagged = tag === null ? null : await registry.manifest(tag)
   const found = tagged === null ? null : digestOf(tagged).slice('sha256:'.length)
+  // The tag counts if the reference has no digest, or the same digest as the tag.
   if (tag !== null && found !== null && found === (sha256 ?? found)) return { sha256: found, tag }
+  // Otherwise only the reference's digest can name the image, and the registry must have its manifest.
   return sha256 === null || (await registry.manifest(`sha256:${sha256}`)) === null ? null : { sha256 }
 }
 
@@ -98,6 +100,7 @@ export async function imageSignatures(
   const askNotary = async (server: string | undefined): Promise<NotarySigned | null> => {
     if (server === undefined) return null
     const url = new URL(`${server.replace(/\/$/, '')}/v2/${name}/_trust/tuf/`)
+    // With `false`, a Notary server gets only credentials that name its host.
     const own = credentialsFor(url.host, credentials, false)
     const source = httpSourceThrough(sendWithDockerCertificates(url.host), url, {
       signal,

@@ -1,7 +1,7 @@
 // Verifies the signatures of Docker Content Trust, which a Notary server keeps for each tag of an image.
 //
 // A collection is the signed metadata of one image name. Each of its roles signs a list of targets: tags with their
-// digests.
+// digests. Several roles may sign the same tag, even with different digests.
 
 import { systemDigest } from '@leastwise/identity/node/internal'
 import { isOfCollection } from '../../admit/image-candidates.ts'
@@ -51,32 +51,38 @@ export async function findNotarySigners(
 ): Promise<NotarySigned | null> {
   const rootBytes = await source.fetch(dialect.fileName('root', null), MAX_ROOT_BYTES)
   if (rootBytes === null) return null
-  // The server's own root is taken as it is. Only the signatures of the policy's keys, checked below, count.
+  // The server's root is not trusted by itself. `verifyFiles` only proves that the other files belong to that root, and
+  // have not expired. The trust comes from the signatures of the policy's keys, which are checked below.
   const { root } = readPinnedRoot(rootBytes, dialect)
   const verified = await verifyFiles({
     ...{ dialect, digest: systemDigest, root, rootBytes, now },
+    // No versions are remembered from an earlier call.
     versions: new Map(),
     fetch: async (role, _, maxBytes) => await source.fetch(dialect.fileName(role, null), maxBytes),
   })
   const repository = { ...verified.repository, checked: now }
-  const lists = new Map([...rolesBelow(repository.targets)].map(({ name, metadata }) => [name, metadata]))
-  // One root key often signs the collections of many images.
+  const listsByRole = new Map([...rolesBelow(repository.targets)].map(({ name, metadata }) => [name, metadata]))
+
+  // An owner is a key of the policy that has signed the root. One key often signs the roots of many images, so the root
+  // must also name this image.
   const owners = isOfCollection(root.collection, image.name) ? keys.filter((key) => hasSigned(key, root)) : []
   // Notary signs tags. For a reference with only a digest, each tag with that digest is tried.
   const tags = image.tag === null ? (signedWorkOf(repository).byDigest.get(image.sha256 ?? '') ?? []) : [image.tag]
   for (const tag of tags) {
-    const found = findTarget(repository, tag, now)
-    const released = found.find(({ role }) => RELEASING.has(role))
-    /** Whether the key has signed this target: as the owner of the collection, or as a signer of the role's list. */
+    // There is one target for each role that has signed the tag, in the order of the roles' priority.
+    const targets = findTarget(repository, tag, now)
+    const pulledTarget = targets.find(({ role }) => RELEASING.has(role))
+    /** An owner vouches for the target that Docker pulls. Any key vouches for a target in a list that it has signed. */
     const vouches = (key: ImageKey, target: SignedTarget): boolean => {
-      const list = lists.get(target.role)
-      return (target === released && owners.includes(key)) || (list !== undefined && hasSigned(key, list))
+      const list = listsByRole.get(target.role)
+      return (target === pulledTarget && owners.includes(key)) || (list !== undefined && hasSigned(key, list))
     }
-    const sha256 = found.find((target) => keys.some((key) => vouches(key, target)))?.sha256
+    // The first target for which a key vouches decides the digest.
+    const sha256 = targets.find((target) => keys.some((key) => vouches(key, target)))?.sha256
     // If the reference names a digest, the signed one must equal it.
     if (sha256 === undefined || sha256 !== (image.sha256 ?? sha256)) continue
-    const agreeing = found.filter((target) => target.sha256 === sha256)
-    return { tag, sha256, keys: keys.filter((key) => agreeing.some((target) => vouches(key, target))) }
+    const targetsWithDigest = targets.filter((target) => target.sha256 === sha256)
+    return { tag, sha256, keys: keys.filter((key) => targetsWithDigest.some((target) => vouches(key, target))) }
   }
   return null
 }

@@ -86,6 +86,7 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
    */
   const request = async (place: string): Promise<Answer> => {
     const plain = ask(place)
+    // A request that fails without an answer counts as the status 400.
     const needsTls = mayUseTls && ((await plain.catch(() => null))?.status ?? 400) === 400
     mayUseTls = false
     if (!needsTls) return await plain
@@ -109,7 +110,7 @@ export function registryOf(name: string, credentials: Credentials | undefined, s
   const get = async (kind: string, reference: string): Promise<Uint8Array<ArrayBuffer> | null> => {
     const answer = await request(`${kind}/${reference}`)
     const bytes = read(answer, answer.status === 404)
-    // A tag has no colon. Content that was requested by its digest must match that digest.
+    // A tag has no colon, and so no `hex`. Content that was requested by its digest must match that digest.
     const [algorithm, hex] = reference.split(':')
     return bytes === null || hex === undefined || digestOf(bytes, algorithm) === reference ? bytes : null
   }

@@ -1,4 +1,4 @@
-// The text form of a reader key, with which a node opens the sealed secrets of its zone.
+// Formats and parses a reader key. With the parsed key, a node verifies and decrypts the sealed secrets of its zone.
 //
 // Each value is encrypted with age for the key of its zone. The signed metadata has a copy of that zone key for each
 // reader, encrypted for the reader's key. In age, an identity is a private key, and a recipient is a public key.
@@ -81,6 +81,7 @@ export async function openReaderKey(file: string | Uint8Array): Promise<ReaderKe
     },
     verify: (repository, name, file, now) => {
       checkInstant(repository, now)
+      // `copy` is the zone key, encrypted for this reader.
       const { key: copy } = findOwnCopy(repository)
       const secret = findSecret(repository.targets.metadata, zone, name)
       if (secret === null)

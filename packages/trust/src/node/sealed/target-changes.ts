@@ -1,4 +1,9 @@
-// Builds the signed entries, called targets, that describe a zone and its sealed values.
+// Builds the signed entries, called targets, that describe a zone and its sealed values. It also finds the target
+// of a zone in a publication.
+//
+// A sealed value is a secret that is encrypted to the key of a zone. The zone's target holds an encrypted copy of that
+// key for each reader. A secret has up to three files: `current`, `next` during a rotation, and `former` for a
+// rollback.
 //
 // Each target has a length, a digest, and our own fields in `custom`. A secret has those of its current file. A zone
 // has no file, so `factsOf` computes them from its `custom`.

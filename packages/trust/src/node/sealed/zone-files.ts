@@ -37,7 +37,10 @@ export interface ZoneFiles {
 
 const MAX_KEY_FILE_BYTES = 64 * 1024
 
-/** The file endings of a secret's values. In this order, each file is copied before another one replaces it. */
+/**
+ * The file endings of a secret's values. A value can move from `current` to `former`, or from `next` to
+ * `current`. In this order, each file is copied before another one replaces it.
+ */
 const ENDINGS = [
   ['former', '.age.former'],
   ['current', '.age'],
@@ -126,6 +129,7 @@ export function openZoneFiles(directory: string, zone: string, wrapper: KeyWrapp
       await saveRescueCopy(join(sealed, `${zone}.age`), new TextEncoder().encode(rescue.key))
       const settled = new Set<string>()
       for (const [name, secret] of secrets) if (await settleSecret(name, secret)) settled.add(name)
+      // This removes the leftovers of the settled secrets. Any other file gives the name '', which no secret has.
       for (const file of await readdir(values)) {
         const [, unpublished, interrupted = ''] = LEFTOVER_FILE.exec(file) ?? []
         if (settled.has(unpublished ?? interrupted)) await rm(join(values, file), { force: true })

@@ -4,6 +4,10 @@
 // In age, an identity is a private key, and a recipient is a public key. The rescue key is a spare key of the
 // operators, which also gets a copy. A secret with `sealedFor` is lost: its values are still sealed for that former
 // zone key.
+//
+// A secret has up to three values: `current`, `next` during a rotation, and `former` for a rollback.
+//
+// The second argument of `publish` names one secret. It is `undefined` here, so all files of the zone may change.
 
 import { checkOptions, formatHex } from '@leastwise/base'
 import { systemDigest } from '@leastwise/identity/node/internal'
@@ -101,6 +105,7 @@ export function createZoneKeyCalls(
   publish: PublishChanges,
   saveWhenSigned: (save: () => Promise<void>) => void,
 ): Pick<Sealer, 'addReader' | 'createZone' | 'removeReader'> {
+  /** Returns the last argument of `replaceZoneKey`. The new key is saved only when its change has been signed. */
   const forNewKey = (files: ZoneFiles): Parameters<typeof replaceZoneKey>[3] => ({
     files,
     onNewKey: (key) => {
@@ -111,6 +116,9 @@ export function createZoneKeyCalls(
   })
 
   return {
+    // - A new zone gets its first key.
+    // - With the same rescue key, nothing changes, unless `newKey` asks for a new zone key.
+    // - Another rescue key needs `replace`. The zone then gets a new key, because the former rescue key has a copy.
     createZone: async (options) => {
       const types = {
         zone: 'a string',
@@ -125,6 +133,7 @@ export function createZoneKeyCalls(
         TYPES,
       )
       const { zone, newKey = false } = options
+      // Only with `newKey` may the rescue key be left out. The zone then keeps its present one.
       const given = options.rescue?.trim()
       if (given !== undefined && !(await isRecipient(given)))
         throw new TrustError('KEY_INVALID', 'the rescue key is not a public key of age; give what age-keygen -y prints')
@@ -146,6 +155,7 @@ export function createZoneKeyCalls(
     addReader: async (options) => {
       const { zone, name } = checkNamed('addReader', options, {})
       const key = await createAgeKey()
+      /** The SHA-256 of the operators' `root.json`. The reader key includes it, so its node knows whom to trust. */
       let root = ''
       await publish(zone, undefined, async (published, files) => {
         const signed = requireZone(published, zone)

@@ -150,6 +150,7 @@ function withMembership(state: CaState, event: MembershipEvent, at: number): CaS
   )
   const nextState = { ...state, members: membership.evolve(state.members, event) }
   if (withdrawals.length === 0) return nextState
+  // `addBeyondLimit` returns the events that add the withdrawals to the book, even if the book is full.
   return addBeyondLimit(nextState.book, withdrawals).reduce(evolveCa, nextState)
 }
 
@@ -200,6 +201,7 @@ export function evolveCa(state: CaState, event: CaEvent): CaState {
       return { ...state, members: membership.evolve(state.members, event) }
     case 'evictions-added':
     case 'ended-forgotten': {
+      // Both events change the book. `ended-forgotten` removes the evictions that have ended.
       const keptBook = event.dropsNeedless === true ? withoutEvictions(state.book, isNeedless) : state.book
       return { ...state, book: evictionBook.evolve(keptBook, event), listNumber: state.listNumber + 1 }
     }
@@ -255,7 +257,7 @@ export function* snapshotOfCa(state: CaState): Generator<CaEvent, void, void> {
   yield { type: 'counters-raised', past: storedTime, lead, listNumber, crlNumber, exposedUntil }
 }
 
-/** Returns the latest time that a state of release 0.4 has recorded. */
+/** Returns when the newest certificate was issued, or the root began. A state of release 0.4 has no `storedTime`. */
 export const latestRecordedTime = (state: CaState): number =>
   listNodes(state.members).reduce(
     (latest, { certificates }) => Math.max(latest, certificates.at(-1)?.at ?? 0),

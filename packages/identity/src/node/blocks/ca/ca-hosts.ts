@@ -40,7 +40,8 @@ export interface HostSigning extends Pick<OpenCa, 'signHost'> {
 /** Refuses an evicted node, a certificate with a former role, and one that the thief of a root may have made. */
 function checkRequester(state: CaState, requester: Requester, csr: Csr, times: CaTimes): void {
   const { role } = knownNode(state.members, requester.nodeId)
-  // Only a peer has a serial number. The identity of this process needs no proof.
+  // While the key of a root has leaked, a peer must prove that its certificate is no forgery. Only a peer has a serial
+  // number. The identity of this process needs no proof.
   if ('serial' in requester) checkExposedPeer(state, requester, csr, times)
   // The TLS layer admits a certificate that a change of role has withdrawn, so that its node can renew. So the role is
   // compared here.
@@ -110,6 +111,7 @@ export function createHostSigning(
       return await sign(await log.sync(), csr, { hosts, lifetimeMs })
     },
     signHostOf: async (givenCsr, requester) => {
+      // The option `rsa` is not passed, so a node's request cannot have an RSA key.
       const csr = await parseRequest(givenCsr, {})
       const state = await log.sync()
       const times = log.times()

@@ -105,7 +105,7 @@ export function planCertificate(state: CaState, wanted: WantedCertificate, times
       'NODE_EXISTS',
       'the grant names another zone than the node has, and a node keeps its zone; leave zone out, or let the machine join as a new node',
     )
-  // After a call of `setRole`, the epoch is above 0, and the stored role replaces that of the grant.
+  // The grant must name the node's role, unless `setRole` has raised the epoch above 0. The stored role then wins.
   if (node.roleEpoch === 0 && node.role !== role)
     throw new IdentityError(
       'NODE_EXISTS',

@@ -96,6 +96,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
     const validUntil = issuedAt + EVICTION_LIST_LIFETIME_MS
     // In the signed format, the base 0 marks a whole list.
     const head = { clusterId, sequence: state.listNumber, base: base?.number ?? 0, issuedAt, validUntil }
+    // The entries hold the evictions, and also the roots if the base lacks them.
     const entries = history.entries(base)
     const signer = await signers.signerFor(state, now)
     return Buffer.from(await signList(head, entries, signer)).toString('base64')
@@ -125,6 +126,7 @@ export function createCaPublisher(log: CaLog, issuers: Issuers): CaPublisher {
     since: async (heldMark) => await (signers.isRemote() ? keptLists.since(heldMark) : listSince(heldMark)),
     isFresh: (mark) => {
       const { now } = log.times()
+      // A mark has the hour in which its list was signed. `since` would reuse the recent lists, or sign a new one now.
       const signedAt = recentLists !== null && isReusable(recentLists, now) ? recentLists.at : now
       return isSignedSince(mark, signedAt)
     },

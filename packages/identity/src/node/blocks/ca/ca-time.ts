@@ -37,6 +37,7 @@ export function createCaTimes(clock: Clock, readState: () => CaState): () => CaT
     const provenTime = wasTakenBack ? storedTime : Math.max(storedTime, timeByUptime)
     // This is the clock's time, unless that is twelve hours or more ahead of the proven time.
     const trustedTime = chooseTrustedTime(provenTime, now)
+    // A clock that was set back lowers the trusted time, but must not lower the proven time of the next reading.
     lastReading = { time: Math.max(trustedTime, provenTime), uptime }
     return { now, trustedTime: Math.floor(trustedTime) }
   }
@@ -81,8 +82,8 @@ export function decideShorterLead({ lead }: CaState, { now, trustedTime }: CaTim
 }
 
 /**
- * Takes back a stored time that a wrong clock has left, before a certificate is issued. A snapshot would else drop the
- * node as expired, and with it its role.
+ * Lowers a stored time that is far ahead of the clock, before a certificate is issued. A wrong clock has left that
+ * time. A snapshot drops the nodes that have long expired by the stored time, so it could lose this node and its role.
  */
 export const decideEarlierTime = ({ storedTime }: CaState, { now, trustedTime }: CaTimes): readonly CaEvent[] =>
   storedTime - now > EVICTION_MARGIN_MS / 2 ? [{ type: 'counters-raised', past: trustedTime }] : []

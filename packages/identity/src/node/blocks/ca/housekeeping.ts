@@ -2,7 +2,8 @@
 // root rotation that waits for nobody.
 //
 // The book is the CA's record of the evictions that its lists still name. The lead is the amount by which the clock is
-// ahead of the trusted time. A stored lead is shortened here as soon as the clock is set back.
+// ahead of the trusted time. A stored lead is shortened here as soon as the clock is set back, because new entries of
+// the book then have that earlier time.
 
 import { evictionBook, evictionsIn, MAX_EVICTIONS } from '../../../eviction/eviction-book.ts'
 import { type CaEvent, type CaState, type CaTimes, evolveCa, isNeedless } from './ca-events.ts'
@@ -25,6 +26,7 @@ function createCleanup(): Decide {
   return ({ book }, { trustedTime }) => {
     sizeAtLastSearch = Math.min(sizeAtLastSearch, book.size)
     if (book.size < sizeAtLastSearch + CLEANUP_STEP) return []
+    // The event `ended-forgotten` drops the expired entries. With `dropsNeedless`, it drops the needless ones too.
     for (const eviction of evictionsIn(book))
       if (isNeedless(eviction)) return [{ type: 'ended-forgotten', now: trustedTime, dropsNeedless: true }]
     sizeAtLastSearch = book.size

@@ -105,7 +105,7 @@ export function keepLists(
     if (list === undefined) return undefined
     const ageMs = now - list.at
     if (ageMs < 0 || ageMs >= MAX_AGE_MS) return undefined
-    // This is the step at which the kept list was signed. No entry may have been added after it.
+    // The list's own mark names the step at which it was signed, and not its `base`. No entry may follow that step.
     const step = history.baseOf(list.mark, now)
     const lacksNothing = step !== undefined && history.entries(step).length === 0
     return lacksNothing ? list : undefined
@@ -128,7 +128,8 @@ export function keepLists(
     if (requestNumber < (listsByBase.get(base)?.requestNumber ?? 0)) return list
     if (listsByBase.size >= MAX_REUSED) dropContinuations()
     listsByBase.set(base, { ...list, at, requestNumber })
-    // A machine that restarts during an outage needs the whole list.
+    // A machine that restarts during an outage needs the whole list. So a continuation also has the whole list signed
+    // in the background, unless this hour has one. `listOfThisHour` without a base looks for the whole list.
     if (base !== undefined && listOfThisHour() === undefined) signAndKeep(NO_MARK).catch(() => undefined)
     return list
   }

@@ -18,7 +18,7 @@ interface RequestOptions {
   readonly rsa?: boolean | undefined
 }
 
-/** The options of each CA that has warned of host names. */
+/** Each CA warns of host names only once. Its object of options stands for the CA in this set. */
 const warnedOptions = new WeakSet<RequestOptions>()
 
 /**
@@ -72,7 +72,8 @@ export async function parseRequestWith(csr: X509Input | Csr, readRsa: typeof loa
     parsedRequests.add(request)
     return request
   } catch (error) {
-    // The library accepts BER and trailing bytes. So it gets no request that the strict parser has found malformed.
+    // The strict parser refuses an RSA key as unsupported, so such a request goes on to the library. The library
+    // accepts BER and trailing bytes. So it gets no request that the strict parser has found malformed.
     if (!(error instanceof IdentityError && error.code === 'CSR_KEY_UNSUPPORTED')) throw error
     const der = readDocument(pem, CSR_DOCUMENT)
     if (!Buffer.from(der).includes(PKCS1)) throw error

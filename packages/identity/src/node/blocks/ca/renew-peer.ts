@@ -118,6 +118,7 @@ function checkProven(state: CaState, nodeId: string, { isProven, verdict }: Find
 
 /** While a root is exposed, other requests of a peer need the same proof as its renewal. */
 export function checkExposedPeer(state: CaState, peer: Peer, csr: Csr, times: CaTimes): void {
+  // The old root is distrusted during the rotation that replaces it, and for a day afterwards.
   if (!distrustsOldRoot(state, times)) return
   const findings = compareWithRecord(state, peer, csr, times)
   checkProven(state, peer.nodeId, findings, times)

@@ -1,5 +1,5 @@
-// Implements `ca.rotateRoot`. It makes or imports a new root, has the current root cross-sign it, and stores the start of
-// the rotation. `ca-rotation.ts` has the later steps. A repeated call for the same root changes nothing.
+// Implements `ca.rotateRoot`. It makes or imports a new root, has the current root cross-sign it, and stores the start
+// of the rotation. `ca-rotation.ts` has the later steps. A repeated call for the same root changes nothing.
 //
 // The option `exposed` says that the key of the current root has leaked.
 
@@ -48,13 +48,15 @@ function compareWithState(
     )
 
   const wantsCurrentRoot = wantedRoot === authorityOf(state).roots[0].certificate
+  // A key in PEM or DER should be stored. A call for the current root stores nothing, so that key would be ignored.
   if (wantsCurrentRoot && lacksStoredKey(state) && isKeyFile(givenRotation.key))
     throw new IdentityError(
       'ROTATION_TARGET_UNFIT',
       'root is the current root; give another root, or pass key to openCa',
     )
-  // Only the retry of an exposed rotation that has ended may name the current root. Without `exposedUntil`, there was
-  // no such rotation, and this check always throws, because the key of the current root is in use.
+  // A leaked root cannot replace itself. So `exposed` with the current root is allowed only as the repetition of a call
+  // whose rotation has ended. The end of an exposed rotation sets `exposedUntil`. Without it, the call is refused:
+  // `checkUnusedKey` always throws for the current root.
   if (exposed && wantsCurrentRoot && state.exposedUntil === undefined) checkUnusedKey(state, wantedRoot)
   // A program may repeat that call at each start, so a later leak of this root can only get a warning.
   if (exposed && wantsCurrentRoot)
@@ -91,11 +93,13 @@ export async function rotateRoot(
 
   // Step 1: make or import the new root.
   const { now, trustedTime } = log.times()
-  // A new root is backdated by a week, because the trusted time may be ahead. So it also expires a week earlier.
+  // The trusted time follows small jumps of the clock, so it may be ahead. A root that is made here must still be valid
+  // at once. So it is backdated by the margin for wrong clocks, which is a week. It also expires a week earlier.
   const backdatedTime = trustedTime - EVICTION_MARGIN_MS
   // The options of `openCa` name the old root and key. Only the others, such as `external`, apply to the new root.
   const { root: _root, key: _key, ...providers } = caOptions
   const newRootTerms = {
+    // A root that is made here is valid from this time. An imported root is only checked at this time.
     now: wantedRoot === null ? backdatedTime : now,
     lifetimeMs: issuers.lifetimeMs,
     // The first root counts as number 1, so the first rotation makes number 2.
@@ -103,6 +107,7 @@ export async function rotateRoot(
   }
   const { signer, ...root } = await prepareRoot({ ...providers, ...givenRotation }, newRootTerms)
   if (exposed) checkUnusedKey(state, root.certificate)
+  // Without a signer, an external CA has the key. A trial signature finds a wrong setting before anything is stored.
   if (signer === null) await tryExternalCa(caOptions, root.certificate, issuers.lifetimeMs, now)
 
   // Step 2: cross-sign it, so that a machine that trusts only the current root accepts its certificates.
@@ -131,7 +136,8 @@ export async function rotateRoot(
       ...(exposed ? [markExposed(startedAt)] : []),
     ]
   })
-  // If another process has started a rotation first, the call begins again, and is compared with that rotation.
+  // Another process may have started a rotation first. That is enough, unless this call wants another root or has
+  // `exposed`. In those two cases, the call begins again, so that `compareWithState` judges the other rotation.
   const hasOtherTarget = wantedRoot !== null && stateAfter.roots.every(({ certificate }) => certificate !== wantedRoot)
   if (hasOtherTarget || (!hasStarted && exposed)) return await rotateRoot(log, issuers, caOptions, givenRotation)
   return hasStarted

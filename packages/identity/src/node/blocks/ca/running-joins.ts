@@ -62,9 +62,11 @@ async function syncFirstOpen(blocks: readonly OpenTokens[]): Promise<OpenTokens 
  * on. Such a host may also open the tokens for each request, so any of the blocks may close during the join.
  */
 async function checksAfterHostRedeem(blocks: readonly OpenTokens[], tokenId: string): Promise<TokenChecks> {
-  // With a revoked token, the machine cannot repeat this join. So a failed read of the store must not fail it.
+  // The token is checked before the store is read, because that read can fail. With a revoked token, the machine could
+  // not repeat the failed join.
   if (blocks[0]?.isRevoked(tokenId) === true) return NO_CHECKS
   const firstTokens = await syncFirstOpen(blocks)
+  // The host may have revoked the token through another block, which only the store shows.
   if (firstTokens === null || firstTokens.isRevoked(tokenId)) return NO_CHECKS
   let tokens = firstTokens
   return {

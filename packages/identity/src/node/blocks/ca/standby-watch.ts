@@ -1,28 +1,31 @@
-// Notices a store that can be read, but refuses writes. It may be a standby that gets no more records, and so lacks
-// evictions. The state then counts as current only until the first failed write, and the server refuses all peers a day
-// later. A new record of any process ends that suspicion.
+// Notices a store that can be read, but refuses writes. Such a store may be a standby: a replica that gets no more
+// records, and so lacks later evictions.
+//
+// After a failed write, the CA's state therefore counts as stale, and `currentUntil` says since when. The server trusts
+// a stale state as long as an eviction list lasts, which is one day. After that day, it refuses all peers.
+// A new record of any process proves that the store is alive, and makes the state current again.
 
 import type { Clock } from '@leastwise/base'
 import { type CaState, latestRecordedTime } from './ca-events.ts'
 import { STORE_TIME_EVERY_MS } from './ca-time.ts'
 
 export interface StandbyWatch {
-  /** Returns since when the state would be stale, if a write failed now. */
+  /** Returns the time from which the state would count as stale if a write failed now. It may be in the past. */
   readonly staleSince: () => number
   readonly noteFailedWrite: () => void
-  /** Call it when the store has proven to be the primary. */
+  /** Forgets the failed write. Call it when the store has proven to be the primary. */
   readonly clear: () => void
-  /** Whether a write has failed since the last `clear`. */
+  /** Whether a write has failed since the last `clear`. The caller then retries, even if a new record has arrived. */
   readonly isStuck: () => boolean
   /** Returns the time until which the state was current, or `Infinity` if nothing speaks against it. */
   readonly currentUntil: () => number
 }
 
-/** Returns when a running CA would have added a record to this state. */
+/** Returns when the next record was due: one interval after the latest time that this state mentions. */
 function nextRecordDue(state: CaState): number {
   // A running CA stores its time regularly: the trusted time, and the lead of its clock over that.
   const storedClockTime = state.storedTime + (state.lead?.ms ?? 0)
-  // Each start raises `listNumber` to its time.
+  // `listNumber` also serves as a time, because each start of the CA raises it to the clock's time in milliseconds.
   return Math.max(storedClockTime, state.listNumber, latestRecordedTime(state)) + STORE_TIME_EVERY_MS
 }
 
@@ -34,7 +37,8 @@ export function watchForStandby(clock: Pick<Clock, 'now'>, readState: () => CaSt
   const staleSince = (): number => {
     // A record has arrived since the start, so the store was alive in this run.
     if (!stateAtStart.has(readState())) return clock.now()
-    // A restart must not give a stale standby another day.
+    // No record has arrived in this run, so the store may have been stale before the start. The time then counts from
+    // the first missing record. Otherwise each restart would give a stale standby another day.
     return Math.min(clock.now(), nextRecordDue(readState()))
   }
   return {

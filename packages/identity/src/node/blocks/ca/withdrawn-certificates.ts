@@ -6,6 +6,9 @@
 //
 // `evolveCa` revokes such certificates too, when it applies a stored event. But it cannot refuse an event when the list
 // of evictions is full, and it has no clock. So these decisions run first, before the event is stored.
+//
+// `now` is the clock, which may be ahead. `trustedTime` has certainly passed. `storedTime` is the last trusted time
+// that was stored, and `evolveCa` judges an expiry by it.
 
 import { IdentityError } from '../../../errors.ts'
 import type { EvictionReason } from '../../../eviction/eviction.ts'
@@ -17,7 +20,7 @@ import { nodeOf } from '../../../membership/membership-state.ts'
 import type { LiveCertificate, NodeRecord } from '../../../membership/node-record.ts'
 import type { CaEvent, CaState, CaTimes } from './ca-events.ts'
 
-/** The last sixteenth of the list stays free for `evict` and `setRole`. */
+/** The eviction list has room for 2 ** 20 entries. Its last sixteenth stays free for `evict` and `setRole`. */
 // Limit (Members): evictions at which no renewal may replace a valid certificate | $ | `EVICTIONS_FULL`
 const MAX_BEFORE_RENEWAL: number = 15 * 2 ** 16
 
@@ -26,7 +29,7 @@ const OLDEST = 0
 
 /**
  * Returns the events that revoke certificates. This includes those that have just expired, because the clock may be
- * some hours ahead.
+ * some hours ahead. A certificate is skipped only if it has expired more than a week before the trusted time.
  *
  * @throws IdentityError `EVICTIONS_FULL`
  */
@@ -58,13 +61,18 @@ function dropOutlived(node: NodeRecord, now: number): CaEvent {
 /**
  * Returns the events that make room for a further certificate in the record of a node.
  *
+ * The clock may have jumped, so `lifetimesPassed` measures the age of the oldest certificate by the node's renewals:
+ *
+ * - Below one lifetime, the certificate may still be valid. It is revoked here, or the renewal is refused.
+ * - From one to two lifetimes, no event is returned. `evolveCa` revokes it, unless it has expired by the stored time.
+ * - Above two lifetimes, it is "outlived": it has certainly expired, and leaves the record without a revocation.
+ *
  * @throws IdentityError `EVICTIONS_FULL`
  */
 export function decideRoom(state: CaState, nodeId: string, times: CaTimes): readonly CaEvent[] {
   const node = nodeOf(state.members, nodeId)
   if (node === null || !hasFullRecord(node)) return []
 
-  // Within its lifetime, the oldest certificate may still be valid. So it is revoked, or the renewal is refused.
   if (lifetimesPassed(node, OLDEST, times.now) < 1) {
     const events = decideWithdrawal(state, node.certificates.slice(OLDEST, 1), 'superseded', times)
     if (events.length === 0 || state.book.size < MAX_BEFORE_RENEWAL) return events
@@ -74,8 +82,8 @@ export function decideRoom(state: CaState, nodeId: string, times: CaTimes): read
     )
   }
 
-  // Without an event from here, `evolveCa` revokes the oldest certificate, unless it has expired by the stored time.
-  // That time may be far behind, and the list would then fill with certificates that are long expired.
+  // The stored time may be far behind. `evolveCa` would then revoke outlived certificates, and fill the list with them.
+  // So in that case they are dropped from the record first.
   const hasExpiredByStoredTime = (node.certificates[OLDEST]?.notAfter ?? 0) < state.storedTime
   const wouldBeRevokedInVain = !hasExpiredByStoredTime && hasOutlived(node, OLDEST, times.now)
   return wouldBeRevokedInVain ? [dropOutlived(node, times.now)] : []

@@ -58,7 +58,8 @@ export function followingServerOptions(hot: HotTls, chains: ClientChains): Follo
         // This handshake may have begun before its server was recognized.
         if (this instanceof TLSSocket) chains.watchSocket(this)
         const server = serverOf(this ?? {})
-        // Bun and Deno may hide the server. Each handshake then gets the present certificate from here.
+        // Bun and Deno may hide the server or its marker, so that the server is never adopted. Each handshake then gets
+        // the present certificate from here.
         const isHidden = !(server instanceof Server) || sessionIdContextOf(server) === undefined
         const wasJustAdopted = adopt(server)
         // A server that was adopted only now has begun this handshake with the certificate of its options.

@@ -150,6 +150,7 @@ async function keepRenewing(parts: HostParts, { ask, listener, wake }: Watch, fi
   }
   // A server without a valid certificate is down, so it does not wait for the end of a long backoff.
   const isNeeded = (): boolean => !wasDenied && !isWithin(currentCertificate, clock.now())
+  // `spacingClock` times the least pause between two requested renewals.
   const timing = { clock, jitter, maxSleepMs: CLOCK_CHECK_MS, spacingClock: spacingClockOf(clock) }
   for await (const renewed of renewals(first, { ...timing, signal: closed, wake, isNeeded, renew }))
     currentCertificate = renewed
@@ -177,7 +178,8 @@ export function createHostRenewal(parts: HostParts): HostRenewal {
         throw new TypeError('identity.watchHostCertificate has a listener already; update each server there')
       isWatched = true
       try {
-        // Only a start renews the node. Each such renewal causes another request, so later ones could form a loop.
+        // Only this first request may renew the node. Each renewal of the node causes another request for a pair, so
+        // `renewingFirst` in the later requests could form a loop.
         const pair = await firstPair(parts, renewingFirst(ask, parts), requestRenewal)
         const validity = await deliver(parts, listener, pair)
         keepRenewing(parts, { ask, listener, wake }, validity).catch(report)

@@ -24,7 +24,10 @@ export interface Roots {
 export const rootsOf = (trustBundle: string): readonly string[] =>
   parseTrustBundle(trustBundle).roots.map(({ pem }) => pem)
 
-/** Whether the certificate leads to one of these roots. The check uses its last valid moment, and not the clock. */
+/**
+ * Whether the certificate leads to one of these roots. An expiry must not change the answer. So the check does not use
+ * the clock, but the last moment before the certificate or one of the roots expires.
+ */
 export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, trustBundle: string): boolean {
   const { roots } = parseTrustBundle(trustBundle)
   const now = Math.min(notAfter, ...roots.map((root) => root.notAfter))
@@ -37,13 +40,16 @@ export function leadsTo({ certificateChain, clusterId, notAfter }: Credentials, 
 }
 
 /**
- * Warns a machine that has joined with a further root, which it may then trust for ever.
+ * Warns if a machine has joined with a trust bundle that has more roots after the CA's own. The machine may trust those
+ * later roots for ever.
  *
- * No list removes a root that follows the CA's own, because it may be the next one. A machine cannot tell that from an
- * old root in the wrong place: a list names no former roots, and a new root is backdated.
+ * The order in a bundle matters. A root after the CA's own may be the new root of a rotation, so `rootsInList` keeps
+ * it. But it may also be an old root that was put last by mistake. The machine cannot tell the two cases apart, because
+ * a list names no former roots, and a new root is backdated.
  */
 export function warnOfLaterRoots(joined: Credentials): void {
   const laterRoots = rootsOf(joined.trustBundle).slice(1).join('')
+  // If the certificate leads to a later root, the CA already signs with that root, and no warning is needed.
   if (laterRoots !== '' && !leadsTo(joined, laterRoots))
     emitWarning(
       "trustBundle has another root after the CA's own, and this machine keeps trusting it as the next root; if it is an old root, put it first or leave it out, and let the machine join again",
@@ -64,6 +70,7 @@ export async function rootsInList(listedPem: string, credentials: Credentials, n
   const [root, newRoot, crossSigned] = parseCertificateChain(listedPem)
   const trustBundle = (root?.pem ?? '') + (newRoot?.pem ?? '')
   const listedRoots = { trustBundle, nextRoot: newRoot?.pem ?? null }
+  // The machine already trusts exactly these roots, so they need no check. The list only says which one is the next.
   if (trustBundle === credentials.trustBundle) return listedRoots
   // The listed current root must already be trusted, and the machine's certificate must stay valid.
   if (root === undefined || !rootsOf(credentials.trustBundle).includes(root.pem) || !leadsTo(credentials, trustBundle))

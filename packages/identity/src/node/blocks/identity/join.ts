@@ -1,5 +1,7 @@
 // A machine's side of a join. It first verifies the roots, by the digest in its token, and then sends its request only to
 // a manager of those roots. So a false server never sees the token. The private key never leaves the machine.
+//
+// For a machine that has joined already, `unknownRootsIn` compares the roots in its options with those that it knows.
 
 import { createDeadline } from '@leastwise/base'
 import { IdentityError } from '../../../errors.ts'
@@ -56,6 +58,8 @@ export async function joinAndSave(
   // server can repeat its answer without another use of the token.
   const key = file.record().pendingKey ?? (await createPendingKey())
   await file.update(() => ({ pendingKey: key }))
+  // The host's `join` may bypass the agent that verifies the server. Only that agent calls `authorize`, so the host
+  // gets a warning if `noteVerified` has not run.
   let hasVerifiedServer = false
   const noteVerified = (): void => {
     hasVerifiedServer = true
@@ -63,7 +67,6 @@ export async function joinAndSave(
   using route = withoutCertificate(join, connect, trustBundle, { ...managerTrust, authorize: noteVerified })
   const sendRequest = async (): Promise<Credentials> =>
     await requestCredentials(key, { name: 'join', ...route, trustBundle, signal, now: () => clock.now() })
-  // The host's `join` may bypass the agent that verifies the server.
   const credentials = await (isOwn ? sendRequest() : warnOfIgnoredAgent(sendRequest, () => hasVerifiedServer))
   return await saveJoined(credentials, file)
 }
@@ -72,6 +75,7 @@ export async function joinAndSave(
 export async function saveJoined(credentials: Credentials, file: IdentityFile): Promise<Credentials> {
   const { clusterId } = file.record().credentials ?? credentials
   if (clusterId !== credentials.clusterId) throw identityOfAnotherCa()
+  // The previous credentials and the key links belong to the replaced node, so they are dropped.
   await file.update(() => ({ credentials, pendingKey: null, previous: null, keyLinks: new Uint8Array() }))
   warnOfLaterRoots(credentials)
   return credentials
@@ -98,6 +102,7 @@ export function unknownRootsIn(
   { trustBundle }: Credentials,
   formerRoots: readonly string[],
 ): 'all' | 'none' | 'some' {
+  // The digest in a token may be that of a whole bundle, or that of one root.
   const knownRoots = [trustBundle, ...rootsOf(trustBundle), ...formerRoots]
   // Around a root rotation, the settings of a machine have both roots.
   const givenRoots = isBundleGiven(source)

@@ -1,5 +1,12 @@
 // Holds the certificate and the roots that an open identity uses, and keeps TLS and the storage in step with them.
 // A new certificate is stored before its first use. New roots apply at once, even if they cannot be stored.
+//
+// The roots come from the signed eviction lists. In a root rotation, a machine passes through these states:
+//
+// | state                                | `nextRoot`   | `hasNewestRoot` | `adoptedRoot` |
+// | no rotation runs                     | null         | true            | null          |
+// | a list has announced the new root    | the new root | false           | null          |
+// | the certificate is from the new root | the new root | true            | the new root  |
 
 import { createSerialQueue } from '@leastwise/base'
 import { createTrigger, type Trigger } from '../../../renewal/trigger.ts'
@@ -22,9 +29,15 @@ export interface LiveCredentials {
   readonly rootChanged: Trigger
   /** Takes over the roots of the newest list, and stores them. */
   readonly followRoots: () => Promise<void>
-  /** Uses the stored certificate, as a restart would, if another process has renewed it. Returns whether it has. */
+  /**
+   * Uses the stored certificate, as a restart would, if another process with the same store has renewed it. Returns
+   * whether that was the case.
+   */
   readonly takeOver: () => Promise<boolean>
-  /** Goes back to an earlier certificate, with the current roots. Nothing is stored. */
+  /**
+   * Switches to another stored certificate, with the current roots. Nothing is stored. A node uses its previous
+   * certificate in this way while the last one is not valid yet.
+   */
   readonly fallBackTo: (previous: Credentials) => void
   /** Stores a new certificate with the current roots, and then uses it. */
   readonly replace: (issued: Credentials, keyLinks: Uint8Array) => Promise<void>
@@ -52,6 +65,7 @@ export function createLiveCredentials(
     if (credentials !== current) tls.update(credentials)
     current = credentials
     nextRoot = listedNextRoot
+    // `leadsTo` verifies the chain of the certificate against the given roots.
     hasNewestRoot = leadsTo(current, nextRoot ?? current.trustBundle)
     if (formerAdoptedRoot !== adoptedRoot()) rootChanged.request()
   }
@@ -59,12 +73,14 @@ export function createLiveCredentials(
   const followRoots = async (): Promise<void> =>
     await inTurn(async () => {
       const { trustBundle, nextRoot: listedNextRoot } = await evictions.rootsFor(current)
+      // Changed roots clear this flag until their write succeeds. So the next call repeats a failed write.
       isRootStored &&= trustBundle === current.trustBundle
       if (trustBundle !== current.trustBundle) switchTo({ ...current, trustBundle }, listedNextRoot)
       else if (listedNextRoot !== nextRoot) switchTo(current, listedNextRoot)
       if (isRootStored) return
       await file.update(({ credentials, formerRoots }) => {
         const storedRoots = rootsOf(credentials?.trustBundle ?? trustBundle)
+        // The host's options may still name a dropped root. It is remembered, so that a later join does not trust it.
         const droppedRoots = storedRoots.filter((pem) => !trustBundle.includes(pem))
         return { credentials: current, formerRoots: [...formerRoots, ...droppedRoots] }
       })
@@ -80,6 +96,7 @@ export function createLiveCredentials(
     followRoots,
     takeOver: () =>
       inTurn(async () => {
+        // A directory has no `takeOver`, because its lock keeps other processes out. Nor has a server with its own CA.
         const hasChanged = await file.takeOver?.(current.nodeId)
         const storedCredentials = hasChanged === true ? file.record().credentials : null
         if (storedCredentials === null || storedCredentials.serial === current.serial) return false
@@ -92,6 +109,7 @@ export function createLiveCredentials(
     replace: (issued, keyLinks) =>
       inTurn(async () => {
         const credentials = { ...issued, trustBundle: current.trustBundle }
+        // `previous` is kept for `fallBackTo`.
         await file.update(() => ({ credentials, pendingKey: null, previous: current, keyLinks }))
         switchTo(credentials, nextRoot)
       }),

@@ -2,8 +2,11 @@
 // A renewal normally asks for a new key. That key is stored as pending before the request leaves, and each retry asks
 // for it again. Otherwise the CA would take a retry after a lost response for a copy of the machine.
 //
-// The identity's file has the pending key of any process, and `keyStore` has that of this process in memory. `take`
-// returns the key in memory, or creates and stores a new one. `drop` forgets it, so that `take` creates a new one.
+// Three keys occur here:
+// - The last key is the key of the certificate that was issued last.
+// - `pendingKey` is the pending key in the identity's file. Another process on the same store may have written it.
+// - `keyStore` holds the pending key of this process in memory. `take` returns that key, or else creates a new one and
+//   writes it to the file. `drop` forgets the key in memory.
 
 import { equalBytes } from '@leastwise/base'
 import { isWithin } from '../../../certificate/validity.ts'
@@ -44,6 +47,7 @@ function createServerChoice(credentials: LiveCredentials): (keyStore: PendingKey
   let rootsAtLastChoice = ''
   return async (keyStore) => {
     const { trustBundle } = credentials.current()
+    // A certificate that is not from the newest root shows that a rotation has begun.
     const mayHaveLeaked = !credentials.hasNewestRoot() && rootsAtLastChoice !== trustBundle
     if (mayHaveLeaked) keyStore.drop()
     rootsAtLastChoice = trustBundle
@@ -57,7 +61,12 @@ type WorkerChoice = (
   wantsLastKey: boolean,
 ) => Promise<PendingKey>
 
-/** Another process on a worker's store may have completed the request of this one, or may wait for its own answer. */
+/**
+ * Chooses a worker's new key. Several processes may share the worker's store, so the pending key in the file decides:
+ * - If this process has taken that key, the retry asks for it again.
+ * - If another process has stored a new key, this process repeats the request of the other one.
+ * - If the file has no pending key, or only the last key (`wantsLastKey`), a new key is created.
+ */
 function createWorkerChoice(file: IdentityFile): WorkerChoice {
   // The pending key that this process has last taken. Another one in the file is from another process.
   let keyOfThisProcess = file.record().pendingKey
@@ -65,7 +74,7 @@ function createWorkerChoice(file: IdentityFile): WorkerChoice {
     const isOfThisProcess =
       pendingKey !== null && keyOfThisProcess !== null && equalBytes(pendingKey.publicKey, keyOfThisProcess.publicKey)
     if (!isOfThisProcess) {
-      // The key in memory is outdated. If another process has a request for a new key open, this one repeats it.
+      // The file does not have the key in memory, so that key is outdated.
       keyStore.drop()
       if (pendingKey !== null && !wantsLastKey) return pendingKey
     }
@@ -83,11 +92,14 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
     const credentialsInUse = credentials.current()
     const { nodeId, clusterId, serial, privateKey } = lastIssued ?? credentialsInUse
     const lastKey = openSigner(privateKey)
-    // A node that has gone back to its previous certificate would look like a copy if it asked for a new key. It asks
-    // for its last key until that succeeds, because the CA may have granted it.
+
+    // A worker that shows its previous certificate and asks for a new key would look like a copy of the machine. So a
+    // worker that has gone back asks for its last key.
     const hasGoneBack = serial !== credentialsInUse.serial
+    // An open request is repeated, because the CA may have granted it. So a pending key takes priority.
     const wantsLastKey = pendingKey === null ? hasGoneBack : equalBytes(pendingKey.publicKey, lastKey.publicKey)
-    // A server asks its own CA, and an expired node shows key links. Neither shows the previous certificate.
+    // A server asks its own CA, and an expired worker shows key links. Neither shows a certificate, so both can take a
+    // new key without looking like a copy.
     const renewsWithCertificate = !hasCa && now <= credentialsInUse.notAfter
     if (wantsLastKey && renewsWithCertificate) {
       const { pem } = await createCsr(lastKey)
@@ -96,6 +108,7 @@ export function createKeyChoice({ credentials, file, hasCa }: RenewalKeyParts): 
       return { key, keyLinks }
     }
 
+    // All other renewals ask for a new key, which the last key names in a new key link.
     // `nextKey` is the whole `keyStore`, but its public type hides `drop`.
     const keyStore = nextKey as PendingKeyStore
     const key = await (hasCa ? nextKeyOfServer(keyStore) : nextKeyOfWorker(keyStore, pendingKey, wantsLastKey))

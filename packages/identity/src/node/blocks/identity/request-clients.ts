@@ -63,6 +63,7 @@ export const withClients =
     // Programs spread these options into those of other libraries, which may refuse or misread further names.
     // So `dispatcher` and `grpcChannel` are not enumerable.
     const hidden = { enumerable: false }
+    // The package `global-agent` may replace our agent. The options of `refuseOtherAgents` then fail the handshake.
     const options = Object.defineProperties(
       { ...refuseOtherAgents(), agent, signal, dispatcher, grpcChannel },
       { dispatcher: hidden, grpcChannel: hidden },

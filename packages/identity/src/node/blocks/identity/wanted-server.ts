@@ -34,8 +34,10 @@ export function checksFor(call: string, server: WantedServer): ServerChecks {
   const { role, nodeId, zone } = checkOptions(call, server, WANTED_SERVER_OPTIONS, TYPES)
   // A field that is `undefined` by mistake is refused. Otherwise the client would accept more servers.
   if ('zone' in server) checkZone('zone', zone)
-  // Without a role and a zone, the id is required. Beside an id, the role may be undefined.
-  if ('nodeId' in server || (role ?? zone) === undefined) checkNodeId('nodeId', nodeId)
+  // Without a role and a zone, the id is required.
+  const lacksRoleAndZone = (role ?? zone) === undefined
+  if ('nodeId' in server || lacksRoleAndZone) checkNodeId('nodeId', nodeId)
+  // `role: undefined` is allowed only beside an id, because the id already names one server.
   if (role !== undefined || ('role' in server && nodeId === undefined)) checkRole('role', role)
   // The role is checked through the TLS server name. `swarm-node` stands for either role.
   const servername = role === undefined ? 'swarm-node' : roleName(role)

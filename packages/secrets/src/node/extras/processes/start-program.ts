@@ -94,11 +94,13 @@ export async function startProgram(
   [command = '', ...args]: readonly string[],
   { env, graceMs }: { readonly env: NodeJS.ProcessEnv; readonly graceMs: number },
 ): Promise<RunningProgram> {
-  // Node can create a process group only together with a session, and a new session has no terminal.
+  // Node can create a process group only together with a session, and a new session has no terminal. So the program
+  // gets a group of its own (`detached`) only if there is no terminal to lose.
   const { hasTerminal } = groupOf(process.pid)
   const sh = findProgram('sh')
   // The keeper is a shell that outlives this process, and then kills the program.
   const keeper = sh === null ? null : startKeeper(sh, ['-c', KILL_SCRIPT])
+  // With a terminal, the program shares our group. `forward` must not repeat a signal that the whole group has got.
   const groupSignals = hasTerminal ? watchGroupSignals(sh) : null
   const dismissHelpers = (): void => {
     keeper?.stdin?.end('\n')

@@ -76,10 +76,12 @@ export interface ByteScanner {
  * encoding in which the leak was found.
  */
 export function createByteScanner(): ByteScanner {
-  // The encoding is known only when a leak is found. So lines are counted in both ways: by characters, and by bytes.
+  // The encoding is known only when a leak is found. So lines are counted in two ways. `wideLines` counts the line
+  // feeds among the characters of UTF-8, UTF-16 or UTF-32. `byteLines` counts each byte 0x0A.
   const wideLines = createLineCounter()
   const byteLines = createFeedCounter()
   let carry: Buffer = Buffer.alloc(0)
+  // The offset in the stream at which the carry begins, and so also `bytes` below.
   let carryOffset = 0
 
   const push = (chunk: Buffer): readonly KnownLeak[] => {
@@ -89,6 +91,7 @@ export function createByteScanner(): ByteScanner {
       const { start, stride, length, kind, digestPrefix, fingerprint } = part
       // A leak whose last character begins inside the carry was reported with an earlier chunk.
       if (start + (length - 1) * stride < carry.length) continue
+      // Both counters move on to the start of the leak.
       for (const counter of [wideLines, byteLines]) counter.advance(bytes, carryOffset, carryOffset + start)
       // Zero bytes alone do not indicate UTF-16 or UTF-32, because binary files contain them too.
       // So characters are counted only for a wide leak, or if the stream begins with a byte order mark.
@@ -98,6 +101,7 @@ export function createByteScanner(): ByteScanner {
       const offset = inLetters(carryOffset + start)
       leaks.push({ leak: { kind, line: lines.line(), column, offset, length, digestPrefix }, fingerprint })
     }
+    // The next carry begins at `rest`.
     const rest = Math.max(0, bytes.length - CARRY_BYTES)
     // The counters advance one byte into the kept bytes, because they need to read the previous byte.
     if (rest > 0)

@@ -2,6 +2,12 @@
 // unknown, and may change within a file.
 //
 // Plain text has one byte for each ASCII character. Wide text is UTF-16 or UTF-32, with a stride of two or four bytes.
+// `createLineCounter` switches between the two:
+//
+// 1. `readPlain` reads until a zero byte, which an ASCII character has in wide text.
+// 2. `widen` guesses the stride and the byte order. If the text before the zero seems wide too, the counter goes back.
+// 3. `readWide` reads until a long run of ASCII bytes. Then step 1 follows again.
+//
 // `at` is the offset in the stream of the first byte that is not counted yet. `bytes` is the part of the stream
 // that is in memory, and `base` is its offset.
 
@@ -83,7 +89,7 @@ export interface LineCounter {
   readonly lineOffset: () => number
 }
 
-/** Creates a line counter that treats each byte 0x0A as a line end. */
+/** Creates a line counter that treats each byte 0x0A as a line end. Zero bytes of a binary file do not mislead it. */
 export function createFeedCounter(): LineCounter {
   let at = 0
   let line = 1
@@ -134,6 +140,7 @@ function readMark(cursor: Cursor, bytes: Buffer): void {
   cursor.plain = { ...cursor.plain, start: cursor.at, lineOffset: cursor.lineOffset }
 }
 
+/** Records whether the run is still valid UTF-8 with this byte. `looksPlain` uses that as evidence. */
 function checkUtf8(plain: PlainRun, byte: number): void {
   if (plain.missingBytes > 0) {
     plain.isUtf8 &&= byte >= 0x80 && byte < 0xc0
@@ -172,13 +179,16 @@ function endLine(cursor: Cursor, next: number, isCrLf: boolean): void {
 /** Whether the latest run was probably plain. Wide text without ASCII has no zero bytes, so it is read as plain too. */
 function looksPlain({ at, line, lineOffset, plain }: Cursor): boolean {
   const hasLines = line > plain.line
-  // Valid UTF-8 counts as plain, unless it is short and has a line end in its middle.
+  // Valid UTF-8 counts as plain, unless it is short and has a line end in its middle. A few wide characters can be
+  // valid UTF-8 by chance, and that byte 0x0A is then half of a character.
   if (plain.isUtf8) return !hasLines || lineOffset === at || at - plain.start >= PLAIN_RUN
+  // Other text is plain if its lines end as on Windows, whose code pages are no UTF-8. CR LF is rarely there by chance.
   return hasLines && plain.hasOnlyCrLf
 }
 
 /** Switches to wide text at a zero byte. If the bytes before it were probably wide too, they are counted again. */
 function widen(cursor: Cursor, bytes: Buffer, base: number, zero: number): void {
+  // An ASCII character has three zero bytes in UTF-32, and one in UTF-16.
   const stride = bytes[zero - base + 1] === 0 && bytes[zero - base + 2] === 0 ? 4 : 2
   if (!cursor.plain.isSure && !looksPlain(cursor)) {
     cursor.at = cursor.plain.start
@@ -200,7 +210,7 @@ function readWide(cursor: Cursor, bytes: Buffer, base: number, until: number, { 
       cursor.plain = { ...FIRST_RUN, isSure: true, start: cursor.at, line: cursor.line, lineOffset: cursor.lineOffset }
       return
     }
-    // An odd number of bytes was inserted, so the alignment has to shift by one byte.
+    // An odd number of bytes was inserted. The loop adds 2, so subtracting 1 moves on by one byte, and realigns.
     if (stride === 2 && isShifted(bytes, index, isBigEndian ? 1 : 0)) cursor.at -= 1
     else if (bytes[index + asciiByte] === LINE_FEED && hasZeroPadding(bytes, index, stride, asciiByte)) {
       cursor.line += 1
@@ -214,10 +224,10 @@ function isPlainRun(bytes: Buffer, start: number): boolean {
   return true
 }
 
-/** Whether the next three UTF-16 characters have their zero bytes on the unexpected side. */
-function isShifted(bytes: Buffer, start: number, zero: 0 | 1): boolean {
+/** Whether the next three UTF-16 characters each have a zero byte at `asciiByte`, and none on the other side. */
+function isShifted(bytes: Buffer, start: number, asciiByte: 0 | 1): boolean {
   for (let index = start; index < start + 6; index += 2)
-    if (bytes[index + zero] !== 0 || bytes[index + 1 - zero] === 0) return false
+    if (bytes[index + asciiByte] !== 0 || bytes[index + 1 - asciiByte] === 0) return false
   return true
 }
 
