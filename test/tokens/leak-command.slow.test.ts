@@ -251,6 +251,23 @@ describe('leastwise-scan-leaks --staged', requires('git'), () => {
     expect(run(dir, ['--staged'])).toMatchObject({ status: 1, out: 'dump:1:1: unlock-key\n' })
   })
 
+  it.each([
+    ['line ends of Windows', 'version https://git-lfs.github.com/spec/v1\r\noid sha256:ID\r\nsize 53\r\n'],
+    ['empty lines', '\nversion https://git-lfs.github.com/spec/v1\n\noid sha256:ID\nsize 53\n'],
+    ['an older version', 'version https://hawser.github.com/spec/v1\noid sha256:ID\nsize 53\n'],
+  ])('follows a pointer of Git LFS with %s, into the folder of lfs.storage', (_form, pointer) => {
+    const dir = repository()
+    const content = `${MARKED_KEY}\n`
+    const name = createHash('sha256').update(content).digest('hex')
+    writeFileSync(join(dir, 'dump'), pointer.replace('ID', name))
+    git(dir, 'add', '.')
+    git(dir, 'config', 'lfs.storage', 'large files')
+    const home = join(dir, '.git/large files/objects', name.slice(0, 2), name.slice(2, 4))
+    mkdirSync(home, { recursive: true })
+    writeFileSync(join(home, name), content)
+    expect(run(dir, ['--staged'])).toMatchObject({ status: 1, out: 'dump:1:1: unlock-key\n' })
+  })
+
   it('follows a pointer of Git LFS that arrives in two pieces', () => {
     const [dir, programs] = [repository(), tempDir()]
     writeFileSync(

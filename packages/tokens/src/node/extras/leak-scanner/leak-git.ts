@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { resolve } from 'node:path'
 import { isError, withoutPrototype } from '@leastwise/base'
 import { withSafeKill } from '@leastwise/base/node'
 import { redact } from '../../../extras/leak-scanner/leak-redaction.ts'
@@ -141,7 +142,8 @@ export async function* scanObjects(
 /** Scans a file in the local store of Git LFS. Reports `pointer` if the file was not fetched. */
 async function* scanLfsFile(hash: string, path: string, signal: AbortSignal): AsyncGenerator<FileFinding, void, void> {
   const common = (await textOf(['rev-parse', '--git-common-dir'], { signal })).replace(/\n$/, '')
-  const lfsPath = `${common}/lfs/objects/${hash.slice(0, 2)}/${hash.slice(2, 4)}/${hash}`
+  const storage = (await textOf(['config', '--default', '', '--get', 'lfs.storage'], { signal })).replace(/\n$/, '')
+  const lfsPath = resolve(common, storage || 'lfs', 'objects', hash.slice(0, 2), hash.slice(2, 4), hash)
   for await (const finding of scanFiles([lfsPath], { signal }))
     yield finding.type === 'unread' && finding.reason === 'absent'
       ? { ...finding, path, reason: 'pointer' }
