@@ -65,7 +65,7 @@ async function runSteps(sequence: readonly Step[]): Promise<void> {
       await expect(current.program.updateFiles!({ ...files, '../up': '1' })).rejects.toThrowCode('REFERENCE_INVALID')
     } else if (call === 'exit') {
       current.program.child.stdin?.end()
-    } else if (call === 'release') {
+    } else {
       await secrets.release(taskId)
       tasks.delete(taskId)
     }

@@ -4,6 +4,9 @@
 // version of all signed metadata, in the folder `public`. The file `keys/seen` remembers the root and the versions, so
 // that an older folder is refused.
 //
+// The metadata has the format of TUF, with one signed file for each role. People sign the root and the lists of work.
+// The roles `snapshot` and `timestamp` are signed last, and show that the other files are fresh.
+//
 // A `Desk` is the context of a change: the present publication, the operator's keys and the time. `DraftFacts` say
 // which signatures a draft still lacks. Null in their place means that the change is published.
 
@@ -43,7 +46,10 @@ export interface PublisherSettings {
 /** The folder `public`, and the memory of its versions. */
 export interface PublicFolder {
   readonly path: string
-  /** The versions of a server's copy, by role. `read` reports at least these, so the next publication exceeds them. */
+  /**
+   * The versions that a timer has signed on a server, by role. The comparison with that server's copy fills it. `read`
+   * reports at least these, so the next publication exceeds them.
+   */
   readonly usedVersions: Map<string, number>
   readonly read: () => Promise<Publication>
   readonly store: (next: Publication, before: Publication | null) => Promise<void>
@@ -61,7 +67,7 @@ export interface Publishing {
   readonly countersign: (id: string) => Promise<DraftFacts | null>
   /** Delays the saving of a new key until its change is signed. */
   readonly saveWhenSigned: (save: () => Promise<void>) => void
-  /** Sets the check that `finish` runs before it writes a publication. */
+  /** Sets the check that `finish` runs before it writes a publication, such as that a server has no newer one. */
   readonly beforePublishing: (check: (() => Promise<unknown>) | null) => void
 }
 
@@ -116,7 +122,7 @@ export function createPublishing(
   const inTurn = createQueue()
   /**
    * New keys are saved only after their change is signed. If the operator has forgotten to give the passphrase, the
-   * signing fails first. Otherwise the new keys would be saved unencrypted.
+   * signing fails before the new keys can be saved unencrypted.
    */
   const unsavedKeys: (() => Promise<void>)[] = []
   let checkPublishing: (() => Promise<unknown>) | null = null

@@ -113,7 +113,7 @@ export interface CaState extends Counters {
 export interface CaTimes {
   /** The time of the clock. */
   readonly now: number
-  /** A time that has certainly passed, even if the clock is ahead. Only this time lets the CA forget anything. */
+  /** A time that ignores forward jumps of twelve hours or more. Only this time lets the CA forget anything. */
   readonly trustedTime: number
 }
 

@@ -7,8 +7,8 @@
 // `evolveCa` revokes such certificates too, when it applies a stored event. But it cannot refuse an event when the list
 // of evictions is full, and it has no clock. So these decisions run first, before the event is stored.
 //
-// `now` is the clock, which may be ahead. `trustedTime` has certainly passed. `storedTime` is the last trusted time
-// that was stored, and `evolveCa` judges an expiry by it.
+// `now` is the clock, which may be far ahead. `trustedTime` follows only jumps of less than twelve hours, so it may be
+// ahead too. `storedTime` is the last trusted time that was stored, and `evolveCa` judges an expiry by it.
 
 import { IdentityError } from '../../../errors.ts'
 import type { EvictionReason } from '../../../eviction/eviction.ts'
