@@ -54,9 +54,10 @@ describePeer('Node for Windows under Wine', lack, () => {
       spawnSync(program('wine-stable'), ['winecfg', '-v', 'win10'], { ...options, stdio: 'ignore' })
       // This drive would show the files of Linux.
       rmSync(join(prefix, 'dosdevices', 'z:'))
-      symlinkSync(resolve(import.meta.dirname, '../../../../test', '..'), join(drive, 'repository'))
+      symlinkSync(resolve(import.meta.dirname, '../../../..'), join(drive, 'repository'))
       symlinkSync(resolve(nodeExe), join(drive, 'node.exe'))
-      spawnSync(program('wine-stable'), ['C:\\node.exe', 'C:\\repository\\test\\peers\\support\\on-windows.mjs'], {
+      const script = 'C:\\repository\\manager\\test\\peers\\support\\on-windows.mjs'
+      spawnSync(program('wine-stable'), ['C:\\node.exe', script], {
         ...options,
         cwd: drive,
         stdio: ['ignore', file, file],
