@@ -20,7 +20,8 @@ interface Machine {
   readonly setup?: string
   /** The arguments of `setpriv` for the worker. */
   readonly rights?: readonly string[]
-  readonly isReadyMade?: boolean
+  /** The worker's script, relative to the checkout. */
+  readonly worker?: string
   readonly isFrozen?: boolean
   readonly valueBytes?: number
   readonly owner?: { readonly uid: number; readonly gid: number }
@@ -50,9 +51,9 @@ export const asUser = (id = 65_534): readonly string[] => [`--reuid=${id}`, `--r
 
 /** Runs the jobs as tasks, and returns the output or the error of each, with the warnings of the worker. */
 export async function runJobs(machine: Machine, jobs: Readonly<Record<string, Job>>): Promise<Results> {
-  const { setup = '', rights = [], isReadyMade = false, ...more } = machine
+  const { setup = '', rights = [], worker = 'test/peers/support/task-worker.mjs', ...more } = machine
   const script = `${PRELUDE}
-main=/mnt/checkout/test/peers/support/task-${isReadyMade ? 'node' : 'worker'}.mjs
+main=/mnt/checkout/${worker}
 unset TMPDIR NODE_COMPILE_CACHE
 ${setup}
 /mnt/mount -t tmpfs -o mode=1777 test /tmp

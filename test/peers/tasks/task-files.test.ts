@@ -2,8 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { requires } from '../../support/probes.ts'
 import { describePeer, needs } from '../support/needs.ts'
 import { asUser, runJobs } from '../support/task-machine.ts'
-
-const SECRET = 'cat "$LEASTWISE_SECRETS_DIR/key"'
+import { installIn, READ_SECRET } from '../support/task-setups.ts'
 
 describePeer('the files of a task', needs('ip'), () => {
   describe('under root', requires('mount', 'namespaces'), () => {
@@ -12,7 +11,7 @@ describePeer('the files of a task', needs('ip'), () => {
         {},
         {
           writer: {
-            script: `${SECRET} >~/login; stat -f -c %T ~; stat -c %a ~; echo ~ >/tmp/home; until [ -e /tmp/read ]; do sleep 0.1; done`,
+            script: `${READ_SECRET} >~/login; stat -f -c %T ~; stat -c %a ~; echo ~ >/tmp/home; until [ -e /tmp/read ]; do sleep 0.1; done`,
           },
           reader: {
             script:
@@ -25,13 +24,13 @@ describePeer('the files of a task', needs('ip'), () => {
     })
 
     it('reach a program that hides the whole tmpfs, on a worker with the umask 077 and no /run/secrets', async () => {
-      const job = { script: `${SECRET} >~/copy; cat ~/copy`, hide: ['/dev/shm'] }
+      const job = { script: `${READ_SECRET} >~/copy; cat ~/copy`, hide: ['/dev/shm'] }
       const { outputs } = await runJobs({ setup: 'mount -t tmpfs -o ro test /run; umask 077' }, { job })
       expect(outputs).toEqual({ job: 'otter' })
     })
 
     it('reach a program whose account cannot be made', async () => {
-      const { outputs } = await runJobs({ setup: 'replace chown /usr/bin/false' }, { job: { script: SECRET } })
+      const { outputs } = await runJobs({ setup: 'replace chown /usr/bin/false' }, { job: { script: READ_SECRET } })
       expect(outputs).toEqual({ job: 'otter' })
     })
 
@@ -41,12 +40,14 @@ describePeer('the files of a task', needs('ip'), () => {
         rights: ['--bounding-set=-sys_admin'],
         owner: { uid: 1, gid: 1 },
       }
-      const { outputs } = await runJobs(machine, { job: { script: `${SECRET} "$1/key" 2>/dev/null; echo " $HOME"` } })
+      const { outputs } = await runJobs(machine, {
+        job: { script: `${READ_SECRET} "$1/key" 2>/dev/null; echo " $HOME"` },
+      })
       expect(outputs).toEqual({ job: 'otter /' })
     })
 
     it('reach each of 14 jobs on a tmpfs with room for five, also with a frozen Error.prototype', async () => {
-      const jobs = Object.fromEntries(Array.from({ length: 14 }, (_, at) => [at, { script: `${SECRET} | wc -c` }]))
+      const jobs = Object.fromEntries(Array.from({ length: 14 }, (_, at) => [at, { script: `${READ_SECRET} | wc -c` }]))
       const setup = 'mount -t tmpfs -o size=1m test /dev/shm'
       const { outputs, warnings } = await runJobs({ setup, valueBytes: 100_000, isFrozen: true }, jobs)
       expect(Object.values(outputs)).toEqual(Array.from({ length: 14 }, () => '100000'))
@@ -73,9 +74,6 @@ describePeer('the files of a task', needs('ip'), () => {
       expect(warnings).toEqual([expect.stringMatching(/^LEASTWISE_SHARE: .*hide its directory/)])
     })
 
-    const installIn = (path: string): string => `mkdir -m 777 ${path} && echo 'echo ran' >${path}/job.sh
-      echo "import '$main'" >${path}/worker.mjs && main=${path}/worker.mjs`
-
     it("cause one warning if they include the worker's code", async () => {
       const job = { script: 'sh job.sh', cwd: '/mnt/app' }
       const { outputs, warnings } = await runJobs(
@@ -86,12 +84,9 @@ describePeer('the files of a task', needs('ip'), () => {
       expect(warnings).toEqual([expect.stringMatching(/^LEASTWISE_SHARE: \/mnt\/app: .*change the code/)])
     })
 
-    it.each([
-      ['a worker of the blocks', false],
-      ['the ready-made worker', true],
-    ])('cause one warning if %s lies below /usr, where its scripts still start', async (_title, isReadyMade) => {
+    it('cause one warning if the worker lies below /usr, where its scripts still start', async () => {
       const job = { script: 'sh /usr/src/app/job.sh' }
-      const machine = { setup: installIn('/usr/src/app'), rights: asUser(), isReadyMade }
+      const machine = { setup: installIn('/usr/src/app'), rights: asUser() }
       const { outputs, warnings } = await runJobs(machine, { a: job, b: job })
       expect(outputs).toEqual({ a: 'ran', b: 'ran' })
       expect(warnings.filter((text) => text.startsWith('LEASTWISE_SHARE: /usr/src/app: '))).toHaveLength(1)

@@ -1,0 +1,53 @@
+import { describe, expect, it } from 'vitest'
+import { describePeer, needs } from '../../../../test/peers/support/needs.ts'
+import { asUser, runJobs } from '../../../../test/peers/support/task-machine.ts'
+import {
+  git,
+  installIn,
+  lacksOldUtilLinux,
+  READ_SECRET,
+  ssh,
+  UTIL_LINUX,
+  WITH_MANY_USERS_AND_SSH_SETTINGS,
+  WITH_OLD_UTIL_LINUX,
+  withBusybox,
+} from '../../../../test/peers/support/task-setups.ts'
+import { requires } from '../../../../test/support/probes.ts'
+
+const worker = 'manager/test/peers/support/task-node.mjs'
+
+describe('tasks on the ready-made worker', requires('mount', 'user namespaces'), () => {
+  describePeer('with util-linux 2.36', needs('ip') ?? lacksOldUtilLinux, () => {
+    it('get each signal', async () => {
+      const job = { script: 'for each in INT QUIT TERM; do trap "echo $each" $each; kill -$each $$; done' }
+      const { outputs } = await runJobs({ setup: WITH_OLD_UTIL_LINUX, worker }, { job })
+      expect(outputs).toEqual({ job: 'INT\nQUIT\nTERM' })
+    })
+  })
+
+  describePeer('with BusyBox alone', needs('ip', 'busybox'), () => {
+    it('run without root, and can gain no privileges', async () => {
+      const job = { script: `${READ_SECRET}; grep NoNewPrivs /proc/self/status` }
+      const { outputs } = await runJobs({ setup: withBusybox(UTIL_LINUX), rights: asUser(), worker }, { job })
+      expect(outputs).toEqual({ job: 'otterNoNewPrivs:\t1' })
+    })
+  })
+
+  describePeer('with ssh and git', needs('ip', 'ssh', 'git'), () => {
+    it('have a passwd entry under root, whose HOME stays /', async () => {
+      const jobs = { ssh, home: { script: 'echo $HOME' }, git: { script: `HOME=~leastwise-task; ${git.script}` } }
+      const { outputs } = await runJobs({ setup: WITH_MANY_USERS_AND_SSH_SETTINGS, worker }, jobs)
+      expect(outputs).toEqual({ ssh: 'connecttimeout 7', home: '/', git: 'job' })
+    })
+  })
+
+  describePeer('that lies below /usr', needs('ip'), () => {
+    it('cause one warning, and their scripts still start', async () => {
+      const job = { script: 'sh /usr/src/app/job.sh' }
+      const machine = { setup: installIn('/usr/src/app'), rights: asUser(), worker }
+      const { outputs, warnings } = await runJobs(machine, { a: job, b: job })
+      expect(outputs).toEqual({ a: 'ran', b: 'ran' })
+      expect(warnings.filter((text) => text.startsWith('LEASTWISE_SHARE: /usr/src/app: '))).toHaveLength(1)
+    })
+  })
+})
