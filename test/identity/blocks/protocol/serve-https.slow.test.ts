@@ -1,8 +1,10 @@
 import { once } from 'node:events'
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { request } from 'node:https'
+import { connect, type Socket } from 'node:net'
 import { type Duplex, duplexPair } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { connect as connectTls } from 'node:tls'
 import { createManualClock, type IdentityServer, openIdentity } from '@leastwise/identity/node'
 import { receiveSecrets } from '@leastwise/secrets/node'
 import { describe, expect, it, vi } from 'vitest'
@@ -154,6 +156,39 @@ describe('serveHttps', () => {
     expect(await sendHeartbeat()).toEqual([200, 'host'])
     expect(await sendHeartbeat()).toEqual([200, 'host'])
     await expect(sendHeartbeat()).rejects.toThrow()
+    await closed
+  })
+
+  it('serves a member whose handshake has begun at its close, and cuts a client that begins none', async () => {
+    const { me, server, url } = await openServer()
+    const silent = connect(Number(new URL(url).port), '127.0.0.1').resume()
+    await once(server, 'connection')
+    const ends = [once(server, 'close'), once(silent, 'close')]
+    server.once('connection', () => server.close())
+    expect(await send(`${url}/order`, me.clientOptions())).toEqual([200, 'host'])
+    await Promise.all(ends)
+  })
+
+  it('cuts a member that ends its handshake after the close and stays silent, but waits for a slow response', async () => {
+    const { me } = await openServer()
+    const server = me.serveHttps({}, () => undefined)
+    const port = Number(new URL(await listen(server)).port)
+    const arrive = async (): Promise<Socket> => {
+      const socket = connect(port, '127.0.0.1')
+      await Promise.all([once(server, 'connection'), once(socket, 'connect')])
+      return socket
+    }
+    const { cert, key } = me.serverOptions()
+    const asMember = (socket: Socket) => connectTls({ socket, cert, key, rejectUnauthorized: false })
+    const [first, second] = [await arrive(), await arrive()]
+    const closed = once(server.close(), 'close')
+
+    const busy = asMember(first)
+    busy.write('GET /order HTTP/1.1\r\nhost: server\r\n\r\n')
+    const [, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
+    await once(asMember(second).resume(), 'close')
+    response.end('done')
+    expect(await text(busy)).toMatch(/^HTTP\/1.1 200 .*done$/s)
     await closed
   })
 
