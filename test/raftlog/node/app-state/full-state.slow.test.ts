@@ -1,6 +1,6 @@
 // The trial of events on a copy, near the limit of a state. This file mocks no module, so the mutation tests record it.
 import { RaftLogError } from '@leastwise/raftlog/parts'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { StateHistory } from '../../../../packages/raftlog/src/node/app-state/history.ts'
 import { AppState } from '../../../../packages/raftlog/src/node/app-state/own-state.ts'
 import { parseVersionedDeciders } from '../../../../packages/raftlog/src/node/app-state/rules.ts'
@@ -59,6 +59,14 @@ describe('a state near its limit', () => {
     const refusal = appendNearLimit({ length: NOTE + 1, padding: PADDING })
     expect(refusal).toEqual({ result: 'STATE_TOO_LARGE', ranOn: ['copy'] })
   })
+})
+
+it('a small state tries no event on a copy, because its refusal is quick anyway', () => {
+  const evolve = vi.fn((count: number) => count + 1)
+  const rules = parseVersionedDeciders('open', { initial: 0, evolve })
+  const state = new AppState({ name: 'the state', Refusal: RaftLogError, isJournal: true, rules })
+  state.accept('append', StateHistory.EMPTY, [PADDING], NOTE)
+  expect(evolve).toHaveBeenCalledOnce()
 })
 
 it('an outline without its long strings is no stored state', () => {
