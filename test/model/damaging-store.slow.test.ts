@@ -114,3 +114,12 @@ it.each(Object.entries(SUBJECTS))(
   },
   RUNS * 10_000,
 )
+
+it('keeps a snapshot that fits between two that are cut', async () => {
+  catchWarnings()
+  const puts = (count: number) => Array.from({ length: count }, () => 'put' as const)
+  // Six values exceed 64 KiB. The first removal leaves five, and the second leaves six.
+  const callsAfter = [...puts(6), 'remove' as const, ...puts(2), 'remove' as const]
+  const scenario: Scenario = { callsBefore: [], fault: 'cuts at 64 KiB', callsAfter, valueBytes: 9000 }
+  expect(await runScenario(SUBJECTS['openSecrets']!, scenario)).toBe(true)
+})

@@ -14,28 +14,32 @@ export const DAMAGES = {
 export function damagingStore() {
   const { store: sound, rows } = testStore()
   let damage: Damage | null = null
-  /** For each name, the index of the first record that was damaged. */
-  const firstDamaged = new Map<string, number>()
+  /** For each name, the indexes of the records that were damaged. */
+  const damaged = new Map<string, number[]>()
   const append: Store['append'] = async (name, index, record) => {
     const copy = damage?.(record) ?? record
     const isStored = await sound.append(name, index, copy)
-    if (isStored && Buffer.compare(copy, record) !== 0 && !firstDamaged.has(name)) firstDamaged.set(name, index)
+    if (isStored && Buffer.compare(copy, record) !== 0) damaged.set(name, [...(damaged.get(name) ?? []), index])
     return isStored
   }
   return {
     store: { ...sound, append, pollMs: 60_000 },
-    isDamaged: (): boolean => firstDamaged.size > 0,
+    isDamaged: (): boolean => damaged.size > 0,
     setDamage: (next: Damage | null): void => {
       damage = next
     },
-    /** Removes the cause, and deletes the records from the first damaged one on. */
+    /**
+     * Removes the cause, and deletes the records from the first damaged one on. A damaged record that is gone does not
+     * count: after a cut snapshot, a smaller one can fit, and its trim deletes the damage.
+     */
     repair: (): void => {
       damage = null
-      for (const [name, end] of firstDamaged) {
-        const wholeRecords = rows.get(name)!.filter(({ index }) => index < end)
-        rows.set(name, wholeRecords)
+      for (const [name, indexes] of damaged) {
+        const records = rows.get(name)!
+        const end = records.findIndex(({ index }) => indexes.includes(index))
+        if (end !== -1) rows.set(name, records.slice(0, end))
       }
-      firstDamaged.clear()
+      damaged.clear()
     },
   }
 }
