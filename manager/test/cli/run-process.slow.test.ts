@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { chownSync, constants, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { requires } from '../../../test/support/probes.ts'
 import { tempDir } from '../../../test/support/temp-dir.ts'
 import { until } from '../../../test/support/until.ts'
@@ -9,12 +9,40 @@ import { NOBODY, noOrdinaryUser } from '../cluster/support/cluster-processes.ts'
 import { isAlive, memoryDir, openRunCluster, sh, startCommand } from '../cluster/support/run-support.ts'
 
 const IDLE = 'sleep 600 & echo "ready $$ $! $LEASTWISE_SECRETS_DIR $PPID"; while :; do wait; done'
+const ORPHAN = '(sleep 600 & echo "orphan $!")'
+const WITH_ORPHAN = `${ORPHAN}; ${IDLE}`
 const READY = /ready (\d+) (\d+) (\S+) (\d+)/
 const NEW_PIDS = ['--pid', '--kill-child', '--mount-proc']
+
+/** A module that holds `run` directly after the start of its program, as a busy machine does for a moment. */
+const HANG_AFTER_SPAWN = `data:text/javascript,${encodeURIComponent(`
+  import processes from 'node:child_process'
+  import { syncBuiltinESMExports } from 'node:module'
+  const { spawn } = processes
+  processes.spawn = (command, args, options) => {
+    const child = spawn(command, args, options)
+    if (options?.stdio === 'inherit') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
+    return child
+  }
+  syncBuiltinESMExports()`)}`
 
 const inTerminal = (words: readonly string[]): string[] => {
   const line = words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
   return ['env', 'SHELL=/bin/sh', 'script', '-qec', `trap : INT; ${line}; echo "code $?"; read -r end`, '/dev/null']
+}
+
+function killAtEnd(pids: readonly string[]): void {
+  onTestFinished(() => {
+    for (const pid of pids.filter(isAlive)) spawnSync('sh', ['-c', `kill -KILL ${pid}`])
+  })
+}
+
+/** Starts a process that has lost its parent, and that `run` has not started. Returns its pid. */
+async function startOrphan(directory: string): Promise<string> {
+  const { printed } = startCommand(['env', `LEASTWISE_SECRETS_DIR=${directory}`, 'sh', '-c', ORPHAN])
+  const [pid = ''] = await printed(/orphan (\d+)\s/)
+  killAtEnd([pid])
+  return pid
 }
 
 describe('the program of leastwise run', { timeout: 90_000 }, () => {
@@ -44,12 +72,34 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
 
   it('ends with its children, and loses its files, when run is killed', async () => {
     const { run } = await openRunCluster()
-    const { child, printed } = run('--secret', 'db', ...sh(`(sleep 600 & echo "orphan $!"); ${IDLE}`))
+    const { child, printed } = run('--secret', 'db', ...sh(WITH_ORPHAN))
     const [shell = '', sleeper = '', directory = ''] = await printed(READY)
     const pids = [shell, sleeper, ...(await printed(/orphan (\d+)/))]
     expect(pids.every(isAlive)).toBe(true)
     child.kill('SIGKILL')
     await until('the end of all', () => !pids.some(isAlive) && !existsSync(directory))
+  })
+
+  it.each([
+    ['without a terminal', (words: string[]) => words],
+    ['in a terminal', inTerminal],
+  ])('ends when run is killed before it has learned the pid, %s', async (_, place) => {
+    const given = memoryDir()
+    const directory = `${given}/..data`
+    const older = await startOrphan(directory)
+    const { commandOf } = await openRunCluster()
+    const [node = '', ...args] = commandOf(['--secrets', given, '--secret', 'db', ...sh(`trap '' HUP; ${WITH_ORPHAN}`)])
+    const { printed } = startCommand(place([node, '--import', HANG_AFTER_SPAWN, ...args]))
+    const [shell = '', sleeper = '', own = ''] = await printed(/ready (\d+) (\d+) .+data (\d+)\s/)
+    const pids = [shell, sleeper, ...(await printed(/orphan (\d+)\s/))]
+    killAtEnd([own, ...pids])
+    const ofOtherDirectory = await startOrphan(`${directory}2`)
+    const withParent = startCommand(['env', `LEASTWISE_SECRETS_DIR=${directory}`, 'sh', '-c', 'echo up; read -r line'])
+    await withParent.printed(/up/)
+    const helpers = readFileSync(`/proc/${own}/task/${own}/children`, 'utf8').trim().split(' ')
+    process.kill(Number(own), 'SIGKILL')
+    await until('the end of all', () => ![...pids, ...helpers].some(isAlive) && !existsSync(directory))
+    expect([older, ofOtherDirectory, String(withParent.child.pid)].map(isAlive)).toEqual([true, true, true])
   })
 
   it('is the only one: a manager starts no command, and an eviction ends a program that ignores SIGTERM', async () => {

@@ -5,13 +5,13 @@ import { once } from 'node:events'
 import { withoutPrototype } from '@leastwise/base'
 import { parseProcessGroup } from '../../../linux/proc-text.ts'
 import { flatten, programsOf, type TaskProcess } from '../../processes/process-tree.ts'
-import { startKeeper } from '../../processes/process-watch.ts'
 import { createReload } from '../../processes/reload-signal.ts'
 import type { RunningTask, TaskExit } from '../../processes/start-task.ts'
 import { sendSignal, startOf, systemProcesses, until } from '../../processes/task-processes.ts'
 import { systemCode } from '../../system-error.ts'
 import { findProgram } from '../../system-programs.ts'
 import { watchGroupSignals } from './group-signals.ts'
+import { startProgramKeeper } from './program-keeper.ts'
 
 /** A program that {@link startProgram} has started. */
 export interface RunningProgram extends Pick<RunningTask, 'pid' | 'reload'> {
@@ -22,22 +22,6 @@ export interface RunningProgram extends Pick<RunningTask, 'pid' | 'reload'> {
   /** Passes on a signal that this process has received, unless a terminal has also sent it to the program. */
   readonly forward: (name: NodeJS.Signals) => void
 }
-
-/**
- * This script reads the pid of the program, and exits at a second line. If its input closes instead, this process has
- * ended. The script then kills the program, its descendants and its process group. It stops each process first, so
- * that the process starts no further child.
- */
-const KILL_SCRIPT = `trap '' HUP INT TERM
-end() {
-  kill -STOP "$1" || return
-  for child in $(cat /proc/"$1"/task/*/children); do end "$child"; done
-  kill -KILL "$1"
-}
-read -r program && [ -n "$program" ] || exit 0
-read -r over && exit 0
-end "$program"
-kill -KILL "-$program"`
 
 /** Skips a process that this user may not inspect or signal, such as a child of `sudo`. */
 function ifPermitted<Result>(act: () => Result): Result | null {
@@ -83,7 +67,8 @@ function trackProcesses(programPid: number) {
 
 /**
  * Starts a program with the user, the standard streams and the terminal of this process. It is not isolated. If the
- * system has `sh`, the program is killed when this thread ends or this process is killed.
+ * system has `sh`, the program is killed when this thread ends or this process is killed. In the first moment after
+ * the start, that also needs `LEASTWISE_SECRETS_DIR` in `env`, by which the program is found.
  *
  * When the program ends, its remaining processes get SIGTERM, and SIGKILL after `graceMs`. Without a terminal, those
  * are the processes of its group. With a terminal, they are the descendants that it had at a signal.
@@ -98,17 +83,17 @@ export async function startProgram(
   // gets a group of its own (`detached`) only if there is no terminal to lose.
   const { hasTerminal } = groupOf(process.pid)
   const sh = findProgram('sh')
-  // The keeper is a shell that outlives this process, and then kills the program.
-  const keeper = sh === null ? null : startKeeper(sh, ['-c', KILL_SCRIPT])
+  const ownEnv = withoutPrototype(env)
+  const keeper = sh === null ? null : startProgramKeeper(sh, ownEnv)
   // With a terminal, the program shares our group. `forward` must not repeat a signal that the whole group has got.
   const groupSignals = hasTerminal ? watchGroupSignals(sh) : null
   const dismissHelpers = (): void => {
-    keeper?.stdin?.end('\n')
+    keeper?.dismiss()
     groupSignals?.close()
   }
   const start = async () => {
-    const started = spawn(command, args, { env: withoutPrototype(env), stdio: 'inherit', detached: !hasTerminal })
-    if (started.pid !== undefined) keeper?.stdin?.write(`${started.pid}\n`)
+    const started = spawn(command, args, { env: ownEnv, stdio: 'inherit', detached: !hasTerminal })
+    if (started.pid !== undefined) keeper?.watch(started.pid)
     await once(started, 'spawn')
     return started
   }
