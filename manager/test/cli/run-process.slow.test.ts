@@ -84,16 +84,17 @@ describe('the program of leastwise run', { timeout: 90_000 }, () => {
     ['without a terminal', (words: string[]) => words],
     ['in a terminal', inTerminal],
   ])('ends when run is killed before it has learned the pid, %s', async (_, place) => {
-    const given = memoryDir()
+    const firstLine = join(memoryDir(), 'a')
+    const given = `${firstLine}\nb`
     const directory = `${given}/..data`
     const older = await startOrphan(directory)
     const { commandOf } = await openRunCluster()
     const [node = '', ...args] = commandOf(['--secrets', given, '--secret', 'db', ...sh(`trap '' HUP; ${WITH_ORPHAN}`)])
     const { printed } = startCommand(place([node, '--import', HANG_AFTER_SPAWN, ...args]))
-    const [shell = '', sleeper = '', own = ''] = await printed(/ready (\d+) (\d+) .+data (\d+)\s/)
+    const [shell = '', sleeper = '', own = ''] = await printed(/ready (\d+) (\d+) .+data (\d+)\s/s)
     const pids = [shell, sleeper, ...(await printed(/orphan (\d+)\s/))]
     killAtEnd([own, ...pids])
-    const ofOtherDirectory = await startOrphan(`${directory}2`)
+    const ofOtherDirectory = await startOrphan(firstLine)
     const withParent = startCommand(['env', `LEASTWISE_SECRETS_DIR=${directory}`, 'sh', '-c', 'echo up; read -r line'])
     await withParent.printed(/up/)
     const helpers = readFileSync(`/proc/${own}/task/${own}/children`, 'utf8').trim().split(' ')

@@ -26,6 +26,19 @@ end_program() {
 }`
 
 /**
+ * `has_variable PID VARIABLE` tells whether the environment of a process has the line `VARIABLE`. It tries again if the
+ * environment reads as empty, as it does while the process executes another program.
+ */
+const HAS_VARIABLE = `has_variable() {
+  tries=0
+  while lines=$(tr '\\0' '\\n' <"/proc/$1/environ") && [ -z "$lines" ] && [ $((tries += 1)) -lt 50 ]; do
+    sleep 0.01
+  done
+  case "\n$lines\n" in *"\n$2\n"*) return 0 ;; esac
+  return 1
+}`
+
+/**
  * A program runs before Node returns its pid, and this process can be killed in between. `end_unnamed VARIABLE` finds
  * such a program, and the orphans that it has left. It ends each process that meets three conditions:
  *
@@ -42,11 +55,12 @@ const END_UNNAMED = `inspect() {
 }
 end_unnamed() {
   for path in /proc/[0-9]*; do
-    inspect "\${path#/proc/}" || continue
+    pid=\${path#/proc/}
+    inspect "$pid" || continue
     its_parent=$parent it_began=$began
     inspect $$ && [ "$it_began" -ge "$began" ] || continue
     [ "$its_parent" = "$PPID" ] || [ "$its_parent" = "$parent" ] || continue
-    tr '\\0' '\\n' <"$path/environ" | grep -qxF -e "$1" && end_program "\${path#/proc/}"
+    has_variable "$pid" "$1" && end_program "$pid"
   done
 }`
 
@@ -56,6 +70,7 @@ end_unnamed() {
  */
 const SCRIPT = `trap '' HUP INT TERM
 ${END_PROGRAM}
+${HAS_VARIABLE}
 ${END_UNNAMED}
 if read -r program; then
   [ -z "$program" ] || read -r over || end_program "$program"

@@ -68,7 +68,7 @@ function trackProcesses(programPid: number) {
 /**
  * Starts a program with the user, the standard streams and the terminal of this process. It is not isolated. If the
  * system has `sh`, the program is killed when this thread ends or this process is killed. In the first moment after
- * the start, that also needs `LEASTWISE_SECRETS_DIR` in `env`, by which the program is found.
+ * the start, the program is found only by `LEASTWISE_SECRETS_DIR` in `env`. So give each program its own directory.
  *
  * When the program ends, its remaining processes get SIGTERM, and SIGKILL after `graceMs`. Without a terminal, those
  * are the processes of its group. With a terminal, they are the descendants that it had at a signal.
