@@ -114,26 +114,37 @@ export interface Launch {
   readonly command: string
   readonly args: readonly string[]
   readonly env: Readonly<Record<string, string>>
+  /** The descriptor from which the task reads a line before it starts its program, if it does so. */
+  readonly gate: number | undefined
 }
 
 /**
- * A line of a script that follows `setpriv --pdeathsig`. If this process was killed before `setpriv` ran, the kernel
+ * The start of a script that follows `setpriv --pdeathsig`. If this process was killed before `setpriv` ran, the kernel
  * sends no signal, and the task would outlive its worker.
+ *
+ * With a gate, the script also waits for a line from that descriptor, and exits if the descriptor closes instead.
  */
-const exitIfOrphaned = (): string => `[ "$PPID" = ${process.pid} ] || exit 1`
+function exitIfOrphaned(gate: number | undefined): string {
+  const checkParent = `[ "$PPID" = ${process.pid} ] || exit 1`
+  return gate === undefined ? checkParent : `${checkParent}\nread -r _ <&${gate} || exit 1\nexec ${gate}<&-`
+}
 
 /**
- * Returns the arguments of a plan of level `namespace`, with `exitIfOrphaned` directly after `--pdeathsig KILL`.
+ * Returns the arguments and the gate of a plan of level `namespace`, with `exitIfOrphaned` directly after
+ * `--pdeathsig KILL`.
  *
  * A plan whose start the host has changed gets no such check. Behind a program that forks, the check would see the
  * wrong parent. Before a further option, it would cut that option off from `setpriv`.
  */
-function withOrphanCheck(plan: IsolationPlan, setpriv: string | null, sh: string | null): readonly string[] {
+function withOrphanCheck(plan: IsolationPlan, gate: number | undefined): Pick<Launch, 'args' | 'gate'> {
+  const setpriv = findProgram('setpriv')
+  const sh = findProgram('sh')
   const words = [...plan.args]
   // `planIsolation` begins the command line with `setpriv --pdeathsig KILL unshare`. So `words[2]` is a program.
   const isAsPlanned = plan.command === setpriv && words[0] === '--pdeathsig' && words[2]?.startsWith('-') === false
-  if (sh !== null && isAsPlanned) words.splice(2, 0, sh, '-c', `${exitIfOrphaned()}\nexec "$@"`, 'sh')
-  return words
+  if (sh === null || !isAsPlanned) return { args: words, gate: undefined }
+  words.splice(2, 0, sh, '-c', `${exitIfOrphaned(gate)}\nexec "$@"`, 'sh')
+  return { args: words, gate }
 }
 
 /** Whether this machine's `setpriv` lacks `--pdeathsig`. It is tested at the first use. */
@@ -153,20 +164,22 @@ function limitsOf(setpriv: string, { level }: IsolationPlan): readonly string[] 
  * Returns the command line that starts a task with a new session keyring. The task also cannot gain privileges or
  * outlive its worker. At level `namespace`, the plan already ensures those two.
  *
+ * @param gate - A descriptor below 10 at which the task shall wait. A command line without a shell cannot do that.
  * @throws {@link SecretsError} `ISOLATION_UNAVAILABLE` if a program that level `uid` needs is missing.
  * @throws Error of `node:fs` if the command cannot be executed, except at level `namespace`.
  */
-export function withoutInheritedRights(plan: IsolationPlan): Launch {
+export function withoutInheritedRights(plan: IsolationPlan, gate?: number): Launch {
   const keyring = freshKeyringCommand()
-  const setpriv = findProgram('setpriv')
-  const sh = findProgram('sh')
   if (plan.level === 'namespace') {
-    const [command, ...args] = [...keyring, plan.command, ...withOrphanCheck(plan, setpriv, sh)]
-    return { command: command ?? plan.command, args, env: plan.env }
+    const checked = withOrphanCheck(plan, gate)
+    const [command, ...args] = [...keyring, plan.command, ...checked.args]
+    return { command: command ?? plan.command, args, env: plan.env, gate: checked.gate }
   }
   checkCommand(plan)
+  const setpriv = findProgram('setpriv')
+  const sh = findProgram('sh')
   if (setpriv === null || sh === null) {
-    if (plan.level === 'directory') return plan
+    if (plan.level === 'directory') return { ...plan, gate: undefined }
     throw unavailable(
       'setpriv is missing, which keeps a task from gaining root through setuid programs; install util-linux',
     )
@@ -175,7 +188,7 @@ export function withoutInheritedRights(plan: IsolationPlan): Launch {
   // and a shell. The task's variables pass that chain under numbered names, and the shell restores them.
   const env = carried(plan.env)
   const [command, ...args] = [...keyring, setpriv, ...limitsOf(setpriv, plan)]
-  const script = `${exitIfOrphaned()}\n${launchScript(Object.keys(env).length)}`
+  const script = `${exitIfOrphaned(gate)}\n${launchScript(Object.keys(env).length)}`
   const launch = [sh, '-c', script, 'sh', plan.command, ...plan.args]
-  return { command: command ?? setpriv, args: [...args, ...launch], env }
+  return { command: command ?? setpriv, args: [...args, ...launch], env, gate }
 }
