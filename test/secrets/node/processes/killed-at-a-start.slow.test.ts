@@ -60,7 +60,9 @@ async function startHost(plan: object, DELAY: string) {
   onTestFinished(() => void host.kill('SIGKILL'))
   const [line] = (await once(createInterface(host.stdout), 'line')) as [string]
   const task = JSON.parse(line) as { pid: number; streams?: number }
-  onTestFinished(() => void (hasEnded(task.pid) || process.kill(task.pid, 'SIGKILL')))
+  onTestFinished(() => {
+    if (!hasEnded(task.pid)) process.kill(task.pid, 'SIGKILL')
+  })
   return { host, ...task }
 }
 
