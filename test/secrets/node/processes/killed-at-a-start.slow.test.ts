@@ -35,7 +35,7 @@ processes.spawn = (command, args, options) => {
 }
 require('node:module').syncBuiltinESMExports()
 import(process.env.SECRETS).then(async ({ startTask }) => {
-  const { pid, child } = await startTask(JSON.parse(process.env.PLAN))
+  const { pid, child } = await startTask(JSON.parse(process.env.PLAN), JSON.parse(process.env.OPTIONS))
   print({ pid, streams: child.stdio.filter(Boolean).length })
 })
 `
@@ -53,12 +53,15 @@ function statusOf(pid: number): string {
 const isSocket = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isSocket() === true
 const hasEnded = (pid: number): boolean => /[ZX]$/.test(statusOf(pid))
 
-async function startHost(plan: object, DELAY: string) {
+/** Node closes a low descriptor for its children, so only one behind a gap counts as inherited. */
+const WITH_INHERITED_FILE = [...Array.from({ length: 37 }, () => 'ignore' as const), 2]
+
+async function startHost(plan: object, DELAY: string, options = {}, furtherStreams: typeof WITH_INHERITED_FILE = []) {
   const PLAN = JSON.stringify({ ...plan, env: {}, cwd: '/', secretsDirectory: '/' })
-  const env = { ...process.env, SECRETS, PLAN, DELAY }
-  const host = spawn(process.execPath, ['-e', HOST], { stdio: ['ignore', 'pipe', 'inherit'], env })
+  const env = { ...process.env, SECRETS, PLAN, DELAY, OPTIONS: JSON.stringify(options) }
+  const host = spawn(process.execPath, ['-e', HOST], { stdio: ['ignore', 'pipe', 'inherit', ...furtherStreams], env })
   onTestFinished(() => void host.kill('SIGKILL'))
-  const [line] = (await once(createInterface(host.stdout), 'line')) as [string]
+  const [line] = (await once(createInterface(host.stdout!), 'line')) as [string]
   const task = JSON.parse(line) as { pid: number; streams?: number }
   onTestFinished(() => {
     if (!hasEnded(task.pid)) process.kill(task.pid, 'SIGKILL')
@@ -89,5 +92,10 @@ describe.each([
     await until('the start of the program', () => statusOf(pid) === '(sleep) S')
     const sockets = readdirSync(`/proc/${pid}/fd`).filter((name) => isSocket(`/proc/${pid}/fd/${name}`))
     expect({ streams, sockets }).toEqual({ streams: 0, sockets: [] })
+  })
+
+  it('gets no pipe for an omitted output if the host has inherited a file', requires('setpriv'), async () => {
+    const { streams } = await startHost(plan, 'nothing', { stdio: ['pipe'] }, WITH_INHERITED_FILE)
+    expect(streams).toBe(1)
   })
 })

@@ -18,13 +18,18 @@ export function listStreams(stdio: StdioOptions): Exclude<StdioOptions, string> 
   return streams
 }
 
-/** Returns the descriptor that {@link withGate} gives to the gate, or `undefined` if a shell could not name it. */
-export function freeGate(stdio: StdioOptions): number | undefined {
+/** Returns the first descriptor after the task's streams, or `undefined` if a shell could not name that descriptor. */
+export function descriptorForGate(stdio: StdioOptions): number | undefined {
   const { length } = listStreams(stdio)
   return length <= LAST_DESCRIPTOR ? length : undefined
 }
 
-export const withGate = (stdio: StdioOptions): StdioOptions => [...listStreams(stdio), 'pipe']
+/** Returns the streams with a pipe at the descriptor `gate`. All other streams stay as they are. */
+export function withGate(stdio: StdioOptions, gate: number): StdioOptions {
+  const streams = listStreams(stdio)
+  streams[gate] = 'pipe'
+  return streams
+}
 
 /** Lets the task start its program, and removes the gate from the streams that the host sees. */
 export function openGate(child: ChildProcess, gate: number): void {
