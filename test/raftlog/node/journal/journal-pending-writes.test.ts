@@ -76,3 +76,31 @@ it.each(['directory', 'store'])('a journal in a %s tells onEvent of a new unlock
   const targets = [{ kind: 'block', name: 'journal' }]
   expect(onEvent.mock.calls).toMatchObject([[{ event: 'changed', operation: 'autolock/rotate', targets }]])
 })
+
+describe.each(['directory', 'store'])('a large journal in a %s, while an event is being written,', (kind) => {
+  /** Returns the sum that `state` shows after `evolve` has run, and before the event is stored. */
+  async function readDuringWrite(evolve: (state: typeof initial, amount: number) => typeof initial) {
+    const { store, real } = spiedStore()
+    const options = { unlockKey, initial, evolve }
+    await using journal = await (kind === 'store'
+      ? openJournal({ ...options, store })
+      : openJournal({ ...options, directory: tempDir() }))
+    let shown: number | undefined
+    store.append.mockImplementationOnce(async (...call) => {
+      shown = journal.state.sum
+      return await real.append(...call)
+    })
+    const appended = journal.append(1)
+    if (kind === 'directory') shown = journal.state.sum
+    await appended
+    return shown
+  }
+
+  it('hides the event if evolve returns a new state', async () => {
+    expect(await readDuringWrite((state, amount) => ({ ...state, sum: state.sum + amount }))).toBe(0)
+  })
+
+  it('shows the event if evolve changes the state in place', async () => {
+    expect(await readDuringWrite((state, amount) => Object.assign(state, { sum: state.sum + amount }))).toBe(1)
+  })
+})
