@@ -1,5 +1,14 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -44,6 +53,10 @@ const MOCKS = `import { parseCsr, verifyPeer } from 'leastwise/identity'
   // @ts-expect-error A call still refuses other types.
   parseCsr(1)`
 
+/** The SDK and the manager each have their packages, and a list of the pages whose programs run. */
+const PACKAGE_FOLDERS = ['packages', 'manager/packages']
+const PAGE_LISTS = ['test/docs/executed.ts', 'manager/test/docs/executed.ts']
+
 const lacks = lacksFormerSources() ?? lacksPackage()
 // A skipped check would let each break pass.
 if (lacks !== null && process.env['CI'] !== undefined)
@@ -75,10 +88,16 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     present = join(project, 'node_modules/leastwise')
     symlinkSync(join(ROOT, 'node_modules'), join(outer, 'node_modules'))
     // Without the release's manifest, in which `leastwise` would name the release itself.
-    extractFormerSources(project, 'README.md', 'docs', 'examples', 'packages', 'test/docs/executed.ts')
-    const list = /\bts: \[([^\]]+)\]/.exec(readFileSync(join(project, 'test/docs/executed.ts'), 'utf8'))![1]!
-    const readmes = readdirSync(join(project, 'packages')).filter((name) => name !== 'README.md')
-    const pages = [...[...list.matchAll(/'(.+)'/g)].map(([, page]) => page!), ...readmesOf(readmes)]
+    extractFormerSources(
+      project,
+      'README.md',
+      'docs',
+      'examples',
+      'manager/examples',
+      ...PACKAGE_FOLDERS,
+      ...PAGE_LISTS,
+    )
+    const pages = [...PAGE_LISTS.flatMap(pagesListedIn), ...PACKAGE_FOLDERS.flatMap(readmesIn)]
     examples = [...examplesInPages(project, pages), ...examplesInComments(project)]
     mkdirSync(join(project, 'manual'))
     for (const { file, text } of examples) writeFileSync(join(project, 'manual', file), `${asUser(text)}\nexport {}\n`)
@@ -93,10 +112,15 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
     if (project !== '') rmSync(join(project, '..'), { recursive: true, force: true })
   })
 
-  const readmesOf = (names: readonly string[]): readonly string[] =>
-    names
-      .filter((name) => readdirSync(join(project, 'packages', name)).includes('README.md'))
-      .map((name) => `packages/${name}/README.md`)
+  function pagesListedIn(file: string): readonly string[] {
+    const list = /\bts: \[([^\]]+)\]/.exec(readFileSync(join(project, file), 'utf8'))![1]!
+    return [...list.matchAll(/'([^']+)'/g)].map(([, page]) => page!)
+  }
+
+  const readmesIn = (folder: string): readonly string[] =>
+    readdirSync(join(project, folder))
+      .map((name) => `${folder}/${name}/README.md`)
+      .filter((page) => existsSync(join(project, page)))
   const asUser = (text: string): string =>
     text.replaceAll("from '@leastwise/cluster", "from 'leastwise").replaceAll("from '@leastwise/", "from 'leastwise/")
 
@@ -162,7 +186,7 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
   })
 
   it('its example programs run', { timeout: BUILD_LIMIT_MS }, async () => {
-    const folder = join(project, 'examples/programs')
+    const folder = join(project, 'manager/examples/programs')
     const files = readdirSync(folder).filter((name) => name.endsWith('.mjs'))
     expect(files).not.toEqual([])
     for (const file of files) await run(folder, ...(file.includes('.test.') ? ['--test', file] : [file, tempDir()]))
@@ -171,10 +195,7 @@ describePeer('the programs of the last release, with the new tarball', lacks, ()
   it('its example of an orchestrator compiles, runs, and passes its tests', async () => {
     const folder = join(project, 'examples/own-orchestrator')
     expect(compile(folder)).toBe('')
-    const files = readdirSync(folder)
-    // Only the releases up to 0.12 have this program.
-    if (files.includes('main.ts')) expect(await run(tempDir(), join(folder, 'main.js'))).not.toBe('')
-    const tests = files.filter((name) => name.endsWith('.test.js'))
+    const tests = readdirSync(folder).filter((name) => name.endsWith('.test.js'))
     expect(tests).not.toEqual([])
     expect(await run(folder, '--test', '--test-reporter=tap', ...tests)).toMatch(/^# fail 0$/m)
   })
