@@ -17,7 +17,7 @@ it('a persistent map behaves like a Map, and leaves every earlier version unchan
       const versions: [PersistentMap<number>, string][] = []
       for (const [what, at, value] of list) {
         versions.push([map, JSON.stringify(map)])
-        map = what === 'put' ? put(map, at, value) : remove(map, at)
+        map = what === 'put' ? put(map, at, value) : remove(map, [at])
         if (what === 'put') oracle.set(at, value)
         else oracle.delete(at)
         expect(map.size).toBe(oracle.size)
@@ -35,7 +35,7 @@ it('a persistent map has the same structure for the same entries, after any hist
       let map: PersistentMap<number> = emptyMap()
       const oracle = new Map<string, number>()
       for (const [what, at, value] of list) {
-        map = what === 'put' ? put(map, at, value) : remove(map, at)
+        map = what === 'put' ? put(map, at, value) : remove(map, [at])
         if (what === 'put') oracle.set(at, value)
         else oracle.delete(at)
       }
@@ -51,5 +51,5 @@ it('a persistent map shares its unchanged branches with the earlier version', ()
   if (small.root === null || grown.root === null || 'key' in small.root || 'key' in grown.root)
     throw new Error('not branches')
   expect(grown.root.children['a']).toBe(small.root.children['a'])
-  expect(remove(small, 'zz')).toBe(small)
+  expect(remove(small, ['zz'])).toBe(small)
 })

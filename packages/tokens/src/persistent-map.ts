@@ -40,9 +40,11 @@ export function put<V>(map: PersistentMap<V>, key: string, value: V): Persistent
   return { size, root: putAt(map.root, leaf, 0) }
 }
 
-export function remove<V>(map: PersistentMap<V>, key: string): PersistentMap<V> {
-  if (map.root === null || get(map, key) === null) return map
-  return { size: map.size - 1, root: removeAt(map.root, key, 0) }
+/** Copies each branch once, however many of the keys are below it. */
+export function remove<V>(map: PersistentMap<V>, keys: readonly string[]): PersistentMap<V> {
+  const presentKeys = [...new Set(keys)].filter((key) => get(map, key) !== null)
+  if (map.root === null || presentKeys.length === 0) return map
+  return { size: map.size - presentKeys.length, root: removeAt(map.root, presentKeys, 0) }
 }
 
 export function* values<V>(map: PersistentMap<V>): Generator<V, void, void> {
@@ -51,13 +53,13 @@ export function* values<V>(map: PersistentMap<V>): Generator<V, void, void> {
 
 /** Returns the map without the entries whose key fails the test. */
 export function filterKeys<V>(map: PersistentMap<V>, isKept: (key: string) => boolean): PersistentMap<V> {
-  let left = map
+  const droppedKeys: string[] = []
   const visit = (node: MapNode<V>): void => {
     if (!('key' in node)) for (const child of Object.values(node.children)) visit(child)
-    else if (!isKept(node.key)) left = remove(left, node.key)
+    else if (!isKept(node.key)) droppedKeys.push(node.key)
   }
   if (map.root !== null) visit(map.root)
-  return left
+  return remove(map, droppedKeys)
 }
 
 function putAt<V>(node: MapNode<V>, leaf: Leaf<V>, depth: number): MapNode<V> {
@@ -70,13 +72,17 @@ function putAt<V>(node: MapNode<V>, leaf: Leaf<V>, depth: number): MapNode<V> {
   return { children: { ...node.children, [step]: child === undefined ? leaf : putAt(child, leaf, depth + 1) } }
 }
 
-function removeAt<V>(node: MapNode<V>, key: string, depth: number): MapNode<V> | null {
+/** Each of the keys is at or below this node. */
+function removeAt<V>(node: MapNode<V>, keys: readonly string[], depth: number): MapNode<V> | null {
   if ('key' in node) return null
-  const step = key.charAt(depth)
-  const { [step]: child, ...others } = node.children
-  const rest = child === undefined ? null : removeAt(child, key, depth + 1)
-  const children = rest === null ? others : { ...others, [step]: rest }
+  const children: Record<string, MapNode<V>> = {}
+  for (const [step, child] of Object.entries(node.children)) {
+    const keysBelow = keys.filter((key) => key.charAt(depth) === step)
+    const rest = keysBelow.length === 0 ? child : removeAt(child, keysBelow, depth + 1)
+    if (rest !== null) children[step] = rest
+  }
   const left = Object.values(children)
+  if (left.length === 0) return null
   // A branch with a single leaf is replaced by that leaf. So the shape depends only on the keys, and not on the order
   // of operations.
   const only = left.length === 1 ? left[0] : undefined
