@@ -24,7 +24,9 @@ export function parseCatalogue(file: Uint8Array): Catalogue {
   try {
     // The decoder drops a byte order mark, and refuses each encoding but UTF-8.
     const text = new TextDecoder('utf-8', { fatal: true }).decode(file)
-    for (const [name, entry] of Object.entries(readObject(JSON.parse(text)))) {
+    const entries = readObject(JSON.parse(text))
+    refuseRepeatedNames(text)
+    for (const [name, entry] of Object.entries(entries)) {
       place = `catalogue.json, job ${JSON.stringify(name)}`
       catalogue.set(name, readEntry(entry))
     }
@@ -32,6 +34,19 @@ export function parseCatalogue(file: Uint8Array): Catalogue {
     throw new Error(`${place}: ${describeError(error)}`)
   }
   return catalogue
+}
+
+/** `JSON.parse` silently drops the first of two jobs, or of two fields, with the same name. */
+function refuseRepeatedNames(json: string): void {
+  const openObjects: Set<string>[] = []
+  for (const [token, string = '', colon] of json.matchAll(/[{}]|("(?:[^"\\]|\\.)*")\s*(:)?/g)) {
+    if (token === '{') openObjects.push(new Set())
+    if (token === '}') openObjects.pop()
+    if (colon === undefined) continue
+    const names = openObjects.at(-1)!
+    if (names.has(JSON.parse(string))) throw new Error(`the name ${string} appears twice`)
+    names.add(JSON.parse(string))
+  }
 }
 
 /** It has the limits of the server, so that each signed job can be submitted. */

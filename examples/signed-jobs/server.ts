@@ -1,4 +1,4 @@
-// The job runner's server, with two more routes. Its standard output is the audit log.
+// The job runner's server, with the routes for signed files. Its standard output is the audit log.
 
 import { readFile } from 'node:fs/promises'
 import { openCluster } from '../job-runner/cluster.ts'

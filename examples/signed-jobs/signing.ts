@@ -1,5 +1,6 @@
 // What the operator does with a publisher.
 
+import { generateKeyPairSync } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import type { Publisher, Sealer, SignableWork } from 'leastwise/trust/node'
 import { readName } from '../job-runner/fields.ts'
@@ -8,6 +9,7 @@ import { workOf } from './work.ts'
 
 /** Encrypted and in base64, this fits into a secret of the job runner. */
 const MAX_VALUE_BYTES = 48_000
+export const TIMER_KEY_FILE = 'timer.key'
 
 export type SealingPublisher = Publisher & Sealer
 
@@ -52,8 +54,18 @@ export async function withdrawSecret(publisher: Publisher, zone: string, name: s
   await publisher.sign({ [`sealed/${zone}/${name}`]: null })
 }
 
+/** This also shuts a timer's key out. */
 export async function rotateSigningKeys(publisher: Publisher): Promise<void> {
-  for (const role of ['root', 'targets', 'snapshot', 'timestamp']) await publisher.rotate(role)
+  for (const role of ['root', 'targets', 'snapshot', 'timestamp'])
+    await publisher.rotate(role, { keys: [await publisher.createKey()] })
+}
+
+/** Returns a key that can renew signatures, and can neither sign a job nor open a value. It replaces a former one. */
+export async function createTimerKey(publisher: Publisher): Promise<string> {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519')
+  const keys = [String(publicKey.export({ type: 'spki', format: 'pem' })), await publisher.createKey()]
+  for (const role of ['snapshot', 'timestamp']) await publisher.rotate(role, { keys, threshold: 1 })
+  return String(privateKey.export({ type: 'pkcs8', format: 'pem' }))
 }
 
 export async function collectPublication(publisher: SealingPublisher, directory: string): Promise<Publication> {

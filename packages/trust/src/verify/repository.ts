@@ -52,7 +52,7 @@ export function rolesBelow(top: Role): ReadonlySet<Role> {
 export function checkInstant({ checked, expires }: Repository, now: number): void {
   if (now < checked - CLOCK_TOLERANCE_MS)
     throw new TrustError('CLOCK_SET_BACK', 'the clock shows less than when metadata was checked last; set it right')
-  if (!(now < expires)) throw new TrustError('METADATA_EXPIRED', 'metadata has expired; publish it again, then refresh')
+  if (!(now < expires)) throw new TrustError('METADATA_EXPIRED', 'metadata has expired; its operators must renew it')
 }
 
 /**

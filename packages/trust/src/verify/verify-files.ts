@@ -90,7 +90,7 @@ export async function verifyFiles(checks: FileChecks): Promise<VerifiedFiles> {
   }
   const checkExpiry = (role: string, { expires }: Metadata): void => {
     if (now !== null && !(now < expires))
-      throw refuse('METADATA_EXPIRED', role, 'has expired; publish it again, or look whether the source is kept back')
+      throw refuse('METADATA_EXPIRED', role, 'has expired; renew it, or look whether the source is kept back')
   }
 
   const timestamp = await load('timestamp', null, MAX_TIMESTAMP_BYTES, dialect.readTimestamp)
