@@ -7,7 +7,7 @@ import { installCommand } from './install-command.ts'
 import { addMachine, removeMachine, requireMachine } from './machines.ts'
 import { readOverview } from './overview.ts'
 import { overviewPage } from './overview-page.ts'
-import { installPage, removalPage } from './pages.ts'
+import { installPage, removalPage, rotationPage } from './pages.ts'
 
 export function addAdminRoutes(app: FastifyInstance, fleet: Fleet, origin: string): void {
   app.get('/', async ({ query }, reply) => {
@@ -42,6 +42,8 @@ export function addAdminRoutes(app: FastifyInstance, fleet: Fleet, origin: strin
     await removeMachine(fleet, fieldOf(params, 'tokenId'))
     return await reply.redirect('/?done=removal', 303)
   })
+
+  app.get('/rotation', async (_request, reply) => await sendPage(reply, rotationPage()))
 
   app.post('/rotation', async (_request, reply) => {
     await fleet.ca.rotateRoot()

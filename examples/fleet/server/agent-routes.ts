@@ -4,7 +4,7 @@ import websocket from '@fastify/websocket'
 import type { FastifyInstance } from 'fastify'
 import { createWebSocketStream } from 'ws'
 import type { Fleet } from './blocks.ts'
-import { recordHeartbeat } from './machines.ts'
+import { assignService, recordHeartbeat } from './machines.ts'
 import { Refusal } from './refusal.ts'
 
 const MAX_FRAME_BYTES = 1024 * 1024
@@ -16,12 +16,14 @@ export async function addAgentRoutes(app: FastifyInstance, fleet: Fleet): Promis
   async function answerAgent(request: IncomingMessage): Promise<void> {
     if (request.method !== 'POST' || request.url !== '/heartbeat') throw new Refusal(404, 'there is no such route')
     const { nodeId } = identity.peerOf(request, 'worker')
-    await recordHeartbeat(fleet, nodeId)
+    if (request.headers['has-task'] === 'true') await recordHeartbeat(fleet, nodeId)
+    else await assignService(fleet, nodeId)
   }
 
   function refuseAgent(response: ServerResponse, error: unknown): void {
     log.warn({ err: error }, 'the request of an agent has failed')
-    response.writeHead(error instanceof Refusal ? error.statusCode : 500).end()
+    // The agent's next connection may reach a replica that works.
+    response.writeHead(error instanceof Refusal ? error.statusCode : 500, { connection: 'close' }).end()
   }
 
   // This server answers joins, renewals and the polls for secrets itself. It listens on no port.
