@@ -21,14 +21,15 @@ export interface Snapshot extends Position {
  * The maximum size in bytes of one entry, and of all entries of one append together. An append is written as one frame,
  * which must fit in memory.
  */
-// Limit (The log): what one command writes on disk, or in a journal's `store` | $ | `ENTRY_TOO_LARGE`
+// Limit: what one command writes on disk, or in a journal's `store`. Beyond it: `ENTRY_TOO_LARGE`.
+// Listed under "The log".
 export const MAX_ENTRY_BYTES: number = 16 * 1024 * 1024
 
 /**
  * The maximum number of entries in one append, and in one frame (one write to disk). It limits how long a write can
  * delay other appends.
  */
-// Limit (A log of your own, lower parts): entries of one append | $ | `RangeError`
+// Limit: entries of one append. Beyond it: `RangeError`. Listed under "A log of your own", for the lower parts.
 export const MAX_FRAME_ENTRIES = 1024
 
 /**
@@ -38,7 +39,7 @@ export const MAX_FRAME_ENTRIES = 1024
 export const GROUP_COMMIT_BYTES: number = 1024 * 1024
 
 /** The maximum size of a snapshot, in bytes. A snapshot is held in memory as one array. */
-// Limit (A log of your own): snapshot, which is in memory | $ | `RangeError`
+// Limit: snapshot, which is in memory. Beyond it: `RangeError`. Listed under "A log of your own".
 export const MAX_SNAPSHOT_BYTES: number = 1024 * 1024 * 1024
 
 /** The largest index, and the largest term, that the file format can store. */

@@ -2,20 +2,22 @@
  * The maximum number of tokens in a registry, including invalid tokens that are not pruned yet. It allows one token for
  * each of 10,000 machines, and 50% more. The limit bounds the state in each manager and each snapshot.
  */
-// Limit (Members): join tokens | $ | `TOKEN_LIMIT`
+// Limit: join tokens. Beyond it: `TOKEN_LIMIT`. Listed under "Members".
 export const MAX_TOKENS = 16_384
 
 /**
  * The maximum lifetime of a join token, and the maximum overlap of a rotation: 366 days in ms. A token that never
  * expires needs an explicit `null`, so a mistyped number cannot create one.
  */
-// Limit (Members): lifetime of a join token | $, or no limit | `LIFETIME_OUT_OF_RANGE`
+// Limit: lifetime of a join token. Allowed: `MAX_TOKEN_TTL_MS`, or no limit. Beyond it: `LIFETIME_OUT_OF_RANGE`.
+// Listed under "Members".
 export const MAX_TOKEN_TTL_MS: number = 366 * 24 * 60 * 60 * 1000
 
 /**
  * The maximum number of uses of a join token. It is far above the size of any cluster. For unlimited uses, give `null`.
  */
-// Limit (Members): uses of a join token | $, or no limit | `USES_OUT_OF_RANGE`
+// Limit: uses of a join token. Allowed: `MAX_TOKEN_USES`, or no limit. Beyond it: `USES_OUT_OF_RANGE`.
+// Listed under "Members".
 export const MAX_TOKEN_USES = 1_000_000
 
 /**

@@ -12,7 +12,8 @@ import type { SharedLog, SharedLogParts } from './shared-log.ts'
 import { sharedLog } from './shared-log-handle.ts'
 
 const DEFAULT_PREFIX = '/leastwise'
-// Limit (A log of your own): silence of etcd during an append | $, or `patienceMs` | `APPEND_UNKNOWN`
+// Limit: silence of etcd during an append. Allowed: `DEFAULT_PATIENCE_MS`, or `patienceMs`.
+// Beyond it: `APPEND_UNKNOWN`. Listed under "A log of your own".
 const DEFAULT_PATIENCE_MS = 20_000
 
 function partsOf(given: SharedLogParts): LogParts {

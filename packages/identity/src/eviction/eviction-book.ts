@@ -47,7 +47,8 @@ export type EvictionEvent =
  * The maximum number of entries in the eviction book. Each takes 12 bytes on every peer, and about 50 bytes on a
  * manager. The limit is several hundred times the evictions of a busy cluster in three months.
  */
-// Limit (Members): evictions in the eviction list | $; on a node twice as many | `EVICTIONS_FULL`
+// Limit: evictions in the eviction list. Allowed: `MAX_EVICTIONS`; on a node twice as many.
+// Beyond it: `EVICTIONS_FULL`. Listed under "Members".
 export const MAX_EVICTIONS: number = 2 ** 20
 
 /**

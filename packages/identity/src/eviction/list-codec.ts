@@ -60,7 +60,7 @@ export interface SignedParts {
  * The default lifetime of a signed eviction list, in milliseconds. It is one day, so that the managers can be down
  * overnight.
  */
-// Limit (Members): age of the list of evictions that a node has | $ | `EVICTIONS_STALE`
+// Limit: age of the list of evictions that a node has. Beyond it: `EVICTIONS_STALE`. Listed under "Members".
 export const EVICTION_LIST_LIFETIME_MS = 86_400_000
 
 /**

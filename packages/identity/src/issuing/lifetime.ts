@@ -3,7 +3,8 @@ import type { Validity } from '../certificate/validity.ts'
 const HOUR_MS = 60 * 60 * 1000
 
 /** The default lifetime of a node's certificate: 90 days, as in Docker Swarm. */
-// Limit (Certificates, pure calls): lifetime of a node's certificate | 1 hour to the end of its issuer; $ unless set | `LIFETIME_TOO_SHORT`, `LIFETIME_EXCEEDS_ISSUER`
+// Limit: lifetime of a node's certificate. Allowed: 1 hour to the end of its issuer; `DEFAULT_LIFETIME_MS` unless set.
+// Beyond it: `LIFETIME_TOO_SHORT`, `LIFETIME_EXCEEDS_ISSUER`. Listed under "Certificates", for the pure calls.
 export const DEFAULT_LIFETIME_MS: number = 90 * 24 * HOUR_MS
 
 /**

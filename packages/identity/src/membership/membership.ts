@@ -38,7 +38,7 @@ import { readStoredEvent } from './stored-event.ts'
  * The maximum number of nodes in a cluster. It limits how much data a leaked join token can make the managers store.
  * The design goal is 10,000 nodes.
  */
-// Limit (Members, lower parts): nodes | $ | `MEMBERSHIP_FULL`
+// Limit: nodes. Beyond it: `MEMBERSHIP_FULL`. Listed under "Members", for the lower parts.
 export const MAX_NODES = 65_536
 
 /**
@@ -51,7 +51,8 @@ export const MAX_INTERMEDIATE_LIFETIME_MS: number = 30 * 24 * 60 * 60 * 1000
  * How long an eviction is kept after the last affected certificate has expired, to tolerate wrong clocks: 7 days, as in
  * Docker Swarm. For a manager, the affected certificates include those that it may have issued.
  */
-// Limit (Members, lower parts): time for which an eviction outlasts the last certificate | at most $ | it is forgotten
+// Limit: time for which an eviction outlasts the last certificate. Allowed: at most `EVICTION_MARGIN_MS`.
+// Beyond it: it is forgotten. Listed under "Members", for the lower parts.
 export const EVICTION_MARGIN_MS = 604_800_000
 
 /**

@@ -5,16 +5,17 @@ import { concatBytes, equalBytes, isVerified, toBytes } from '@leastwise/base'
 import { signatureAlgorithmOf } from '../certificate/algorithms.ts'
 import type { SignatureVerifier, Signer, VerificationKey } from '../ports.ts'
 
-// Table (key links):
-// - links | The links follow each other, the oldest first. A node keeps the last 16.
-// - link | Two fields, each behind a length of two bytes: a former public key of the node as SubjectPublicKeyInfo, and
+// The manual's table "key links":
+// - links: The links follow each other, the oldest first. A node keeps the last 16.
+// - link: Two fields, each behind a length of two bytes: a former public key of the node as SubjectPublicKeyInfo, and
 //   the signature by that key.
-// - signed bytes | `leastwise key link v1: this key names the next key of its node.` and an LF. Then the cluster's id,
+// - signed bytes: `leastwise key link v1: this key names the next key of its node.` and an LF. Then the cluster's id,
 //   the node's id and the next public key, each behind a length of two bytes. The next key is that of the next link, or
 //   that of the node's certificate.
 
 /** The maximum number of key links that a node keeps. */
-// Limit (Members): renewals since a backup, after which a node returns by itself | $ | it waits for `node approve`
+// Limit: renewals since a backup, after which a node returns by itself. Beyond it: it waits for `node approve`.
+// Listed under "Members".
 const MAX_KEY_LINKS = 16
 
 /** The node that a series of key links belongs to. */

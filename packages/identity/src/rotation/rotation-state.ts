@@ -52,7 +52,8 @@ export interface NodeProgress {
   readonly asks: number
 }
 
-// Table (phases of a rotation):
+// The manual's table "phases of a rotation":
+//   phase | nodes trust | certificates come from | `abort`
 // - `planned` | the old root | the old root | yes
 // - `cross-signed` | both | the old root | yes
 // - `reissuing` | both | the new root | yes; nodes that have renewed do it again (`reverting`)

@@ -20,9 +20,11 @@ export function isPermitted(certificate: Certificate, constraints: NameConstrain
   return names.every((name) => isNamePermitted(name, constraints))
 }
 
-// Table (name constraints):
+// The manual's table "name constraints":
+//   kind | permitted | excluded
 // - DNS | the name itself or below it | the same, and a pattern that could be below it
-// - e-mail | the mailbox; any of a host; with a dot, of hosts below | the same in any case of letters, and a malformed address
+// - e-mail | the mailbox; any of a host; with a dot, of hosts below | the same in any case of letters, and a malformed
+//   address
 // - URI | that host; with a dot, below it | the same, and a URI whose host is no name
 // - IP | in the network | in the network
 // - directory name | begins with these attributes, letter by letter | the same in any case of letters and spacing

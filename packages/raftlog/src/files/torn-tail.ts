@@ -52,7 +52,8 @@ function* heads(bytes: Uint8Array, from: number, suite: CipherSuite): Generator<
 
 const tail = (holds: Tail['holds'], tornBytes = 0): Tail => ({ holds, tornBytes })
 
-// Table (end of the last segment):
+// The manual's table "end of the last segment":
+//   segment | nothing was interrupted | a write was interrupted
 // - fresh | Only zeros follow | A broken frame follows. If its head is intact, it links to the tag before it, and only
 //   zeros follow the frame. No other intact head follows, and no more bytes than the largest frame has
 // - reused | 40 zeros follow, or fewer to the end of the file. Every intact head after them has the generation of the

@@ -26,17 +26,17 @@ export interface FileKeyContext {
 /** Generates a random data key (DEK) for encrypting a log. */
 export const createDek = (random: RandomSource): Uint8Array<ArrayBuffer> => random.bytes(DEK_BYTES)
 
-// Table (keys of a log):
-// - id of a data key | the first 16 bytes of HKDF-SHA256 with the DEK as key, an empty salt, and the info
+// The manual's table "keys of a log":
+// - id of a data key: the first 16 bytes of HKDF-SHA256 with the DEK as key, an empty salt, and the info
 //   `leastwise raftlog key id v1`
-// - file key | 32 bytes of HKDF-SHA256 with the DEK as key. The salt is the SHA-256 of the header without its tag and
+// - file key: 32 bytes of HKDF-SHA256 with the DEK as key. The salt is the SHA-256 of the header without its tag and
 //   checksum; in versions 1 and 2 it is the salt in the header. The info is `leastwise raftlog file key v1` ‖ kind(1) ‖
 //   sequence(8) ‖ length(1) cluster id ‖ length(1) log id, all as in the header
-// - nonce of the header | zeros
-// - nonce of a frame | the 12 bytes before the encrypted body. A reader takes any. A writer takes the first 12 of
+// - nonce of the header: zeros
+// - nonce of a frame: the 12 bytes before the encrypted body. A reader takes any. A writer takes the first 12 of
 //   SHA-256 (associated data(96) ‖ SHA-256 of the plain body(32) ‖ nonce key(32))
-// - nonce key | 32 zeros, encrypted under the file key with a nonce of 12 bytes `ff`
-// - nonce of a frame in versions 1 and 2 | not in the file: zero(4) ‖ number of the frame, from 1 (8)
+// - nonce key: 32 zeros, encrypted under the file key with a nonce of 12 bytes `ff`
+// - nonce of a frame in versions 1 and 2: not in the file: zero(4) ‖ number of the frame, from 1 (8)
 /** Returns the public id of a data key (DEK). The id is derived from the key, so it cannot be given to another key. */
 export function dekId(dek: Uint8Array, suite: CipherSuite): Uint8Array<ArrayBuffer> {
   return suite.hkdf(toBytes('a data key', dek), new Uint8Array(0), KEY_ID_INFO, KEY_ID_BYTES)

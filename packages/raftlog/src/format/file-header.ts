@@ -3,16 +3,16 @@ import { RaftLogError, type RecordPlace } from '../errors.ts'
 import type { Aead, CipherSuite } from '../ports.ts'
 import { type FileKeyContext, KEY_ID_BYTES, SALT_BYTES } from './data-key.ts'
 
-// Table (rules of a file header):
-// - ids | Both ids have 1 to 64 visible ASCII characters.
-// - generation | It tells the frames of a file from those of the older file below. It is 0 in a fresh file, and the
+// The manual's table "rules of a file header":
+// - ids: Both ids have 1 to 64 visible ASCII characters.
+// - generation: It tells the frames of a file from those of the older file below. It is 0 in a fresh file, and the
 //   first 3 bytes of the salt in a reused one. A reader refuses the header of a reused file if the file is a snapshot,
 //   if its generation is 0 or that of the older file, or if the older one has more than 24 bits. If a writer draws such
 //   a salt, it begins a fresh file instead.
-// - kind 1 | The segment begins at the next index, or at an earlier one. Then it replaces the entries from that index
+// - kind 1: The segment begins at the next index, or at an earlier one. Then it replaces the entries from that index
 //   on. So an entry is valid if no later segment begins at or before its index. The first index of the log is the
 //   lowest with which any segment begins.
-// - kind 3 | The segment begins just after the index of a snapshot that came from elsewhere. Segments before it do not
+// - kind 3: The segment begins just after the index of a snapshot that came from elsewhere. Segments before it do not
 //   count.
 
 /**
@@ -99,7 +99,8 @@ export function isLogId(text: string): boolean {
 export const generationOf = ({ over, salt: [a = 0, b = 0, c = 0] }: Pick<FileHeader, 'over' | 'salt'>): number =>
   over === null ? 0 : (a << 16) | (b << 8) | c
 
-// Table (versions of files):
+// The manual's table "versions of files":
+//   version | file | written by | nonces of frames | samples in `test/vectors/raftlog`
 // - 1 | fresh | release 0.1 | counted | `0.1/`
 // - 2 | reused | release 0.1 | counted | `0.1/`
 // - 3 | fresh | this release | in the frame | `directory.json`, `follower.json`, `ahead.json`
@@ -118,7 +119,8 @@ export const versionOf = ({ over, isCounted }: Pick<FileHeader, 'over' | 'isCoun
 export const fileKeyContext = (header: FileHeader, suite: CipherSuite): FileKeyContext =>
   header.isCounted === true ? header : { ...header, salt: suite.sha256(encodeUnsealed(header)) }
 
-// Table (file header):
+// The manual's table "file header":
+//   offset | bytes | field
 // - 0 | 4 | `LWLG`
 // - 4 | 1 | version
 // - 5 | 1 | kind: 1 segment, 2 snapshot, 3 segment that follows an installed snapshot (a _restart_)

@@ -4,12 +4,12 @@ const NAME = /^(\d{20})\.(log|snap)$/
 const TEMPORARY = /^\d{20}\.(?:log|snap)\.(?:tmp|next)$/
 const NEXT = '.next'
 
-// Table (names of files):
-// - 20 digits `.log` | a segment; the digits are its sequence, from 1
-// - 20 digits `.snap` | a snapshot; the digits are the last index that it covers
-// - either with `.tmp` | an unfinished or a spare file; removed on opening
-// - `LOCK`, `LOCK.*` | the lock of the directory
-// - anything else | not part of the log, left alone
+// The manual's table "names of files":
+// - 20 digits `.log`: a segment; the digits are its sequence, from 1
+// - 20 digits `.snap`: a snapshot; the digits are the last index that it covers
+// - either with `.tmp`: an unfinished or a spare file; removed on opening
+// - `LOCK`, `LOCK.*`: the lock of the directory
+// - anything else: not part of the log, left alone
 /** A parsed file name in a log's directory. Null for a file that does not belong to the log. */
 export type LogFileName =
   | { readonly kind: 'segment' | 'snapshot'; readonly number: bigint }

@@ -18,7 +18,8 @@ export interface NamedStatement {
   readonly statement: Statement
 }
 
-// Table (signed work):
+// The manual's table "signed work":
+//   work | signed as | a task matches when
 // - a program | `{ command }` | its command and arguments are the same, word for word
 // - a program with its files | `{ command, files }`: SHA-256 by path | the node has these files
 // - a function | `{ handler }` | it names that handler, with any `spec`

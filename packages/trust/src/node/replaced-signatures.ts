@@ -27,7 +27,8 @@ export interface KeptSignature {
 
 /** The member of a target's `custom` that lists the signatures which the target has replaced. Release 0.3 ignores it. */
 const REPLACES_MEMBER = 'leastwise.replaces'
-// Limit (Signed work): times that an image can be signed anew before a copy of a service cannot restart with its own | $ | `TASK_UNTRUSTED`
+// Limit: times that an image can be signed anew before a copy of a service cannot restart with its own.
+// Beyond it: `TASK_UNTRUSTED`. Listed under "Signed work".
 const MAX_REPLACED_SIGNATURES = 64
 const SIGNATURE_ID_CHARS = 32
 

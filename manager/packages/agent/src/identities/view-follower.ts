@@ -6,7 +6,8 @@ import type { IdentityBundle } from './identity-api.ts'
 import type { IdentityLine, IdentitySource, IdentityView } from './identity-source.ts'
 import { createManagerSource } from './manager-source.ts'
 
-// Limit (Secrets and tasks): wait of `agent.identity` and `jwt` for a manager that is silent | $ | `MANAGER_UNREACHABLE`
+// Limit: wait of `agent.identity` and `jwt` for a manager that is silent. Beyond it: `MANAGER_UNREACHABLE`.
+// Listed under "Secrets and tasks".
 const ANSWER_TIMEOUT_MS = 15_000
 export const RETRY_PAUSES = { firstMs: 250, maxMs: 5000 } as const
 

@@ -1,7 +1,8 @@
 import { type Clock, createDeadline, createNotifier } from '@leastwise/base'
 import type { NodeCredentials } from '@leastwise/swarm'
 
-// Limit (Proofs of requests): wait of a request for the recovery of an expired certificate | $ | `PEER_EXPIRED`
+// Limit: wait of a request for the recovery of an expired certificate. Beyond it: `PEER_EXPIRED`.
+// Listed under "Proofs of requests".
 const RECOVERY_WAIT_MS = 5000
 
 /** Connects the requests of a node with the renewal of its certificate. */

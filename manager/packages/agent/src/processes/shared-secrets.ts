@@ -116,7 +116,8 @@ export interface SecretClient {
  * The timeout for a secret request. The process that holds the session waits 30 seconds for a manager. This timeout is
  * longer, so that the error from that process arrives first.
  */
-// Limit (Secrets and tasks): wait of `node.secrets.get` for the process with the session | $ | `MANAGER_UNREACHABLE`
+// Limit: wait of `node.secrets.get` for the process with the session. Beyond it: `MANAGER_UNREACHABLE`.
+// Listed under "Secrets and tasks".
 const SESSION_HOLDER_TIMEOUT_MS = 35_000
 
 /** Returns null if the node is ending. The request then waits for the next process that holds the session. */

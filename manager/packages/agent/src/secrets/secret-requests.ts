@@ -3,7 +3,8 @@ import { SecretsError } from '@leastwise/secrets/internal'
 import { type AskForSecrets, MAX_REQUESTED_SECRETS, SwarmError } from '@leastwise/swarm'
 import { readerKeyMissingError } from './sealed-files.ts'
 
-// Limit (Secrets and tasks): wait of `node.secrets.get` or `env` for a manager | 30 seconds | `MANAGER_UNREACHABLE`
+// Limit: wait of `node.secrets.get` or `env` for a manager. Allowed: 30 seconds. Beyond it: `MANAGER_UNREACHABLE`.
+// Listed under "Secrets and tasks".
 export const FIRST_READ_TIMEOUT_MS = 30_000
 export const RETRY_PAUSE_MS = 1_000
 

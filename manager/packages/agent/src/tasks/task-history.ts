@@ -44,7 +44,8 @@ export const UNKNOWN_TASK_END: TaskEnd = {
     'unknown end: its worker went away while the task ran or was about to; it is not run again, start a new one if it has to be',
 }
 
-// Limit (Secrets and tasks): ended tasks that a worker remembers, and so never runs again | $ | the oldest is forgotten
+// Limit: ended tasks that a worker remembers, and so never runs again. Beyond it: the oldest is forgotten.
+// Listed under "Secrets and tasks".
 const MAX_ENDED_TASKS = 100_000
 /** Old tasks are forgotten in groups of this size, because finding the oldest entry of a large map takes long. */
 const TASKS_FORGOTTEN_TOGETHER = 1000

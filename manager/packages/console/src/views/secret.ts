@@ -25,9 +25,9 @@ import { describeCondition, renderProblems } from './problems.ts'
 import { listRestrictions } from './secrets.ts'
 import { formatZone, groupByZone, zoneLink, zoneOf } from './zones.ts'
 
-// Limit (Console): zones in the picture of a secret | $ | the list of readers has all
+// Limit: zones in the picture of a secret. Beyond it: the list of readers has all. Listed under "Console".
 const MAX_ZONES = 24
-// Limit (Console): nodes of each zone in the picture of a secret | $ | the list of readers has all
+// Limit: nodes of each zone in the picture of a secret. Beyond it: the list of readers has all. Listed under "Console".
 const MAX_NODES_PER_ZONE = 12
 
 /** Returns the versions that each node has reported, for its tasks or by a grant. */

@@ -12,12 +12,13 @@ export const NO_LABELS: NodeLabels = Object.freeze({})
 /** The first generation (format version) of events that supports the labels of nodes. */
 export const NODE_LABELS_GENERATION = 4
 
-// Limit (Members): key of a node's label | 1 to 128 letters, digits and `_ . / -`, with a letter or digit first | `USAGE`
+// Limit: key of a node's label. Allowed: 1 to 128 letters, digits and `_ . / -`, with a letter or digit first.
+// Beyond it: `USAGE`. Listed under "Members".
 const LABEL_KEY_PATTERN = /^[A-Za-z0-9][\w./-]{0,127}$/
-// Limit (Members): labels of a node | $ | `USAGE`
+// Limit: labels of a node. Beyond it: `USAGE`. Listed under "Members".
 const MAX_NODE_LABELS = 32
 /** With this limit, the labels of a node take about as much room as its certificate. */
-// Limit (Members): keys and values of a node's labels together | $ | `USAGE`
+// Limit: keys and values of a node's labels together. Beyond it: `USAGE`. Listed under "Members".
 const MAX_NODE_LABELS_BYTES = 2048
 
 /**

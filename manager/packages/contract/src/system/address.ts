@@ -62,7 +62,8 @@ export function formatAddress(address: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-// Limit (Connections to a manager): length of a manager's URL | $ characters | `ADDRESS_INVALID`
+// Limit: length of a manager's URL. Allowed: `MAX_URL_CHARS` characters. Beyond it: `ADDRESS_INVALID`.
+// Listed under "Connections to a manager".
 const MAX_URL_CHARS = 255
 
 /**

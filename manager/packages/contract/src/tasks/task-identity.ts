@@ -48,16 +48,17 @@ export interface IdentityFile {
 const MINUTE_MS = 60_000
 const JWT_LIFETIME_MS = 10 * MINUTE_MS
 const CERTIFICATE_LIFETIME_MS = 60 * MINUTE_MS
-// Limit (Secrets and tasks): lifetime of a task's JWT or certificate | 1 minute to 24 hours; 10 minutes and 1 hour unless set | `TASK_INVALID`
+// Limit: lifetime of a task's JWT or certificate. Allowed: 1 minute to 24 hours; 10 minutes and 1 hour unless set.
+// Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
 const MAX_LIFETIME_MS = 24 * 60 * MINUTE_MS
-// Limit (Secrets and tasks): JWTs of a task | $ | `TASK_INVALID`
+// Limit: JWTs of a task. Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
 const MAX_JWTS_PER_TASK = 16
 const MAX_UID = 2 ** 32 - 2
 /**
  * Matches a valid JWT audience. The word `certificate` is excluded, because the permissions of a signed task use that
  * word for the task's certificate.
  */
-// Limit (Secrets and tasks): audience of a JWT | 512 characters | `TASK_INVALID`
+// Limit: audience of a JWT. Allowed: 512 characters. Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
 const AUDIENCE_PATTERN = /^(?!certificate$)[!-~]{1,512}$/
 
 const isWholeNumber = (value: unknown, least: number, most: number): value is number =>

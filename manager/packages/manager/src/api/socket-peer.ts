@@ -9,9 +9,11 @@ import { provenChainOf } from '@leastwise/identity/node/internal'
 import { type CheckedSocket, IDENTIFY_EVENT, type RequestPeer } from '@leastwise/peer'
 import type { ServingManager } from '../startup/serving.ts'
 
-// Limit (Connections to a manager): wait of `nodeOf` for the first sign of an agent | $ | the result is `null`
+// Limit: wait of `nodeOf` for the first sign of an agent. Beyond it: the result is `null`.
+// Listed under "Connections to a manager".
 const FIRST_SIGN_MS = 3000
-// Limit (Connections to a manager): wait of `nodeOf` for the certificate of an agent | $ | the result is `null`
+// Limit: wait of `nodeOf` for the certificate of an agent. Beyond it: the result is `null`.
+// Listed under "Connections to a manager".
 const HANDSHAKE_MS = 20_000
 const ASK_INTERVAL_MS = 500
 /** A node whose handshakes fail this often in one call has no better certificate. */

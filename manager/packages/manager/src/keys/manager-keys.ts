@@ -4,7 +4,8 @@ import type { KeyWrapper } from '@leastwise/identity/internal'
 import type { KeyFile, KeyFileContent } from '@leastwise/identity/node/internal'
 import type { KeyStore } from '@leastwise/raftlog/internal'
 
-// Table (all keys):
+// The manual's table "all keys":
+//   key | is for | kept in | replaced
 // - unlock key | the keys of one manager | nothing: the operator has it | by `autolock rotate`
 // - node key | TLS and requests of one node | key file of the node; a manager's is encrypted under its unlock key | at
 //   each renewal of the certificate

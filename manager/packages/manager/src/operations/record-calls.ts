@@ -5,7 +5,8 @@ import type { ClusterStore } from '../state/store.ts'
 import type { Call } from './caller-check.ts'
 import { isRecorded } from './caller-store.ts'
 
-// Limit (Audit trail): wait for the record of a call that changes nothing in the log | $ | the call goes on
+// Limit: wait for the record of a call that changes nothing in the log. Beyond it: the call goes on.
+// Listed under "Audit trail".
 const RECORD_TIMEOUT_MS = 2000
 
 /**

@@ -8,7 +8,8 @@ const BASE_RESTART_PAUSE_MS = 1000
  * The longest pause before a copy of a service restarts. The copy's failure count is reset when its task has run for
  * this long. So a copy that keeps failing starts about once in this period, regardless of how long each task runs.
  */
-// Limit (Secrets and tasks): pause before a copy of a service starts again | none, then 1 second, doubled up to $ | -
+// Limit: pause before a copy of a service starts again.
+// Allowed: none, then 1 second, doubled up to `MAX_RESTART_PAUSE_MS`. Beyond it: -. Listed under "Secrets and tasks".
 const MAX_RESTART_PAUSE_MS = 300_000
 /** The maximum number of failures that are counted. This number is enough to reach the longest restart pause. */
 const MAX_COUNTED_FAILURES = 12

@@ -12,7 +12,7 @@ export interface EnvEntry {
   readonly isCut: boolean
 }
 
-// Limit (Secrets and tasks): variables in one `secret import` | $ | `INPUT_TOO_LARGE`
+// Limit: variables in one `secret import`. Beyond it: `INPUT_TOO_LARGE`. Listed under "Secrets and tasks".
 export const MAX_IMPORTED_SECRETS = 1000
 
 export const tooManyVariablesError = (): ClusterError =>

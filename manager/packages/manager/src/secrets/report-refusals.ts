@@ -2,7 +2,8 @@ import type { ManagerComponents } from '../ports/components.ts'
 import { isReportableName } from './reportable-name.ts'
 
 const REFUSAL_EVENT_INTERVAL_MS = 10_000
-// Limit (Audit trail): different events `secret-refused` in 10 seconds, for each node | $ | further ones are dropped
+// Limit: different events `secret-refused` in 10 seconds, for each node. Beyond it: further ones are dropped.
+// Listed under "Audit trail".
 const MAX_REFUSAL_EVENTS_PER_NODE = 16
 
 /**

@@ -8,7 +8,9 @@ export type ConnectionLimits = Partial<Pick<ServerLimits, 'maxConnections' | 'ma
  * proxy, so all callers have the proxy's address. The limit per address therefore equals the limit for all addresses
  * together.
  */
-// Limit (Connections to a manager): callers that are not known yet, from one address to a manager with a `url` | $, or `maxConnectionsPerAddress` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
+// Limit: callers that are not known yet, from one address to a manager with a `url`.
+// Allowed: `MAX_UNAUTHENTICATED_BEHIND_PROXY`, or `maxConnectionsPerAddress`.
+// Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected. Listed under "Connections to a manager".
 const MAX_UNAUTHENTICATED_BEHIND_PROXY = 2048
 
 /** Picks the connection limits that are defined in the options. */

@@ -31,7 +31,8 @@ export interface ManagerTls extends Pick<InternalServiceTls, 'end' | 'recheck' |
   readonly adopt: (identity: ManagerIdentity) => void
 }
 
-// Limit (Proofs of requests): wait of a manager's proofs for the renewal of its expired certificate | $ | the expired certificate is used
+// Limit: wait of a manager's proofs for the renewal of its expired certificate.
+// Beyond it: the expired certificate is used. Listed under "Proofs of requests".
 const RENEWAL_TIMEOUT_MS = 5000
 
 const defineLabels = createGetterDefiner('labels')

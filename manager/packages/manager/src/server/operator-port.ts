@@ -24,25 +24,29 @@ export interface OperatorPortOptions {
  * connection.
  */
 const CONNECTION_LIMITS = {
-  // Limit (Connections to a manager): connections to the port for operators | $ | a stranger goes
+  // Limit: connections to the port for operators. Beyond it: a stranger goes. Listed under "Connections to a manager".
   maxConnections: 1024,
-  // Limit (Connections to a manager): callers that are not known yet, from one address to the port for operators | $ | one makes room
+  // Limit: callers that are not known yet, from one address to the port for operators. Beyond it: one makes room.
+  // Listed under "Connections to a manager".
   maxConnectionsPerAddress: 512,
-  // Limit (Connections to a manager): connections of one operator | $ | the oldest goes
+  // Limit: connections of one operator. Beyond it: the oldest goes. Listed under "Connections to a manager".
   maxConnectionsPerPeer: 64,
 }
 
 const OPERATOR_TIMEOUTS = {
   handshakeMs: DEFAULT_SERVER_LIMITS.handshakeTimeoutMs,
   firstCallMs: DEFAULT_SERVER_LIMITS.firstCallTimeoutMs,
-  // Limit (Node protocol): time for a request to arrive, from an operator | $ | the connection is closed
+  // Limit: time for a request to arrive, from an operator. Beyond it: the connection is closed.
+  // Listed under "Node protocol".
   requestMs: 60_000,
 }
 
-// Limit (Node protocol): request of a CI job for its identity | $ | the connection is closed
+// Limit: request of a CI job for its identity. Beyond it: the connection is closed. Listed under "Node protocol".
 const MAX_LOGIN_BYTES = 32_768
 
-// Limit (Node protocol): pipelined requests that wait on one connection of an operator | $; only the first may have a long URL or long headers | the connection is closed
+// Limit: pipelined requests that wait on one connection of an operator.
+// Allowed: `MAX_WAITING_REQUESTS`; only the first may have a long URL or long headers.
+// Beyond it: the connection is closed. Listed under "Node protocol".
 const MAX_WAITING_REQUESTS = 16
 
 const waitingRequests = new WeakMap<Socket, number>()

@@ -8,7 +8,8 @@ import { buildEndUpdateCommands, toStopUpdateCommand } from './service-versions.
  * The number of ended tasks that are kept for each service copy. Older tasks are removed, so that a copy that keeps
  * failing does not fill the task history.
  */
-// Limit (Secrets and tasks): ended tasks that are remembered for each copy of a service | $ | the oldest is removed
+// Limit: ended tasks that are remembered for each copy of a service. Beyond it: the oldest is removed.
+// Listed under "Secrets and tasks".
 const MAX_ENDED_TASKS_PER_COPY = 3
 const MAX_TASK_END_REASON_CHARS = 500
 

@@ -8,7 +8,8 @@ import { listNodeReaderRecords, listValidVersionsPossiblySent } from './parts/se
  * The maximum number of starts of one node that get receipts for the same version of a secret. The number of stored
  * receipts is limited, so a node that keeps restarting would otherwise displace all other receipts.
  */
-// Limit (Secrets and tasks): starts of a node with receipts for the same version of a granted secret | $ | later starts get none
+// Limit: starts of a node with receipts for the same version of a granted secret. Beyond it: later starts get none.
+// Listed under "Secrets and tasks".
 const MAX_NODE_STARTS_WITH_RECEIPTS = 10
 
 /**

@@ -3,13 +3,15 @@ import { ClusterError } from '@leastwise/contract'
 import { EMPTY_CONTENT_DIGEST, type ProofClaims } from './proof-format.ts'
 import { createReplayGuard, PROOF_LIFETIME_MS, type ProofUse, replayedProofError } from './replay-guard.ts'
 
-// Limit (Proofs of requests): time by which a proof is dated ahead | $ | `PROOF_EXPIRED`
+// Limit: time by which a proof is dated ahead. Beyond it: `PROOF_EXPIRED`. Listed under "Proofs of requests".
 export const MAX_CLOCK_AHEAD_MS = 5000
 /** A proxy such as nginx receives a whole upload before it passes the request on. The proof ages in that time. */
-// Limit (Proofs of requests): age of a proof for a request with a body | $ unless lowered | `PROOF_EXPIRED`
+// Limit: age of a proof for a request with a body. Allowed: `MAX_UPLOAD_AGE_MS` unless lowered.
+// Beyond it: `PROOF_EXPIRED`. Listed under "Proofs of requests".
 export const MAX_UPLOAD_AGE_MS = 900_000
 
-// Limit (Formats): step back of a verifier's clock for which it remembers used proofs | $ | `PROOF_REPLAYED`
+// Limit: step back of a verifier's clock for which it remembers used proofs. Beyond it: `PROOF_REPLAYED`.
+// Listed under "Formats".
 export const MAX_REMEMBERED_STEP_MS = 900_000
 
 const METHODS_WITH_BODY: ReadonlySet<string> = new Set(['PATCH', 'POST', 'PUT'])

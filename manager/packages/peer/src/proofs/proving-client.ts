@@ -26,7 +26,7 @@ export interface SigningHttpClientOptions {
   readonly beforeSigning?: () => Promise<void> | null
 }
 
-// Limit (Proofs of requests): redirects that `http.fetch` follows | $ | `TypeError`, as in `fetch`
+// Limit: redirects that `http.fetch` follows. Beyond it: `TypeError`, as in `fetch`. Listed under "Proofs of requests".
 const MAX_REDIRECTS = 20
 
 /** By RFC 9110, these methods change nothing at the server. */

@@ -5,7 +5,8 @@ import type { PeerOfOptions } from './proof-types.ts'
 import { normalizeEncoding, splitTarget, toCanonicalPath, toCanonicalQuery } from './proof-url.ts'
 import type { VerifiedSigner } from './proven-signers.ts'
 
-// Limit (Proofs of requests): bytes of a body that `peerOf` reads | $ unless set | `PROOF_BODY_UNCHECKED`
+// Limit: bytes of a body that `peerOf` reads. Allowed: `DEFAULT_MAX_BODY_BYTES` unless set.
+// Beyond it: `PROOF_BODY_UNCHECKED`. Listed under "Proofs of requests".
 const DEFAULT_MAX_BODY_BYTES = 1_048_576
 
 /** A request whose proof was accepted. */

@@ -7,7 +7,8 @@ import type { KeyValueStore } from './etcd.ts'
 import { watchPatienceMs } from './watch-patience.ts'
 
 /** The default duration of a leader's lease, in milliseconds. */
-// Limit (A log of your own): lease of a leader in etcd | 2 seconds to 10 minutes; $ unless set | `RangeError`
+// Limit: lease of a leader in etcd. Allowed: 2 seconds to 10 minutes; `LEADERSHIP_TTL_MS` unless set.
+// Beyond it: `RangeError`. Listed under "A log of your own".
 export const LEADERSHIP_TTL_MS = 10_000
 /** The shortest lease of a leader, in milliseconds. etcd needs about a second to replace its own leader. */
 export const MIN_LEADERSHIP_TTL_MS = 2000

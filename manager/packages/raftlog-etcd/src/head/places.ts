@@ -1,11 +1,11 @@
 import type { KeyRange } from '../etcd/etcd.ts'
 
-// Table (keys in etcd):
-// - `head` | last entry, first entry, newest snapshot, a counter of changes
-// - `frames/INDEX` | one frame, under the index of its last entry (16 hexadecimal digits)
-// - `snapshots/ID/NUMBER` | a part of a snapshot, at most 1 MiB
-// - `roster` | the members, and the data key encrypted for each
-// - `leaders/NAME` | the id of the manager that leads, under a lease
+// The manual's table "keys in etcd":
+// - `head`: last entry, first entry, newest snapshot, a counter of changes
+// - `frames/INDEX`: one frame, under the index of its last entry (16 hexadecimal digits)
+// - `snapshots/ID/NUMBER`: a part of a snapshot, at most 1 MiB
+// - `roster`: the members, and the data key encrypted for each
+// - `leaders/NAME`: the id of the manager that leads, under a lease
 /** Where everything of one log lies in etcd. */
 export interface Places {
   readonly head: string

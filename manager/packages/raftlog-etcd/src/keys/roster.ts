@@ -15,10 +15,11 @@ import {
 } from './sealed-value.ts'
 
 /** The maximum number of members of a log. The list of members is stored as one value. */
-// Limit (A log of your own): members of a log in etcd | $ | `RangeError`
+// Limit: members of a log in etcd. Beyond it: `RangeError`. Listed under "A log of your own".
 export const MAX_MEMBERS = 64
 /** Most marks of earlier data keys that a roster carries: a pin may be that many rotations old. */
-// Limit (Formats): changes of the data key in etcd that a pin survives | $ | `ROSTER_NOT_AUTHENTIC`
+// Limit: changes of the data key in etcd that a pin survives. Beyond it: `ROSTER_NOT_AUTHENTIC`.
+// Listed under "Formats".
 export const MAX_VOUCHES = 64
 
 const DEK_BYTES = 32
@@ -102,19 +103,21 @@ export function checkMember({ id, publicKey }: Member): void {
   }
 }
 
-// Table (bodies in etcd):
-// - box of a member | one-time public key(32) ‖ nonce(24) ‖ NaCl box of `leastwise raftlog-etcd data key for a member v1` ‖ generation(4) ‖ length(1)
-//   cluster id ‖ length(1) log id ‖ length(1) member id ‖ key id(16) ‖ data key(32)
+// The manual's table "bodies in etcd":
+// - box of a member: one-time public key(32) ‖ nonce(24) ‖ NaCl box of
+//   `leastwise raftlog-etcd data key for a member v1` ‖ generation(4) ‖ length(1) cluster id ‖ length(1) log id ‖
+//   length(1) member id ‖ key id(16) ‖ data key(32)
 /** What a box holds: bound to cluster, log, generation and member, so that none fits another place. */
 function boxed(context: ValueContext, generation: number, id: string, key: DataKey): Uint8Array<ArrayBuffer> {
   const ids = [context.clusterId, context.logId, id].map(shortText)
   return concatBytes([BOX_LABEL, u32(generation), ...ids, key.idBytes, key.dek])
 }
 
-// Table (bodies in etcd):
-// - roster | `LWEK` ‖ version(1) ‖ members(1) ‖ generation(4) ‖ key id(16) ‖ for each member length(1) id ‖ public key(32) ‖ length(2) box. After it an
-//   encrypted value with this body: SHA-256 of all before it(32) ‖ number of vouches(1) ‖ vouches(32 each) ‖ 0(1), or 1(1) ‖ index(8) ‖ previous data
-//   key(32). A vouch is HKDF-SHA256 of an earlier data key, with 16 zeros as salt and `leastwise raftlog-etcd vouch v1` as info
+// The manual's table "bodies in etcd":
+// - roster: `LWEK` ‖ version(1) ‖ members(1) ‖ generation(4) ‖ key id(16) ‖ for each member length(1) id ‖ public
+//   key(32) ‖ length(2) box. After it an encrypted value with this body: SHA-256 of all before it(32) ‖ number of
+//   vouches(1) ‖ vouches(32 each) ‖ 0(1), or 1(1) ‖ index(8) ‖ previous data key(32). A vouch is HKDF-SHA256 of an
+//   earlier data key, with 16 zeros as salt and `leastwise raftlog-etcd vouch v1` as info
 /** The whole value, with a box for each member. */
 export function encodeRoster(context: ValueContext, roster: Roster, random: RandomSource): Uint8Array<ArrayBuffer> {
   const { generation, key, members, previous, vouches } = roster

@@ -9,11 +9,11 @@ import {
   sealFrame,
 } from '@leastwise/raftlog/internal'
 
-// Table (encryption in etcd):
-// - key of a value | HKDF-SHA256 of the data key with the salt, and `leastwise raftlog-etcd value key v1` ‖ kind(1) ‖
+// The manual's table "encryption in etcd":
+// - key of a value: HKDF-SHA256 of the data key with the salt, and `leastwise raftlog-etcd value key v1` ‖ kind(1) ‖
 //   sequence(8) ‖ length(1) cluster ‖ length(1) log
-// - associated data of its frame | includes the SHA-256 of the 80 bytes before it and the tag before it; its number is 0
-// - frame type | 1 for entries, 3 and 4 for chunks, 5 for head and roster
+// - associated data of its frame: includes the SHA-256 of the 80 bytes before it and the tag before it; its number is 0
+// - frame type: 1 for entries, 3 and 4 for chunks, 5 for head and roster
 
 /** Which record of the log a value is; part of its key, so that none can stand for another. */
 export const VALUE_KIND: { readonly frame: 1; readonly head: 2; readonly chunk: 3; readonly roster: 4 } = {
@@ -30,16 +30,16 @@ export type ValueKind = 1 | 2 | 3 | 4
 export const TAG_BYTES = 16
 const KEY_ID_BYTES = 16
 const SALT_BYTES = 32
-// Table (values in etcd):
-// - 4 | `LWEV`
-// - 1 | version, 1
-// - 1 | kind: 1 frame, 2 head, 3 chunk, 4 inside of the roster
-// - 2 | zero
-// - 16 | id of the data key
-// - 32 | salt, made of random bytes and of what is encrypted
-// - 8 | sequence: number of the frame, of the change, of the chunk; generation of the data key
-// - 16 | tag of the frame or chunk before; zeros for the first and for others
-// - n | one [frame](#frame), with its nonce counted as in version 1: head, encrypted body, tag
+// The manual's table "values in etcd":
+// - 4: `LWEV`
+// - 1: version, 1
+// - 1: kind: 1 frame, 2 head, 3 chunk, 4 inside of the roster
+// - 2: zero
+// - 16: id of the data key
+// - 32: salt, made of random bytes and of what is encrypted
+// - 8: sequence: number of the frame, of the change, of the chunk; generation of the data key
+// - 16: tag of the frame or chunk before; zeros for the first and for others
+// - n: one [frame](#frame), with its nonce counted as in version 1: head, encrypted body, tag
 const PREFIX_BYTES: number = 8 + KEY_ID_BYTES + SALT_BYTES + 8 + TAG_BYTES
 const FRAME_HEAD_BYTES = 40
 const MAGIC = 0x4c574556 // "LWEV"

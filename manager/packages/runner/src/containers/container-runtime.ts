@@ -36,7 +36,8 @@ export interface ContainerEngineDependencies {
   readonly signal: AbortSignal
 }
 
-// Limit (Secrets and tasks): wait of a node's start for a late engine, or for containers of a killed worker | 10 seconds | the node opens, and its containers wait
+// Limit: wait of a node's start for a late engine, or for containers of a killed worker. Allowed: 10 seconds.
+// Beyond it: the node opens, and its containers wait. Listed under "Secrets and tasks".
 const OPEN_WAIT_MS = 10_000
 
 /**

@@ -10,7 +10,8 @@ interface HelperAnswer {
   readonly failure?: string
 }
 
-// Limit (Secrets and tasks): answer of a credential helper of Docker | 30 seconds | `USAGE`
+// Limit: answer of a credential helper of Docker. Allowed: 30 seconds. Beyond it: `USAGE`.
+// Listed under "Secrets and tasks".
 const HELPER_TIMEOUT_MS = 30_000
 /** A helper gives this user name with an identity token. */
 const TOKEN_USER_NAME = '<token>'

@@ -33,7 +33,8 @@ export interface EngineWatch extends EngineReporter {
   ) => Promise<void>
 }
 
-// Limit (Secrets and tasks): time until a worker notices a stopped container engine | 2 seconds, or 12 if the engine hangs | `engine-unreachable`
+// Limit: time until a worker notices a stopped container engine. Allowed: 2 seconds, or 12 if the engine hangs.
+// Beyond it: `engine-unreachable`. Listed under "Secrets and tasks".
 const POLL_INTERVAL_MS = 2000
 const POLL_TIMEOUT_MS = 10_000
 

@@ -13,7 +13,8 @@ import {
 import { stopLeftover } from './stop-leftover.ts'
 import { isWorkerKilled, markWorkerAlive } from './worker-liveness.ts'
 
-// Limit (Secrets and tasks): time until a worker notices the containers of a killed worker on its engine | 30 seconds | `leftover-containers`
+// Limit: time until a worker notices the containers of a killed worker on its engine. Allowed: 30 seconds.
+// Beyond it: `leftover-containers`. Listed under "Secrets and tasks".
 const SWEEP_INTERVAL_MS = 30_000
 
 interface LeftoverOptions {

@@ -47,7 +47,8 @@ export interface PullOptions {
   readonly signal: AbortSignal
 }
 
-// Limit (Secrets and tasks): pull of an image without progress | 2 minutes | `IMAGE_UNAVAILABLE`
+// Limit: pull of an image without progress. Allowed: 2 minutes. Beyond it: `IMAGE_UNAVAILABLE`.
+// Listed under "Secrets and tasks".
 const PULL_STALL_TIMEOUT_MS = 120_000
 
 const imageUnavailableError = (why: string): ClusterError =>

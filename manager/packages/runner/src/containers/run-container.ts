@@ -55,7 +55,8 @@ interface RunContainerOptions extends CreateContainerOptions {
 }
 
 const RETRY_PAUSE_MS = 1_000
-// Limit (Secrets and tasks): time that a single task outlasts its container engine | 1 minute | the task fails
+// Limit: time that a single task outlasts its container engine. Allowed: 1 minute. Beyond it: the task fails.
+// Listed under "Secrets and tasks".
 const MAX_ENGINE_OUTAGE_MS = 60_000
 const KILLED_EXIT_CODE = 128 + constants.signals.SIGKILL
 /**

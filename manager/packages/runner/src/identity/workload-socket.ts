@@ -6,7 +6,8 @@ import { type FileOwner, SecretsError } from '@leastwise/secrets/internal'
 import { serveWorkloadApi, type WorkloadSource } from '@leastwise/swarm/node'
 import { WORKLOAD_SOCKET_NAME } from './socket-address.ts'
 
-// Limit (Secrets and tasks): connections to one socket of the Workload API | $ | the connection is closed
+// Limit: connections to one socket of the Workload API. Beyond it: the connection is closed.
+// Listed under "Secrets and tasks".
 const MAX_CONNECTIONS = 128
 
 /** Binds the socket in a read-only directory. All steps are synchronous, so no update of the files comes between. */

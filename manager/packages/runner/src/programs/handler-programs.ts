@@ -5,7 +5,8 @@ import { joinSignals } from '@leastwise/base'
 import { type IsolationPlan, type RunningTask, startTask, type TaskExit } from '@leastwise/secrets/node/internal'
 import type { PlanProgram } from './plan-program.ts'
 
-// Limit (Secrets and tasks): each stream of a program that a task's function starts | $ | the rest is dropped
+// Limit: each stream of a program that a task's function starts. Beyond it: the rest is dropped.
+// Listed under "Secrets and tasks".
 const MAX_OUTPUT_BYTES = 1024 * 1024
 const SIGNAL_EXIT_CODE_OFFSET = 128
 

@@ -5,7 +5,9 @@ import { systemClock as clock } from '@leastwise/base/node'
 import { errorCodeOf, formatAddress } from '@leastwise/contract'
 import { openManagerLink } from '@leastwise/swarm/node'
 
-// Limit (Secrets and tasks): wait of `leastwise run` for a manager that is silent | `--wait-for-manager`, but at least $; without that flag about a minute | `MANAGER_UNREACHABLE`
+// Limit: wait of `leastwise run` for a manager that is silent.
+// Allowed: `--wait-for-manager`, but at least `MIN_WAIT_MS`; without that flag about a minute.
+// Beyond it: `MANAGER_UNREACHABLE`. Listed under "Secrets and tasks".
 const MIN_WAIT_MS = 5000
 const LONGEST_PROBE_MS = 10_000
 /** Most starts are over by this time, and so make no further connection. */

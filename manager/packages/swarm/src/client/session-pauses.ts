@@ -3,8 +3,8 @@ import type { Clock, RandomSource } from '../ports.ts'
 import { isClosedPortError } from '../wire/call-errors.ts'
 import { nextSessionBackoff, randomFraction } from './backoff.ts'
 
-// Table (rules of a session):
-// - closed port | For 30 s after a port has first refused the connection, the pause after a refusal is at most 1 s.
+// The manual's table "rules of a session":
+// - closed port: For 30 s after a port has first refused the connection, the pause after a refusal is at most 1 s.
 
 /** A closed port usually means a restart, and an attempt costs the manager nothing. */
 const CLOSED_PORT_PAUSE_MS = 1000

@@ -8,7 +8,7 @@ import { errorCodeOf } from '../wire/status.ts'
 import type { Waiting } from './port.ts'
 
 /** The limit on concurrent reads of one node's task output. Each read counts against the node's limit of open calls. */
-// Limit (Secrets and tasks): readers of the output of one node's tasks | $ | `OUTPUT_UNREACHABLE`
+// Limit: readers of the output of one node's tasks. Beyond it: `OUTPUT_UNREACHABLE`. Listed under "Secrets and tasks".
 export const MAX_LOG_READERS = 32
 
 /**

@@ -12,15 +12,14 @@ import { decodeOutputRange, decodePublishedLogs, encodeOutput, encodeSubscriptio
 import type { LogBroker } from './log-broker.ts'
 import { OneStreamPerNode, ServerStream } from './server-stream.ts'
 
-// Table (output of tasks):
-// - subscription | In `ListenSubscriptions` the manager names a subscription and a task. The node answers with one
-//   call of `PublishLogs`. A message for another node, task or subscription is refused with `REQUEST_MALFORMED`.
-// - time | Each piece has a later time than the one before, to the microsecond.
-// - gaps | The attribute `leastwise-missed` says that earlier output is gone (`some`), or that the node does not know
+// The manual's table "output of tasks":
+// - subscription: In `ListenSubscriptions` the manager names a subscription and a task. The node answers with one call
+//   of `PublishLogs`. A message for another node, task or subscription is refused with `REQUEST_MALFORMED`.
+// - time: Each piece has a later time than the one before, to the microsecond.
+// - gaps: The attribute `leastwise-missed` says that earlier output is gone (`some`), or that the node does not know
 //   the task (`all`).
-// - other managers | Another manager reads through `leastwise.v1.Logs/Read`.
-// - no broker | A manager without a `LogBroker` keeps the stream open, because Docker's engines end the session with
-//   it.
+// - other managers: Another manager reads through `leastwise.v1.Logs/Read`.
+// - no broker: A manager without a `LogBroker` keeps the stream open, because Docker's engines end the session with it.
 
 async function* decodePublishedMessages(
   nodeId: string,

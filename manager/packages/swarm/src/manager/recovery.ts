@@ -11,13 +11,13 @@ import {
 } from '../wire/limits.ts'
 import type { RecoverRequest, RecoveryPort } from './port.ts'
 
-// Table (steps of a recovery):
-// - 1 | `Recovery/Challenge` gives 40 bytes, valid for a minute at this manager.
-// - 2 | With the key of its last certificate the node signs cluster, node id, serial number, challenge and the request
+// The manual's table "steps of a recovery":
+// - 1: `Recovery/Challenge` gives 40 bytes, valid for a minute at this manager.
+// - 2: With the key of its last certificate the node signs cluster, node id, serial number, challenge and the request
 //   for a new key, and sends that to `Recover`.
-// - 3 | The manager checks the signature by the key in its own record, or by a key to which the node's key links
-//   lead from there. It issues as for a renewal.
-// - 4 | The node fetches the certificate as after joining.
+// - 3: The manager checks the signature by the key in its own record, or by a key to which the node's key links lead
+//   from there. It issues as for a renewal.
+// - 4: The node fetches the certificate as after joining.
 
 /** Validates that a bytes field is present and within its limit, and returns a copy. */
 export function validateBytesField(bytes: Uint8Array, maxBytes: number, what: string): Uint8Array {

@@ -18,7 +18,8 @@ export const HEARTBEAT_SPREAD_MS = 500
 export const HEARTBEAT_GRACE = 3
 
 /** A node may register this many times within {@link REGISTRATION_WINDOW_MS}. */
-// Limit (Node protocol): sessions that a node opens | $ within 8 seconds | `REGISTRATION_LIMIT`
+// Limit: sessions that a node opens. Allowed: `MAX_REGISTRATIONS` within 8 seconds. Beyond it: `REGISTRATION_LIMIT`.
+// Listed under "Node protocol".
 export const MAX_REGISTRATIONS = 3
 
 /** The window of the registration limit, in milliseconds. */

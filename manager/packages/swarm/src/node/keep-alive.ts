@@ -22,7 +22,8 @@ export function enableKeepAlive<Connection extends Socket>(connection: Connectio
   return keepAlive(connection, KEEP_ALIVE_MS)
 }
 
-// Limit (Connections to a manager): silence of a stream of `manager.accept` or `acceptSocket` | $ | the stream is destroyed
+// Limit: silence of a stream of `manager.accept` or `acceptSocket`. Beyond it: the stream is destroyed.
+// Listed under "Connections to a manager".
 const MAX_SILENCE_MS = 60_000
 const SILENCE_CHECKS = 4
 

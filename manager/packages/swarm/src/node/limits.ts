@@ -1,13 +1,12 @@
-// Table (limits of a connection):
-// - timeouts | The time for the TLS handshake runs from the arrival of the connection, and pauses while the connection
+// The manual's table "limits of a connection":
+// - timeouts: The time for the TLS handshake runs from the arrival of the connection, and pauses while the connection
 //   waits in the manager's queue. Only requests and answers end a quiet time; pings and settings do not.
-// - header blocks | A header block has at most 16 frames and 64 KiB on the wire. TLS is never renegotiated.
-// - operators | The port for operators has the same times for the handshake and the first call. A caller there that is
+// - header blocks: A header block has at most 16 frames and 64 KiB on the wire. TLS is never renegotiated.
+// - operators: The port for operators has the same times for the handshake and the first call. A caller there that is
 //   no operator is refused at its first request, or after 16 KiB.
-// - streams | A node has one stream each of assignments, evictions and subscriptions. A newer stream ends the older
-//   one.
-// - keep-alive | TCP keep-alive checks a connection that is silent for 30 s. Only a stream of the application
-//   gets HTTP/2 pings.
+// - streams: A node has one stream each of assignments, evictions and subscriptions. A newer stream ends the older one.
+// - keep-alive: TCP keep-alive checks a connection that is silent for 30 s. Only a stream of the application gets
+//   HTTP/2 pings.
 
 /** The limits that one server applies to its callers. Each limit can be changed, but not switched off. */
 export interface ServerLimits {
@@ -43,19 +42,25 @@ export interface ServerLimits {
 
 /** The defaults allow a thousand nodes on a small machine, and keep unauthenticated callers from filling its memory. */
 export const DEFAULT_SERVER_LIMITS: ServerLimits = {
-  // Limit (Node protocol): open calls of a node | $ | the call is refused
+  // Limit: open calls of a node. Beyond it: the call is refused. Listed under "Node protocol".
   maxStreamsPerConnection: 64,
-  // Limit (Connections to a manager): connected nodes | $, or `manager --max-connections` | `CONNECTIONS_TOO_MANY`: further nodes renew, but get `MANAGER_UNREACHABLE` for a session or a join, and hold up a root rotation
+  // Limit: connected nodes. Allowed: `maxConnections`, or `manager --max-connections`. Beyond it:
+  // `CONNECTIONS_TOO_MANY`: further nodes renew, but get `MANAGER_UNREACHABLE` for a session or a join, and hold up a
+  // root rotation. Listed under "Connections to a manager".
   maxConnections: 10_000,
-  // Limit (Connections to a manager): callers that are not known yet, from one address | $, or `--max-connections-per-address` | `CONNECTIONS_TOO_MANY`: one of them is disconnected
+  // Limit: callers that are not known yet, from one address.
+  // Allowed: `maxConnectionsPerAddress`, or `--max-connections-per-address`.
+  // Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected. Listed under "Connections to a manager".
   maxConnectionsPerAddress: 1024,
-  // Limit (Node protocol): TLS handshake | $, without its wait at an overloaded manager | the connection is closed
+  // Limit: TLS handshake. Allowed: `handshakeTimeoutMs`, without its wait at an overloaded manager.
+  // Beyond it: the connection is closed. Listed under "Node protocol".
   handshakeTimeoutMs: 10_000,
-  // Limit (Node protocol): time until the first call | $ | the connection is closed
+  // Limit: time until the first call. Beyond it: the connection is closed. Listed under "Node protocol".
   firstCallTimeoutMs: 10_000,
-  // Limit (Node protocol): quiet time of a caller that is not known yet | $ | the connection is closed
+  // Limit: quiet time of a caller that is not known yet. Beyond it: the connection is closed.
+  // Listed under "Node protocol".
   anonymousIdleMs: 60_000,
-  // Limit (Node protocol): header list of a call | $ | the call is refused
+  // Limit: header list of a call. Beyond it: the call is refused. Listed under "Node protocol".
   maxHeaderBytes: 16_384,
   maxCallMs: 3_600_000,
 }

@@ -12,29 +12,28 @@ import { sortForApplying } from './assignment-order.ts'
 import { isId, malformedFieldError, validateIdField, validateTextField } from './fields.ts'
 import { decodeSecret, decodeTask, encodeSecret, encodeTask } from './work.ts'
 
-// Table (rules of assignments):
-// - order | A node applies new secrets first, then tasks, then removals. Unknown kinds are ignored.
-// - unreadable items | Unreadable tasks and secrets are rejected one by one. So are tasks without a container, and
+// The manual's table "rules of assignments":
+// - order: A node applies new secrets first, then tasks, then removals. Unknown kinds are ignored.
+// - unreadable items: Unreadable tasks and secrets are rejected one by one. So are tasks without a container, and
 //   secrets that are templates.
-// - unsupported fields | Fields that we do not read (`read_only`, `mounts`, `resources` …) are named in
+// - unsupported fields: Fields that we do not read (`read_only`, `mounts`, `resources` …) are named in
 //   `container.unsupported`. The host decides whether to refuse the task.
-// - `desired_state` | up to `ready` a task waits, from `complete` on it ends.
-// - reports | Reports can have a message and an error. 4096 characters are kept.
-// - versions | A changed secret is sent again under its id. Its label `leastwise.version` counts the versions; a node
-//   takes no lower one.
-//   A granted value that expires has the label `leastwise.expires`, in epoch milliseconds.
-// - zones and services | Zones and services of a secret stand in the task's container label `leastwise.reach`, as a
-//   JSON list with an entry for each such secret. A node elsewhere rejects the task.
-// - file modes | Bit 16 of a secret file's `mode` says that the task has asked for the mode `0400`. Without it, a
+// - `desired_state`: up to `ready` a task waits, from `complete` on it ends.
+// - reports: Reports can have a message and an error. 4096 characters are kept.
+// - versions: A changed secret is sent again under its id. Its label `leastwise.version` counts the versions; a node
+//   takes no lower one. A granted value that expires has the label `leastwise.expires`, in epoch milliseconds.
+// - zones and services: Zones and services of a secret stand in the task's container label `leastwise.reach`, as a JSON
+//   list with an entry for each such secret. A node elsewhere rejects the task.
+// - file modes: Bit 16 of a secret file's `mode` says that the task has asked for the mode `0400`. Without it, a
 //   container's file with that mode and no owner gets `0444`. Docker engines never get this bit.
-// - abilities | A node lists what it can run in its label `leastwise.abilities`, and sends a change with a heartbeat.
+// - abilities: A node lists what it can run in its label `leastwise.abilities`, and sends a change with a heartbeat.
 //   Only such a node gets the container labels `leastwise.handler` and `leastwise.timeout` (milliseconds).
-// - version | A node names the version of its package in its label `leastwise.version`.
-// - copies | A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
+// - version: A node names the version of its package in its label `leastwise.version`.
+// - copies: A worker with the word `copy-facts` in its label `leastwise.engine` gets the container label
 //   `leastwise.copy`. It is a JSON object, for example with the ids of the volumes that the copy must find.
-// - work | A node lists its running copies and the secrets of its own program in its label `leastwise.work`. A manager
+// - work: A node lists its running copies and the secrets of its own program in its label `leastwise.work`. A manager
 //   reads it at the node's first session after a restore. It also reads the ids of the secrets at each other session.
-// - ids | `SECRET.TASK` is a value for one task. While a secret is rotated, `SECRET.next` is the other valid value, and
+// - ids: `SECRET.TASK` is a value for one task. While a secret is rotated, `SECRET.next` is the other valid value, and
 //   after the switch `SECRET.previous`.
 
 function encodeChange(change: AssignmentChange): WireChange {

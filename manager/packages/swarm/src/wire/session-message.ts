@@ -7,7 +7,8 @@ import { availabilityCodec, issuanceStateCodec } from './enum-codecs.ts'
 import { malformedFieldError, toSafeNumber, validateIdField, validateTextField } from './fields.ts'
 import { MAX_MANAGERS, MAX_NETWORK_KEYS } from './limits.ts'
 
-// Limit (Node protocol): duplicated nodes that other nodes learn of | $ | only managers refuse the others
+// Limit: duplicated nodes that other nodes learn of. Beyond it: only managers refuse the others.
+// Listed under "Node protocol".
 const MAX_DUPLICATED_NODES = 10_000
 
 /**

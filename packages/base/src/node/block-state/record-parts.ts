@@ -22,16 +22,18 @@ import { isSnapshot } from './store-records.ts'
 // after their mark if they have one. A claim is a record that asks other writers to wait. This file writes only the
 // header lines and the announcement. The claims and the content of a whole record come from the caller.
 
-// Table (records of a journal in a store):
-// - name | `journal`, or `journal.NAME`
-// - record | a line `NUMBER ID PART COUNT` with LF, and one of `COUNT` parts of a whole record. `NUMBER` counts the whole
-//   records, and `ID` is random for each attempt. The first attempt that has all its parts counts
-// - announcement | an empty part 0 of 2 that is never finished. It follows the claim of a `remove` or a `lock`, because
+// The manual's table "records of a journal in a store":
+// - name: `journal`, or `journal.NAME`
+// - record: a line `NUMBER ID PART COUNT` with LF, and one of `COUNT` parts of a whole record. `NUMBER` counts the
+//   whole records, and `ID` is random for each attempt. The first attempt that has all its parts counts
+// - announcement: an empty part 0 of 2 that is never finished. It follows the claim of a `remove` or a `lock`, because
 //   release 0.7 waits only for parts
-// - whole record | as for a block, with `NUMBER` as its index. An event is `{ entry }`, or `{ name, snapshot }` in a
+// - whole record: as for a block, with `NUMBER` as its index. An event is `{ entry }`, or `{ name, snapshot }` in a
 //   snapshot. `entry` and `snapshot` are those of a directory, in base64
 
-// Limit (Formats): data in one record that a journal or `openSecrets` writes to a `store` | $ | more goes in parts; in other blocks only if the store refuses it, or above 128 MiB
+// Limit: data in one record that a journal or `openSecrets` writes to a `store`.
+// Beyond it: more goes in parts; in other blocks only if the store refuses it, or above 128 MiB.
+// Listed under "Formats".
 const PART_BYTES = 256 * 1024
 /** A driver reads a record as one string of hex or base64. So a larger record might be stored, and never be read. */
 const MAX_WHOLE_BYTES = 128 * 1024 * 1024

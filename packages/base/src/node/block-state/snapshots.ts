@@ -45,7 +45,8 @@ export async function stateOfSnapshot<State, Event>(
   return rules.afterSnapshot?.(state) ?? (await replay(rules, rules.initial, snapshot))
 }
 
-// Limit (The log): snapshot of `openCa` or `openSecrets` | $ | a warning. Above 1 GiB, or without enough heap, the next start may fail
+// Limit: snapshot of `openCa` or `openSecrets`.
+// Beyond it: a warning. Above 1 GiB, or without enough heap, the next start may fail. Listed under "The log".
 const LARGE_BYTES = 128 * 1024 * 1024
 const warnedBlocks = new WeakSet<Block>()
 

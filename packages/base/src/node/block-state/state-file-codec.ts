@@ -13,19 +13,18 @@ import { parseRecord } from './parse-record.ts'
 
 // The table defines the file `NAME.state`. A box is data that was encrypted and authenticated by `aes-box.ts`.
 
-// Table (state file of a block):
-// - first line | `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the file key in base64,
-//   separated by spaces
-// - version | `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA,
-//   and for renewals after a long outage.
-//   A routine snapshot has `1` again if it holds none of these
-// - file key | 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
+// The manual's table "state file of a block":
+// - first line: `leastwise-ca`, `leastwise-secrets` or `leastwise-tokens`, the version, `locked` or `clear`, and the
+//   file key in base64, separated by spaces
+// - version: `1`. A CA writes `2` from its first root rotation, call of `setRole`, or list with an external CA, and for
+//   renewals after a long outage. A routine snapshot has `1` again if it holds none of these
+// - file key: 32 random bytes, new whenever the file is replaced. If the file is locked, the key is in a box without
 //   associated data. The key of that box is HKDF-SHA-256 of the unlock key, with an empty salt and the info
 //   `leastwise block NAME v1`, with `ca`, `secrets` or `tokens` as `NAME`
-// - each further line | a JSON list of events in a box under the file key, in base64. The associated data is the first
+// - each further line: a JSON list of events in a box under the file key, in base64. The associated data is the first
 //   line, a space, and the number of the record from 0. Record 0 holds the whole state
-// - box | a nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
-// - line end | LF. An incomplete last line is an interrupted write, and is ignored
+// - box: a nonce of 12 bytes, the AES-256-GCM ciphertext, and the tag of 16 bytes
+// - line end: LF. An incomplete last line is an interrupted write, and is ignored
 
 /** For each block, the highest version of the format that this release reads. */
 export const NEWEST_VERSIONS = { ca: 2, identity: 1, journal: 1, secrets: 1, tokens: 1 } as const

@@ -13,18 +13,18 @@ import { createHeader, damaged, decodeHeader, type FileHeader } from './state-fi
 // The table defines the records of a block in a store. A box is data that `aes-box.ts` has encrypted, and its last 16
 // bytes are its authentication tag. `state-file-codec.ts` defines the first line of a state file.
 
-// Table (records of a store):
-// - name | `ca`, `tokens` or `identity`
-// - snapshot | the first line of a state file, LF, and a box under that line's file key. The box has the JSON
+// The manual's table "records of a store":
+// - name: `ca`, `tokens` or `identity`
+// - snapshot: the first line of a state file, LF, and a box under that line's file key. The box has the JSON
 //   `{ id, events }` with the whole state. The associated data is the line, a space, and the index
-// - any other record | LF, and a box of the same form with further events. The associated data also has a space and
-//   the tag of the previous record in hex
-// - `id` | a random id of the state, which only `moveBlocks` changes
-// - claim | a record with the further field `claimMs`. While it is the last record, other writers wait for this time at
+// - any other record: LF, and a box of the same form with further events. The associated data also has a space and the
+//   tag of the previous record in hex
+// - `id`: a random id of the state, which only `moveBlocks` changes
+// - claim: a record with the further field `claimMs`. While it is the last record, other writers wait for this time at
 //   most. Release 0.7 ignores the field
-// - part | Once the store has refused a record for its size, or a record exceeds 128 MiB, each record is stored in
-//   parts, as for a journal. The line of each part then begins with `leastwise-NAME 3 part `, so release 0.7
-//   reports a later version
+// - part: Once the store has refused a record for its size, or a record exceeds 128 MiB, each record is stored in
+//   parts, as for a journal. The line of each part then begins with `leastwise-NAME 3 part `, so release 0.7 reports a
+//   later version
 
 const LF = 0x0a
 const LINE_END = /* @__PURE__ */ Uint8Array.of(LF)

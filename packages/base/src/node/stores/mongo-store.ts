@@ -9,10 +9,10 @@ import type { ReadyStore } from './store-options.ts'
 
 // The table defines both kinds of documents. The first kind is the head.
 
-// Table (records in MongoDB):
-// - MongoDB, the newest record | `{ _id: NAME, first, index, record }` in the collection `block_records`. The records
+// The manual's table "records in MongoDB":
+// - MongoDB, the newest record: `{ _id: NAME, first, index, record }` in the collection `block_records`. The records
 //   before `first` are trimmed
-// - MongoDB, an older record | `{ _id: NAME/INDEX, index, record }`, with 16 digits in `INDEX`
+// - MongoDB, an older record: `{ _id: NAME/INDEX, index, record }`, with 16 digits in `INDEX`
 
 interface RecordDocument {
   readonly index: number

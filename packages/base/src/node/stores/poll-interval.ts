@@ -6,7 +6,8 @@ import type { Store } from './store.ts'
 /** The pause between two reads for the changes of other processes, unless the store has `pollMs`. */
 export const DEFAULT_POLL_MS = 400
 const MIN_POLL_MS = 10
-// Limit (The log): `pollMs` of a `store` | 10 ms to $; 400 ms unless set | the warning `LEASTWISE_IGNORED`
+// Limit: `pollMs` of a `store`. Allowed: 10 ms to `MAX_POLL_MS`; 400 ms unless set.
+// Beyond it: the warning `LEASTWISE_IGNORED`. Listed under "The log".
 const MAX_POLL_MS = 60_000
 
 export const describePollMs = (): string => `a whole number from ${MIN_POLL_MS} to ${MAX_POLL_MS}`

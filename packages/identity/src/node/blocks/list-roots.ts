@@ -10,12 +10,12 @@ import type { Eviction } from '../../eviction/eviction.ts'
 // of a certificate that does not exist. These entries have expired, so they evict nothing. Released nodes read the
 // roots from them, so this format must stay.
 
-// Table (roots in the list of a CA):
-// - content | the PEM of the current root. During a rotation, the new root and its cross-signed copy follow. A CA that
+// The manual's table "roots in the list of a CA":
+// - content: the PEM of the current root. During a rotation, the new root and its cross-signed copy follow. A CA that
 //   has never rotated adds nothing
-// - entries | one eviction of a certificate for each 32 bytes of the content. The bytes are its issuer's key identifier
-// - serial number | the byte 1, and the position of the entry in two bytes
-// - times | from 0 to 1 second. So the entry has expired, and evicts nothing
+// - entries: one eviction of a certificate for each 32 bytes of the content. The bytes are its issuer's key identifier
+// - serial number: the byte 1, and the position of the entry in two bytes
+// - times: from 0 to 1 second. So the entry has expired, and evicts nothing
 
 const CHUNK_BYTES = 32
 const EXPIRED = { kind: 'certificate', reason: 'unspecified', at: 0, until: 1000 } as const

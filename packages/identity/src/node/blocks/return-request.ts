@@ -7,13 +7,11 @@ import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
-// The next table specifies this request. The documentation is generated from it.
-
-// Table (request of an expired node):
-// - form | a certificate request for the machine's next key, of up to about 5,200 characters in PEM
-// - subject | `CN=returns NODE TIME LINKS;`, as a UTF8String
-// - `TIME` | the machine's time in epoch milliseconds
-// - `LINKS` | the machine's key links in base64. The last link names the key of the request
+// The manual's table "request of an expired node":
+// - form: a certificate request for the machine's next key, of up to about 5,200 characters in PEM
+// - subject: `CN=returns NODE TIME LINKS;`, as a UTF8String
+// - `TIME`: the machine's time in epoch milliseconds
+// - `LINKS`: the machine's key links in base64. The last link names the key of the request
 
 /** What a node without a valid certificate claims. Nothing in it is verified yet. */
 export interface ReturnClaim {

@@ -7,12 +7,10 @@ import type { Signer } from '../../ports.ts'
 import { type Csr, signCsr } from '../../request/csr.ts'
 import { encodeCommonName, hasSubject } from './request-subject.ts'
 
-// The next table specifies this request. The documentation is generated from it.
-
-// Table (confirmation of a root):
-// - form | a certificate request for the machine's current key
-// - subject | `CN=uses ROOT`, as a PrintableString. `ROOT` is the subject key identifier of the new root in hex
-// - meaning | the machine trusts that root, and its connections use a certificate from it
+// The manual's table "confirmation of a root":
+// - form: a certificate request for the machine's current key
+// - subject: `CN=uses ROOT`, as a PrintableString. `ROOT` is the subject key identifier of the new root in hex
+// - meaning: the machine trusts that root, and its connections use a certificate from it
 
 const subjectFor = (rootId: string): Uint8Array => encodeCommonName(PRINTABLE_STRING, `uses ${rootId}`)
 

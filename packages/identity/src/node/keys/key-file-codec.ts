@@ -11,30 +11,31 @@ import { IdentityError } from '../../errors.ts'
 import type { RandomSource } from '../../ports.ts'
 import { type KeyFileContent, MAX_COMPANIONS, MAX_KEY_FILE_BYTES } from './key-file-content.ts'
 
-// The next table has the rules that hold for the whole file. The documentation is generated from both tables.
+// The next table has the rules that hold for the whole file.
 
-// Table (rules of a key file):
-// - encoding | It is one line of JSON without spaces, as `JSON.stringify` writes it, and one LF. Text is LF and the
+// The manual's table "rules of a key file":
+// - encoding: It is one line of JSON without spaces, as `JSON.stringify` writes it, and one LF. Text is LF and the
 //   printable characters of ASCII.
-// - associated data | The associated data is the same line without its last two members: the JSON text that ends after
+// - associated data: The associated data is the same line without its last two members: the JSON text that ends after
 //   `companion` with `}`, without the LF.
-// - file key | With `"wrapper":"clear"` the file key stands in the file as it is. An unlock key wraps it [as it wraps a
+// - file key: With `"wrapper":"clear"` the file key stands in the file as it is. An unlock key wraps it [as it wraps a
 //   data key](log-format.md#key-wrappers), in 72 bytes.
 
 // The next table lists the members of the JSON, which has exactly this order, no spaces, and a final LF. The encryption
 // authenticates all members, so none can be changed or taken from another save.
 
-// Table (key file):
-// - `format` | `"leastwise-key-file"`
-// - `version` | `1`
-// - `wrapper` | id of the key that wraps, 1 to 128 printable characters without spaces; `"clear"` when the file opens without a key
-// - `fileKey` | 32 random bytes, new at each save, wrapped by that key; base64
-// - `certificateChain` | PEM, leaf first; `null` while the node waits for its first certificate
-// - `trustBundle` | PEM, exactly as received
-// - `companion` | object of texts in base64, names sorted, at most 16. A name has 1 to 64 of `a-z0-9-`, a letter first. They are authenticated here and
-//   not encrypted: their owner has wrapped them
-// - `nonce` | 12 bytes; base64
-// - `sealedKey` | AES-256-GCM of the private key (PKCS #8 DER) under the file key, the 16 bytes of the tag last; base64
+// The manual's table "key file":
+// - `format`: `"leastwise-key-file"`
+// - `version`: `1`
+// - `wrapper`: id of the key that wraps, 1 to 128 printable characters without spaces; `"clear"` when the file opens
+//   without a key
+// - `fileKey`: 32 random bytes, new at each save, wrapped by that key; base64
+// - `certificateChain`: PEM, leaf first; `null` while the node waits for its first certificate
+// - `trustBundle`: PEM, exactly as received
+// - `companion`: object of texts in base64, names sorted, at most 16. A name has 1 to 64 of `a-z0-9-`, a letter first.
+//   They are authenticated here and not encrypted: their owner has wrapped them
+// - `nonce`: 12 bytes; base64
+// - `sealedKey`: AES-256-GCM of the private key (PKCS #8 DER) under the file key, the 16 bytes of the tag last; base64
 
 const FORMAT = 'leastwise-key-file'
 const VERSION = 1

@@ -74,10 +74,10 @@ const headField = (head: AnchorHead | null): Uint8Array => {
   return concatBytes([u16(bytes.length), bytes])
 }
 
-// Table (anchors):
-// - request | `LWAQ` ‖ version(1) ‖ 1, to read(1) ‖ nonce(16) ‖ length(1) cluster id ‖ length(1) log id
-// - request | `LWAQ` ‖ version(1) ‖ 2, to advance(1) ‖ nonce(16) ‖ length(2) head ‖ length(2) head before, or the
-//   length 0
+// The manual's table "anchors":
+// - request: `LWAQ` ‖ version(1) ‖ 1, to read(1) ‖ nonce(16) ‖ length(1) cluster id ‖ length(1) log id
+// - request: `LWAQ` ‖ version(1) ‖ 2, to advance(1) ‖ nonce(16) ‖ length(2) head ‖ length(2) head before, or the length
+//   0
 /**
  * Encodes an {@link AnchorRequest} as bytes.
  *
@@ -119,8 +119,8 @@ export function decodeAnchorRequest(bytes: Uint8Array): AnchorRequest {
   return finished({ kind: 'advance', nonce, head, after: readHead(cursor) })
 }
 
-// Table (anchors):
-// - answer | `LWAR` ‖ version(1) ‖ 1 kept, 2 conflict, 3 full(1) ‖ nonce of the request(16) ‖ length(2) head that is
+// The manual's table "anchors":
+// - answer: `LWAR` ‖ version(1) ‖ 1 kept, 2 conflict, 3 full(1) ‖ nonce of the request(16) ‖ length(2) head that is
 //   kept, or the length 0
 /**
  * Encodes an {@link AnchorAnswer} as bytes.

@@ -3,7 +3,8 @@ import { MAX_ENTRY_BYTES, MAX_FRAME_ENTRIES } from '../../entry.ts'
 import { TAG_BYTES } from '../../format/file-header.ts'
 import type { Aead, CipherSuite } from '../../ports.ts'
 
-// Table (backup parts):
+// The manual's table "backup parts":
+//   type | part | count | index | body
 // - 1 | about | 0 | 0 | length(1) hard state ‖ length(2) key ring
 // - 2 | companion | its number from 0 | 0 | length(1) name ‖ bytes
 // - 3 | snapshot | its number from 0 | its index | a piece
@@ -39,12 +40,12 @@ const KEY_INFO = new TextEncoder().encode('leastwise raftlog backup v1')
 const KEY_BYTES = 32
 const CHECKED_BYTES = PART_HEAD_BYTES - 4
 
-// Table (encryption of a backup):
-// - key of the parts | HKDF-SHA256 of the backup's key, with SHA-256 of the header as salt and
+// The manual's table "encryption of a backup":
+// - key of the parts: HKDF-SHA256 of the backup's key, with SHA-256 of the header as salt and
 //   `leastwise raftlog backup v1` as info
-// - associated data of a part | its first 24 bytes
-// - nonce of a part | zero(3) ‖ 1 in the last part, else 0 (1) ‖ number of the part(8), as in the STREAM construction
-// - digest | 32 zeros at first. Then, for the header and each part, SHA-256 of the digest so far ‖ SHA-256 of the piece
+// - associated data of a part: its first 24 bytes
+// - nonce of a part: zero(3) ‖ 1 in the last part, else 0 (1) ‖ number of the part(8), as in the STREAM construction
+// - digest: 32 zeros at first. Then, for the header and each part, SHA-256 of the digest so far ‖ SHA-256 of the piece
 /** Derives the key that encrypts the parts of a backup. The key depends on the header, and so authenticates it. */
 export function backupAead(key: Uint8Array, header: Uint8Array, suite: CipherSuite): Aead {
   const bytes = suite.hkdf(key, suite.sha256(header), KEY_INFO, KEY_BYTES)
@@ -53,9 +54,8 @@ export function backupAead(key: Uint8Array, header: Uint8Array, suite: CipherSui
   return aead
 }
 
-// Table (backup part):
-// - each part | type(1) ‖ zero(3) ‖ count(4) ‖ index(8) ‖ body length(4) ‖ CRC-32 of these(4) ‖ encrypted body ‖
-//   tag(16)
+// The manual's table "backup part":
+// - each part: type(1) ‖ zero(3) ‖ count(4) ‖ index(8) ‖ body length(4) ‖ CRC-32 of these(4) ‖ encrypted body ‖ tag(16)
 /** Encodes the header of a part, with its checksum. */
 export function encodePartHead(
   { type, count, index, bodyBytes }: PartHead,

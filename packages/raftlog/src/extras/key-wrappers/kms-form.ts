@@ -26,12 +26,13 @@ const KEY_LABEL = 'leastwise raftlog kms key v1'
 const KEY_BYTES = 32
 const text = new TextEncoder()
 
-// Table (key wrappers):
+// The manual's table "key wrappers":
+//   wrapper | id in the key ring | bytes
 // - key service | `kms-v2`, `kms-v2-NAME` | `LWKM` ‖ version(1) ‖ length(2) key id ‖ length(2) ciphertext ‖ number(1)
 //   of annotations, each length(1) name ‖ length(2) value, in ascending order ‖ nonce(24) ‖ secretbox. Its key is
-//   H(`leastwise raftlog kms key v1`, seed, everything before the nonce), cut to 32 bytes. The ciphertext is the
-//   seed (32 random bytes), encrypted by the service. Key id and ciphertext have at most 1024 bytes, and there are at
-//   most 16 annotations
+//   H(`leastwise raftlog kms key v1`, seed, everything before the nonce), cut to 32 bytes. The ciphertext is the seed
+//   (32 random bytes), encrypted by the service. Key id and ciphertext have at most 1024 bytes, and there are at most
+//   16 annotations
 /** Encodes the header of a wrapped key: all fields before the nonce. */
 function encodeHead({ ciphertext, keyId, annotations }: KmsCiphertext): Uint8Array<ArrayBuffer> {
   const id = text.encode(keyId)

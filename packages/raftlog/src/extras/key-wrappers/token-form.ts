@@ -18,7 +18,8 @@ export const TAG_BYTES = 16
 const MARK = 0x4c574854 // "LWHT"
 const VERSION = 1
 
-// Table (key wrappers):
+// The manual's table "key wrappers":
+//   wrapper | id in the key ring | bytes
 // - Web Crypto, as in an HSM | `web-crypto-` and a name | `LWHT` ‖ version(1) ‖ length(1) name ‖ iv(12) ‖ AES-256-GCM
 //   of the key ‖ tag(16). All before the iv is associated data
 /** Encodes the header of a key that is wrapped with Web Crypto: magic number, version and the wrapper's name. */

@@ -11,11 +11,11 @@
 import { parseTagged, stringifyTagged } from './plain-data.ts'
 import { copyOfState, decodeState, type EncodedState, encodeState, MAX_NESTING_DEPTH } from './state-text.ts'
 
-// The description of the log format takes this table from here. Each row has a type of record, and its fields.
+// Each row has a type of record, and its fields.
 
-// Table (records of own state):
-// - `host-recorded` | `event`; `version` if it is above 1
-// - `host-kept`, in snapshots only | `state`; `version` if it is above 1; `exact` if `state` has lost a detail, such as
+// The manual's table "records of own state":
+// - `host-recorded`: `event`; `version` if it is above 1
+// - `host-kept`, in snapshots only: `state`; `version` if it is above 1; `exact` if `state` has lost a detail, such as
 //   an object that is in two places. `state` is null if a journal's state is not plain data
 
 /** The default version of a decider. Records of this version have no `version` field. */

@@ -11,10 +11,8 @@ import { RaftLogError } from '../../errors.ts'
 import { isListening, listenIn } from './holder-socket.ts'
 import { ifThere, isPresent } from './system-error.ts'
 
-// The description of the log format takes this row from here, as one step of the opening of a log.
-
-// Table (lock of a directory):
-// - lock | `LOCK` names the process that has the directory. `LOCK.….sock` answers while that process lives, also in
+// The manual's table "lock of a directory":
+// - lock: `LOCK` names the process that has the directory. `LOCK.….sock` answers while that process lives, also in
 //   other containers of the machine.
 
 const LOCK_NAME = 'LOCK'

@@ -12,7 +12,8 @@ import type { LogFiles } from '../../ports.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import { type LogOptions, openLog } from './open-log.ts'
 
-// Limit (The log, blocks): free space with which a manager or a journal takes changes again after a full disk | $ | `DISK_FULL`
+// Limit: free space with which a manager or a journal takes changes again after a full disk. Beyond it: `DISK_FULL`.
+// Listed under "The log", for the blocks.
 const TEST_WRITE_BYTES = 131_072
 
 /** Options of {@link openReopenableLog}. */

@@ -104,7 +104,8 @@ function hasBlankEnd(value: Uint8Array): boolean {
   return ends.some((at) => /\s/.test(String.fromCodePoint(characterAt(value, at)?.character ?? 0)))
 }
 
-// Table (template formats):
+// The manual's table "template formats":
+//   format | for files named | a secret can appear | and cannot hold
 // - `json` | `.json` | in a text, or as a value | bytes that are not UTF-8
 // - `yaml` | `.yaml`, `.yml` | in double quotes, or as a value | the same
 // - `env` | `.env`, `shop.env`, `.env.production` | in the value of a variable | the same, a carriage return, a zero

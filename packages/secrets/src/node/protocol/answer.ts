@@ -16,14 +16,14 @@ import { decodeAssignmentSet, textOfOwnSet } from '../../wire/codecs.ts'
 
 // The table below lists the fields of that message. A grant assigns a task to a node, and has a random id.
 
-// Table (answer of secrets.assignments):
-// - nodeId | the node that the answer is for. The answer is a JSON object
-// - tag | the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a
-//   dot, and the number of the list of evictions. It is `null` for a node that the CA does not know
-// - held | `tag`, with the mark of the list after the first 14 digits of the hash. A worker that has accepted the list
+// The manual's table "answer of secrets.assignments":
+// - nodeId: the node that the answer is for. The answer is a JSON object
+// - tag: the worker sends it back as `after`: a hash of the ids of its grants and of the versions of its values, a dot,
+//   and the number of the list of evictions. It is `null` for a node that the CA does not know
+// - held: `tag`, with the mark of the list after the first 14 digits of the hash. A worker that has accepted the list
 //   sends it in place of `tag`. Both have one form, because a host may check it. Release 0.7 does not use it
-// - evictions | the result of `ca.evictions()`. If `after` has the mark of a recent list, it only continues that list
-// - set | the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
+// - evictions: the result of `ca.evictions()`. If `after` has the mark of a recent list, it only continues that list
+// - set: the text of `encodeAssignmentSet` for a complete set. It is absent if `after` has the same hash, or `tag` is
 //   `null`. The `id` of a task is that of its grant, and `taskId` is the host's. A poll with `cursor` may get an
 //   incremental set
 

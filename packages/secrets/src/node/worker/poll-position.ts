@@ -16,7 +16,9 @@ import type { Answer } from '../protocol/answer.ts'
 
 /** A huge tag from one server would make all others refuse each request. */
 const MAX_TAG_LENGTH = 256
-// Limit (Secrets and tasks): time for which a worker takes only the changes of its tasks | $ | after the next change, it fetches all its tasks and values. That removes a task that a server has forged
+// Limit: time for which a worker takes only the changes of its tasks.
+// Beyond it: after the next change, it fetches all its tasks and values. That removes a task that a server has forged.
+// Listed under "Secrets and tasks".
 const MAX_INCREMENTS_MS = 3_600_000
 
 export interface PollPosition {

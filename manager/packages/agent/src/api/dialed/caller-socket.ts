@@ -19,7 +19,8 @@ export interface Caller extends CheckedSocket {
   readonly active?: boolean
 }
 
-// Limit (Connections to a manager): wait of `join` and `managerOf` until a client of socket.io connects | $ | `MANAGER_UNREACHABLE`, or the result is `null`
+// Limit: wait of `join` and `managerOf` until a client of socket.io connects.
+// Beyond it: `MANAGER_UNREACHABLE`, or the result is `null`. Listed under "Connections to a manager".
 const CONNECT_TIMEOUT_MS = 30_000
 
 /** @throws TypeError */

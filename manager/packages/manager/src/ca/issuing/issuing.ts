@@ -9,10 +9,10 @@ import { listNodeIdsAwaitingSigning } from './awaiting-signing.ts'
 import { createNodeSigner, type NodeSignerOptions } from './node-signer.ts'
 import { createSigningRetryQueue, type Refusal } from './retry-queue.ts'
 
-// Table (signers of certificates):
-// - a worker | a manager, from its intermediate
-// - a manager, an intermediate | the root, by any running manager that has its key
-// - an operator, a CRL, the next root | the root, at the manager that you ask. One without the key answers
+// The manual's table "signers of certificates":
+// - a worker: a manager, from its intermediate
+// - a manager, an intermediate: the root, by any running manager that has its key
+// - an operator, a CRL, the next root: the root, at the manager that you ask. One without the key answers
 //   `ROOT_KEY_OUTSIDE`
 
 /** The dependencies for issuing certificates. */

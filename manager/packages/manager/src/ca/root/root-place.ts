@@ -6,7 +6,8 @@ import type { ExternalCaSettings, ExternalRootOptions, LocalRootSigner } from '.
 import { type HsmSettings, openHsm } from './hsm-signer.ts'
 import { openRootKeyFile } from './root-key-file.ts'
 
-// Table (places of the root key):
+// The manual's table "places of the root key":
+//   option | the key is | who can sign with it
 // - none | in the log | every manager
 // - `--root-key-file FILE` | in a file with mode 0600, in PEM without a passphrase | the manager that has read it; it
 //   keeps the key in memory until it stops

@@ -9,7 +9,8 @@ export const LOG_READ_INTERVAL_MS = 15_000
  * How long a manager that cannot read its log keeps accepting nodes, based on the evictions that it already knows. A
  * node trusts an eviction list for the same time.
  */
-// Limit (Members): time for which a manager that cannot read etcd or PostgreSQL accepts nodes | 1 day | `EVICTIONS_STALE`
+// Limit: time for which a manager that cannot read etcd or PostgreSQL accepts nodes. Allowed: 1 day.
+// Beyond it: `EVICTIONS_STALE`. Listed under "Members".
 const MAX_LOG_LAG_MS = EVICTION_LIST_LIFETIME_MS
 
 /** Measures how long this manager has been unable to read its log. Other managers may have evicted nodes meanwhile. */

@@ -13,7 +13,9 @@ import type { ClusterStore } from '../../state/store.ts'
  * No temporary node can join when the list of evictions has this many entries. The rest of the list is reserved for
  * current members and for evictions by operators, so that no eviction is ever left out.
  */
-// Limit (Members): evictions at which no temporary node can join | $; a removed node usually has two | `MANAGER_REFUSED`
+// Limit: evictions at which no temporary node can join.
+// Allowed: `EVICTIONS_BLOCKING_TEMPORARY_JOINS`; a removed node usually has two. Beyond it: `MANAGER_REFUSED`.
+// Listed under "Members".
 const EVICTIONS_BLOCKING_TEMPORARY_JOINS = MAX_EVICTIONS / 4
 
 /** @throws IdentityError `MEMBERSHIP_FULL` if the list of evictions may have no room for another temporary node. */

@@ -10,7 +10,8 @@ const READ_TIMEOUT_MS = { operator: 2_000, background: 5_000 }
 const WRITE_TIMEOUT_MS = 5_000
 /** The pause between two test writes of the background check, while writes succeed. */
 const WRITE_PROBE_INTERVAL_MS = 5_000
-// Limit (Members): time for which a manager that cannot read its log keeps its nodes | $ | they move to another manager
+// Limit: time for which a manager that cannot read its log keeps its nodes. Beyond it: they move to another manager.
+// Listed under "Members".
 const CUT_OFF_AFTER_MS = 10_000
 
 /** Finds out whether this manager can read and write its log. */

@@ -52,7 +52,8 @@ export type IssuerEvent =
  * The limit on unexpired intermediates of one manager. A manager normally gets one every three days, and one more at
  * each change of its unlock key. The serial number of each intermediate is needed until the intermediate expires.
  */
-// Limit (Certificates): intermediates of a manager that have not ended | $ | `TOO_MANY_INTERMEDIATES`
+// Limit: intermediates of a manager that have not ended. Beyond it: `TOO_MANY_INTERMEDIATES`.
+// Listed under "Certificates".
 export const MAX_LIVE_INTERMEDIATES = 64
 
 const EMPTY_ISSUER_RECORD: Omit<IssuerRecord, 'managerId'> = { pending: null, issued: [], isGone: false }

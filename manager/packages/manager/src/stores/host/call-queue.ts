@@ -1,7 +1,8 @@
 import { awaitUnlessAborted, type Clock, createSerialQueue, readMonotonic } from '@leastwise/base'
 import { EtcdLogError } from '@leastwise/raftlog-etcd'
 
-// Limit (The log): silence of a manager's `store` after which a waiting read or write gives up | $; a change tries twice | `ETCD_UNREACHABLE`
+// Limit: silence of a manager's `store` after which a waiting read or write gives up.
+// Allowed: `MAX_SILENCE_MS`; a change tries twice. Beyond it: `ETCD_UNREACHABLE`. Listed under "The log".
 const MAX_SILENCE_MS = 15_000
 /** The first read of a process has 30 seconds. */
 const MAX_FIRST_SILENCE_MS = 35_000

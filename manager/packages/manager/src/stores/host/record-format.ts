@@ -2,25 +2,26 @@ import { createHash } from 'node:crypto'
 import type { StoredRecord } from '@leastwise/base/node'
 import { RaftLogError } from '@leastwise/raftlog/internal'
 
-// Table (records of a manager in a store):
-// - record | the byte 1, a line of JSON with LF, the values of its steps, and a checksum. The name is `manager`
-// - JSON | `{ writer, count, steps }`. `writer` is a random id of the process, and `count` numbers its appends. Each step
-//   has a `kind`, and the length of its value in `bytes`. The revision of a record is its index plus 2
-// - checksum | the first 16 bytes of the SHA-256 of the index in decimal and all earlier bytes. It finds accidents.
-//   The shared log encrypts and authenticates the values
-// - `put` | sets a `key`, with `created`, `modified`, `version` and `lease`. If `modified` is an earlier revision, the step
-//   repeats a value so that its old record can be trimmed. Unless `upload` is -1, the value is that of the upload
-// - `part` | a piece of a large value. `upload` is the index of the first piece
-// - `delete` | deletes the keys from `key` to before `end`
-// - `lease`, `end` | states the lease `id` with its `owner` and `ttlMs`, or ends it and deletes its keys
-// - `base` | says that the records from `index` on hold the whole state
+// The manual's table "records of a manager in a store":
+// - record: the byte 1, a line of JSON with LF, the values of its steps, and a checksum. The name is `manager`
+// - JSON: `{ writer, count, steps }`. `writer` is a random id of the process, and `count` numbers its appends. Each
+//   step has a `kind`, and the length of its value in `bytes`. The revision of a record is its index plus 2
+// - checksum: the first 16 bytes of the SHA-256 of the index in decimal and all earlier bytes. It finds accidents. The
+//   shared log encrypts and authenticates the values
+// - `put`: sets a `key`, with `created`, `modified`, `version` and `lease`. If `modified` is an earlier revision, the
+//   step repeats a value so that its old record can be trimmed. Unless `upload` is -1, the value is that of the upload
+// - `part`: a piece of a large value. `upload` is the index of the first piece
+// - `delete`: deletes the keys from `key` to before `end`
+// - `lease`, `end`: states the lease `id` with its `owner` and `ttlMs`, or ends it and deletes its keys
+// - `base`: says that the records from `index` on hold the whole state
 
 const FORMAT_VERSION = 1
 const CHECKSUM_BYTES = 16
 const LF = 0x0a
 
 /** The most bytes of values in one record. Four parts hold a full chunk of a snapshot. */
-// Limit (Formats): values in one record that a manager writes to a `store` | $ | larger ones go in parts
+// Limit: values in one record that a manager writes to a `store`. Beyond it: larger ones go in parts.
+// Listed under "Formats".
 export const PART_BYTES: number = 260 * 1024
 
 /** The value of `upload` in a step that holds its value itself. */

@@ -11,7 +11,8 @@ export interface TaskIdentityNames {
   readonly zone: string | undefined
 }
 
-// Limit (Secrets and tasks): `SERVICE.ZONE` of a task with a certificate | $ characters | `TASK_INVALID`
+// Limit: `SERVICE.ZONE` of a task with a certificate. Allowed: `MAX_COMMON_NAME_CHARS` characters.
+// Beyond it: `TASK_INVALID`. Listed under "Secrets and tasks".
 export const MAX_COMMON_NAME_CHARS = 64
 
 /** @throws ClusterError `IDENTITY_NOT_CONFIGURED` */

@@ -14,15 +14,15 @@ import { retryJoin } from './join-retries.ts'
 import { type LinkOptions, type ManagerLink, openManagerLink, runUnaryCall } from './manager-link.ts'
 import { fetchTrustBundle } from './trust-bundle.ts'
 
-// Table (steps of a join):
-// - 1 | `GetRootCACertificate` over TLS that is not verified yet. Our nodes send the digest that they want in the
-//   header `leastwise-trust-digest`. If the SHA-256 of the answer differs from the digest in the token, the join ends.
-// - 2 | The node makes a P-256 key, and a certificate request in PEM.
-// - 3 | `IssueNodeCertificate` with request and token, over TLS verified with the bundle, gives a node id. The same
+// The manual's table "steps of a join":
+// - 1: `GetRootCACertificate` over TLS that is not verified yet. Our nodes send the digest that they want in the header
+//   `leastwise-trust-digest`. If the SHA-256 of the answer differs from the digest in the token, the join ends.
+// - 2: The node makes a P-256 key, and a certificate request in PEM.
+// - 3: `IssueNodeCertificate` with request and token, over TLS verified with the bundle, gives a node id. The same
 //   token and key always give the same id. Our managers add the certificate if it is stored, which ends the join.
-// - 4 | `NodeCertificateStatus` with that id waits until the state is final: issued, failed or rotate. The client gives
+// - 4: `NodeCertificateStatus` with that id waits until the state is final: issued, failed or rotate. The client gives
 //   up after 5 s and asks again, with random pauses up to 2 s, 3 s, 5 s … 30 s.
-// - 5 | The certificate counts only if the request beside it is, byte for byte, the one that was sent.
+// - 5: The certificate counts only if the request beside it is, byte for byte, the one that was sent.
 
 /** Options of {@link joinCluster}. */
 export interface JoinOptions extends LinkOptions {

@@ -13,7 +13,8 @@ import { readOfferedLists } from './session/eviction-offers.ts'
 /** The pauses between the requests, and between the sessions, of a node that its manager does not know. */
 export const RETURN_PAUSES = { firstMs: 2000, maxMs: 15_000 } as const
 
-// Limit (Members): wait of a node that a restored manager refuses, and does not list for approval | $ | `IDENTITY_LOST`; the next start asks again
+// Limit: wait of a node that a restored manager refuses, and does not list for approval.
+// Beyond it: `IDENTITY_LOST`; the next start asks again. Listed under "Members".
 const MAX_REFUSED_MS = 900_000
 
 const REFUSAL_CODES: ReadonlySet<string> = new Set([

@@ -37,14 +37,16 @@ export interface Http2ServerConnectionOptions {
  * The limit on unsent replies to pings, settings and refused calls. The replies are limited by number and not by size,
  * because each reply uses far more memory than its few bytes.
  */
-// Limit (Node protocol): replies to pings, settings and refused calls that wait to be sent | $ | the connection is closed
+// Limit: replies to pings, settings and refused calls that wait to be sent. Beyond it: the connection is closed.
+// Listed under "Node protocol".
 const MAX_UNSENT_REPLIES = 1024
 const UNREAD_REPLIES_ERROR = new Error('the peer asks for more replies than it reads')
 /**
  * The burst limit for calls that are reset before they are answered. `ALLOWED_ABORTED_CALLS_PER_MS` is the limit for
  * the sustained rate.
  */
-// Limit (Node protocol): calls on a connection that are reset or malformed | $, and 33 more each second | the connection is closed
+// Limit: calls on a connection that are reset or malformed. Allowed: `MAX_ABORTED_CALL_BURST`, and 33 more each second.
+// Beyond it: the connection is closed. Listed under "Node protocol".
 const MAX_ABORTED_CALL_BURST = 1000
 const ALLOWED_ABORTED_CALLS_PER_MS = 0.033
 /** How long the peer has to close a connection that has ended, in milliseconds. */

@@ -25,7 +25,8 @@ import type { ConnectionUse, ServedSession, SwarmServerOptions } from './server-
  * The connection limit of one node. A node needs one connection, and up to four for a few seconds when it renews its
  * certificate.
  */
-// Limit (Connections to a manager): connections of one node | $ | `CONNECTIONS_TOO_MANY`: the oldest is closed
+// Limit: connections of one node. Beyond it: `CONNECTIONS_TOO_MANY`: the oldest is closed.
+// Listed under "Connections to a manager".
 export const MAX_CONNECTIONS_PER_NODE = 16
 
 /** The shortest time between two `CONNECTIONS_TOO_MANY` reports for one address or node, in milliseconds. */

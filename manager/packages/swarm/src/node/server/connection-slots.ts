@@ -35,7 +35,9 @@ export type ConnectionEndpoints = Pick<Socket, 'localPort' | 'remoteAddress' | '
  * The limit on unauthenticated connections from all addresses together. If the limit for one address is higher, that
  * higher limit applies instead.
  */
-// Limit (Connections to a manager): callers that are not known yet, from all addresses | $, or the number for one address if that is more | `CONNECTIONS_TOO_MANY`: one of them is disconnected
+// Limit: callers that are not known yet, from all addresses.
+// Allowed: `MAX_UNAUTHENTICATED_CONNECTIONS`, or the number for one address if that is more.
+// Beyond it: `CONNECTIONS_TOO_MANY`: one of them is disconnected. Listed under "Connections to a manager".
 export const MAX_UNAUTHENTICATED_CONNECTIONS = 2048
 
 /**

@@ -14,11 +14,13 @@ interface QuotaLimits {
  * certificate request with a JWT of 16 KiB.
  */
 const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
-  // Limit (Node protocol): open calls of a caller that is not known yet | $ | the call is refused
+  // Limit: open calls of a caller that is not known yet. Beyond it: the call is refused. Listed under "Node protocol".
   calls: 4,
-  // Limit (Node protocol): requests being read or worked on, of a caller that is not known yet | $ | `REQUEST_TOO_LARGE`
+  // Limit: requests being read or worked on, of a caller that is not known yet. Beyond it: `REQUEST_TOO_LARGE`.
+  // Listed under "Node protocol".
   bytes: 18_432,
-  // Limit (Node protocol): time for a request to arrive, from a caller that is not known yet | $ | the call is refused
+  // Limit: time for a request to arrive, from a caller that is not known yet. Beyond it: the call is refused.
+  // Listed under "Node protocol".
   requestMs: 10_000,
 }
 
@@ -28,9 +30,9 @@ const UNAUTHENTICATED_PEER_QUOTA: QuotaLimits = {
  */
 const nodeQuotaLimits = (calls: number): QuotaLimits => ({
   calls,
-  // Limit (Node protocol): requests being read or worked on, of a node | $ | `REQUEST_TOO_LARGE`
+  // Limit: requests being read or worked on, of a node. Beyond it: `REQUEST_TOO_LARGE`. Listed under "Node protocol".
   bytes: 2 * MAX_REQUEST_BYTES,
-  // Limit (Node protocol): time for a request to arrive, from a node | $ | the call is refused
+  // Limit: time for a request to arrive, from a node. Beyond it: the call is refused. Listed under "Node protocol".
   requestMs: 60_000,
 })
 

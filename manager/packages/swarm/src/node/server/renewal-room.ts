@@ -5,7 +5,10 @@ const CONNECTIONS_OF_RENEWAL = 4
 const RENEWAL_MS = 60_000
 
 /** One node cannot fill the smallest room, because it has at most 16 connections. */
-// Limit (Connections to a manager): connections for renewals, above `--max-connections` | a quarter of that number, but at least $ | `CONNECTIONS_TOO_MANY`: one of them is closed, and its node tries again
+// Limit: connections for renewals, above `--max-connections`.
+// Allowed: a quarter of that number, but at least `MIN_ROOM`.
+// Beyond it: `CONNECTIONS_TOO_MANY`: one of them is closed, and its node tries again.
+// Listed under "Connections to a manager".
 const MIN_ROOM = 64
 const ROOM_FRACTION = 0.25
 

@@ -30,7 +30,8 @@ const RELEASED = Symbol.for('leastwise.releasedPathClaims')
 const releasedClaimsOf = (server: Server & { [RELEASED]?: Set<PathClaim> }): Set<PathClaim> =>
   (server[RELEASED] ??= new Set())
 
-// Limit (Connections to a manager): time for which a closed manager refuses tunnels on the application's server | $ | the application gets them, and can forward them
+// Limit: time for which a closed manager refuses tunnels on the application's server.
+// Beyond it: the application gets them, and can forward them. Listed under "Connections to a manager".
 const LATE_UPGRADE_MS = 10_000
 const UNANSWERED_CHECK_MS = 1000
 

@@ -15,7 +15,8 @@ import type { ShownToCa } from './ca-restore-warning.ts'
 import type { CaGrant } from './ca-types.ts'
 
 /** A node renews at half of the lifetime, and at most once in five seconds. */
-// Limit (Certificates): lifetime of a node's certificate from `openCa` | at least $; 90 days unless set | `LIFETIME_TOO_SHORT`
+// Limit: lifetime of a node's certificate from `openCa`. Allowed: at least `MIN_CA_LIFETIME_MS`; 90 days unless set.
+// Beyond it: `LIFETIME_TOO_SHORT`. Listed under "Certificates".
 export const MIN_CA_LIFETIME_MS = 10_000
 
 export function checkLifetime(lifetimeMs: number): void {

@@ -46,7 +46,8 @@ interface HostRenewal {
   readonly followEvictedServers: (count: number) => void
 }
 
-// Limit (Certificates): wait of `watchHostCertificate` for the CA at a start | $ | it uses the stored certificate
+// Limit: wait of `watchHostCertificate` for the CA at a start. Beyond it: it uses the stored certificate.
+// Listed under "Certificates".
 const START_TIMEOUT_MS = 5000
 
 /**
